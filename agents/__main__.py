@@ -39,7 +39,7 @@ class Console(UdpDriver):
 def main(arguments: list[str] | None = None) -> int:
     given = parse(arguments)
     try:
-        play(given)
+        run_node(given)
     except (OptionError, ValueError, OSError, _subnets.Unknown) as error:
         print(f"agents: {error}", file=sys.stderr)
         return 2
@@ -88,7 +88,7 @@ def parse(arguments: list[str] | None) -> argparse.Namespace:
     return parser.parse_args(arguments)
 
 
-def play(given: argparse.Namespace) -> None:
+def run_node(given: argparse.Namespace) -> None:
     """Runs the node until SIGINT or SIGTERM. Raises `OptionError` or `OSError` with a one-line
     message."""
     hosts = (
@@ -98,7 +98,7 @@ def play(given: argparse.Namespace) -> None:
     if sizes := getattr(given, "subnets", None):
         if grouped:
             raise OptionError(f"--subnets {sizes}: {given.hosts} has groups; leave one of them out")
-        hosts = _subnets.divide(hosts, sizes)
+        hosts = _subnets.divide_into_subnets(hosts, sizes)
     if given.port != PORT:
         hosts = replace(hosts, port=given.port)
     if not 0 < hosts.port < 1 << 16:
@@ -113,11 +113,11 @@ def play(given: argparse.Namespace) -> None:
     udp = open_udp(hosts.address(given.node), hosts.port, member_of)
     runner = Console(given.node, hosts, udp)
     if not (sizes or grouped):
-        runner.view = _subnets.guarded_view(hosts, given.node, plugin.name, options)
+        runner.view = _subnets.make_guarded_view(hosts, given.node, plugin.name, options)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     runner.trace = Trace(given.trace)
     runner.kept = StableStorage(given.kept)
-    lives = begin(runner.kept, given, f"{plugin.name} with {len(hosts)} nodes")
+    lives = count_start(runner.kept, given, f"{plugin.name} with {len(hosts)} nodes")
     speaks = given.multicast is not None or given.payloads
     runner.start(
         RunSpec(
@@ -142,7 +142,7 @@ def play(given: argparse.Namespace) -> None:
     runner.loop(runner.trace)
 
 
-def begin(kept: StableStorage, given: argparse.Namespace, group: str) -> int:
+def count_start(kept: StableStorage, given: argparse.Namespace, group: str) -> int:
     """Counts this start in the node's stable storage, and returns the number of earlier starts.
 
     Raises `OptionError` if another group stored them, because its values mean something else.

@@ -3,7 +3,7 @@ or writes into.
 
 An audit hook (PEP 578) sees each `open`. The nearest caller outside the libraries is the file's
 *reader*, and only watched readers count. All processes of a command append to one nameless log:
-forked ones inherit its descriptor, and the drivers on hosts get it by `for_child`.
+forked ones inherit its descriptor, and the drivers on hosts get it by `make_popen_arguments`.
 
 Python does not report the files that another program or a compiled library opens. A thread that
 runs only a library's function, as in `pool.map(Path.read_text, paths)`, has no reader.
@@ -77,7 +77,7 @@ def start() -> None:
         os.unlink(path)
 
 
-def for_child() -> dict[str, Any]:
+def make_popen_arguments() -> dict[str, Any]:
     """Returns the arguments of `subprocess.Popen` by which a driver shares the log."""
     return {"pass_fds": [_log], "env": {**os.environ, _VARIABLE: str(_log)}} if _log >= 0 else {}
 
@@ -105,7 +105,7 @@ def list_accesses(file: str | os.PathLike[str]) -> Iterator[Access]:
         yield from own
 
 
-def opened_by(file: str | os.PathLike[str]) -> dict[str, str]:
+def list_opened_files(file: str | os.PathLike[str]) -> dict[str, str]:
     """Returns the absolute path of each file that a watched file or its modules have read. Each has
     the working directory if it was opened by a relative path, and otherwise ""."""
     reads = (each for each in list_accesses(file) if each.kind in (READ, READ_AT_IMPORT))
@@ -114,20 +114,20 @@ def opened_by(file: str | os.PathLike[str]) -> dict[str, str]:
 
 def has_read_data(file: str | os.PathLike[str]) -> bool:
     """Returns whether a watched file or its modules have read anything but modules."""
-    return any(not path.endswith(".py") for path in opened_by(file))
+    return any(not path.endswith(".py") for path in list_opened_files(file))
 
 
 def forget(file: str | os.PathLike[str]) -> None:
     """Drops the records of a file and its modules, before they are executed again. A module that
     stays imported keeps its records, because it still has the data."""
-    if modules := {path for path in opened_by(file) if path.endswith(".py")}:
+    if modules := {path for path in list_opened_files(file) if path.endswith(".py")}:
         modules -= {getattr(module, "__file__", "") for module in [*sys.modules.values()]}
     for reader in (file, *modules):
         _accesses.pop(os.path.realpath(reader), None)
-    log_again()
+    forget_logged_accesses()
 
 
-def log_again() -> None:
+def forget_logged_accesses() -> None:
     """Lets the next access to each path be logged. Repeated accesses are skipped to save time."""
     _logged.clear()
     _written.clear()

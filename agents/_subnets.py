@@ -26,7 +26,7 @@ class Unknown(BaseException):
     """It is no Exception, because the driver would take that for a mistake of the protocol."""
 
 
-def divide(hosts: AddressTable, sizes: str) -> AddressTable:
+def divide_into_subnets(hosts: AddressTable, sizes: str) -> AddressTable:
     """Returns the address table divided into subnets of these sizes, such as "8,8". Raises
     `OptionError`."""
     numbers = [int(size) if size.strip().isdecimal() else 0 for size in sizes.split(",")]
@@ -38,7 +38,7 @@ def divide(hosts: AddressTable, sizes: str) -> AddressTable:
     return AddressTable.make([*map(hosts.address, everyone)], groups, hosts.port)
 
 
-def guarded_view(hosts: AddressTable, node: int, protocol: str, options: Any) -> View:
+def make_guarded_view(hosts: AddressTable, node: int, protocol: str, options: Any) -> View:
     """Returns the view of a node that was given no subnets. Reading the view's subnets may raise
     `Unknown`."""
     view = hosts.view(node)

@@ -7,7 +7,7 @@ SENT, RECEIVED, BACKLOG = "tx", "rx", "backlog"
 UNITS = ("packets", "bytes")
 
 
-def name(direction: str, unit: str, *, data: bool = False) -> str:
+def format_note_name(direction: str, unit: str, *, data: bool = False) -> str:
     """Returns the name of a TCP note, such as `tcp_tx_bytes`. With `data`, the note counts only the
     packets of messages with data."""
     return f"tcp_{direction}_{'data_' if data else ''}{unit}"

@@ -92,7 +92,7 @@ class AddressTable:
 
     def member_of(self, node: NodeId) -> tuple[int, int]:
         """Returns the numbers of a node's two multicast groups: "all", and its own subnet."""
-        return multicast.ALL, multicast.own(self.view(node))
+        return multicast.ALL, multicast.find_subnet_group(self.view(node))
 
     def save(self, path: Path) -> None:
         """Writes the table as JSON."""

@@ -31,11 +31,11 @@ def payload(texts: str, size: int, index: int, source: NodeId) -> bytes:
     return each[index % len(each)].strip().replace("{node}", str(source)).encode()
 
 
-def fixed_parts(texts: str, size: int) -> frozenset[bytes]:
+def list_fixed_payload_parts(texts: str, size: int) -> frozenset[bytes]:
     """Returns byte strings of which every `payload` contains one, whatever its source. For a text,
     that is its longest part without `{node}`.
 
-    `fixed_parts("put a={node}; delete a", 64) = {b"put a=", b"delete a"}`.
+    `list_fixed_payload_parts("put a={node}; delete a", 64) = {b"put a=", b"delete a"}`.
     """
     if not texts:
         return frozenset({payload("", size, 0, 0)})
@@ -43,9 +43,11 @@ def fixed_parts(texts: str, size: int) -> frozenset[bytes]:
     return frozenset(max(each, key=len) for each in parts)
 
 
-def due_by(time_ns: int, interval_s: float, messages: int, warm_up_s: float = 0.0) -> int:
+def count_due_multicasts(
+    time_ns: int, interval_s: float, messages: int, warm_up_s: float = 0.0
+) -> int:
     """Returns the number of a source's multicasts that are due by a time:
-    `due_by(10**9, 0.4, 9) = 3`.
+    `count_due_multicasts(10**9, 0.4, 9) = 3`.
 
     A node that starts again continues with the next one. Multicasts that were due before are left
     out.
@@ -53,7 +55,7 @@ def due_by(time_ns: int, interval_s: float, messages: int, warm_up_s: float = 0.
     return sum(due_ns(index, interval_s, warm_up_s) <= time_ns for index in range(messages))
 
 
-def named(me: NodeId, actions: Actions) -> MessageId:
+def find_multicast_id(me: NodeId, actions: Actions) -> MessageId:
     """Returns the id of the multicast that node `me` begins with these actions; `NAMELESS` if no
     action names it."""
     for action in actions:

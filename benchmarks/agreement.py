@@ -69,7 +69,7 @@ def main() -> int:
 
 def told(row: Mapping[Hashable, Any]) -> str:
     """A row of `compared` in words."""
-    called = _settings.label(row["protocol"], row["variant"])
+    called = _settings.format_label(row["protocol"], row["variant"])
     where = f"{called}, {row['nodes']} nodes, loss {row['loss_ratio']}"
     both = f"{row['hosts']:.4g} on hosts, {row['simulated']:.4g} simulated"
     return f"{where}: {row['metric']} {both}, p = {row['p_holm']:.2g}"
@@ -113,7 +113,7 @@ def _test(one: pd.Series[float], other: pd.Series[float], allowed: float) -> dic
 def _figures(tables: Sequence[RunTables]) -> list[pd.DataFrame]:
     """Columns of `CELL`, metric, value, for each directory; voided runs and batches left out."""
     found = []
-    for one, runs in zip(tables, protocol_costs.streams_of(tables), strict=True):
+    for one, runs in zip(tables, protocol_costs.select_comparable_streams(tables), strict=True):
         batches = metrics.per_batch(one)
         batches = batches[~batches["voided"].astype(bool)].assign(
             variant=batches["cell"].map(runs.groupby("cell")["variant"].first())

@@ -91,7 +91,7 @@ def collect(folder: Path) -> int:
         {"node": range(NODES), "name": "", "subnet": ["s1", "s2"] * (NODES // 2), "address": ""}
     )
     empty = {name: pd.DataFrame(columns=list(columns)) for name, columns in COLUMNS.items()}
-    tables = {"runs": runs, "events": events, "deliveries": collector.deliveries(events)}
+    tables = {"runs": runs, "events": events, "deliveries": collector.select_deliveries(events)}
     whole = run_directory.RunDirectory(folder / "whole", folder)
     for name, table in (empty | tables | {"hosts": hosts.assign(boot=0)}).items():
         whole.write_table(name, table)
@@ -101,11 +101,12 @@ def collect(folder: Path) -> int:
 def analyse(folder: Path) -> int:
     """From the tables on the disk to every metric and the summary."""
     found = {
-        name: schema_checks.table(folder / f"{name}.parquet", name) for name in run_directory.TABLES
+        name: schema_checks.read_table(folder / f"{name}.parquet", name)
+        for name in run_directory.TABLES
     }
     tables = RunTables(manifest={"data_types": [DATA]}, health={}, **found)
     metrics.per_run(tables)
-    cell_summary.rows(tables)
+    cell_summary.summarize_cells(tables)
     return len(tables.events)
 
 

@@ -19,7 +19,7 @@ from numpy.typing import NDArray
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
-from testbed.analysis.theory.demers_1987 import SITES, rows
+from testbed.analysis.theory.demers_1987 import SITES, get_table_rows
 from testbed.simulator.rounds import rumor
 from testbed.simulator.rounds.rumor import RumorParameters
 
@@ -49,7 +49,7 @@ def main() -> None:
         print(f"### Table {table}: {name}, {SITES} sites, {runs} runs\n")
         print("| k | residue s | traffic m | t_ave, their accounting | t_ave, plain | t_last |")
         print("|---|---|---|---|---|---|")
-        for row in rows(table):
+        for row in get_table_rows(table):
             found = rumor.spread(RumorParameters(nodes=SITES, k=row.k, **setting), runs, seed=1987)
             print(
                 f"| {row.k} | {row.residue:g} / {cell(found.residue)} "

@@ -83,7 +83,9 @@ def replacements(node: ast.AST) -> Iterator[tuple[ast.AST, str]]:
 
 def edits(name: str, seed: int) -> list[Edit]:
     """All edits of a model answer, in a seeded order."""
-    source = ast.unparse(ast.parse(assignment.answer(assignment.load(name))))  # a line a statement
+    source = ast.unparse(
+        ast.parse(assignment.make_model_answer(assignment.load(name)))
+    )  # a line a statement
     written = (assignment.ANSWERS / f"{name}.py").read_text(encoding="utf-8")
     found: dict[Edit, bool] = {}
     for method in ast.walk(ast.parse(source)):
@@ -111,7 +113,7 @@ def first_loss(name: str, source: str) -> str:
 
 def _first_loss(chosen: assignment.Assignment, task: Task) -> str:
     try:
-        for finding in diagnosis.findings(task):
+        for finding in diagnosis.collect_findings(task):
             if chosen.graded([finding.kind]) < chosen.graded([]):
                 return finding.kind
     except (AttributeError, NameError):  # in the constructor
@@ -151,7 +153,10 @@ def main() -> int:
         outcomes = measure(name, given.edits, given.seed, given.verbose)
         counts = ", ".join(f"{count} {outcome}" for outcome, count in sorted(outcomes.items()))
         print(f"{name}: {outcomes.total()} edits: {counts}", flush=True)
-        right = [assignment.completed(assignment.load(name), each["code"]) for each in RIGHT[name]]
+        right = [
+            assignment.complete_skeleton(assignment.load(name), each["code"])
+            for each in RIGHT[name]
+        ]
         failed = sum(bool(first_loss(name, source)) for source in right)
         print(f"{name}: {len(right) - failed} of {len(right)} right solutions pass", flush=True)
         wrong += outcomes["graded wrongly"] + failed

@@ -162,7 +162,7 @@ def _findings(arms: dict[str, list[Arm]], rng: Any, *, quick: bool) -> list[verd
     b = dead.conditions["fan_out"]
     found = packet_loss.assess(packets, quick=quick) + node_failure.assess(dead, lossy[b], clean[b])
     dying = [*lossy.values(), *arms.get("infect_and_die", ()), *arms.get("early_death", ())]
-    return found + die_out.with_missing_parts(die_out.assess(dying, _first_rounds(rng)))
+    return found + die_out.add_missing_parts(die_out.assess(dying, _first_rounds(rng)))
 
 
 def _grouped(cells: Any) -> list[list[Cell]]:

@@ -42,7 +42,7 @@ def write(folder: Path, students: int) -> dict[str, bool]:
         solution = solutions[STEP * number % len(solutions)]
         file = folder / f"student {number:03}" / "push.py"
         file.parent.mkdir(parents=True)
-        text = assignment.completed(push, solution["code"])
+        text = assignment.complete_skeleton(push, solution["code"])
         file.write_text(f"{text}# student {number}\n", encoding="utf-8")
         right[str(file.relative_to(folder))] = "kind" not in solution
     return right

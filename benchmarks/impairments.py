@@ -177,7 +177,7 @@ def main() -> int:
     for backend in shaping.BACKENDS:
         if arguments.backend and backend.name not in arguments.backend:
             continue
-        reason = lab.call(partial(backend_choice.probed, backend))
+        reason = lab.call(partial(backend_choice.probe_backend, backend))
         if reason:
             print(f"{backend.name}: not here: {reason}", file=sys.stderr)
             continue

@@ -246,7 +246,7 @@ def series(
     namespaces.mount("none", str(work / "disk"), "tmpfs", 0, f"size={DISK}")
     plots.draw = lambda *_, **__: {}  # type: ignore[assignment]
     plots.sketches = lambda *_, **__: []  # type: ignore[assignment]
-    claims.on_runs = claims.on_samples = cell_summary.rows = lambda *_, **__: []  # type: ignore[assignment]
+    claims.on_runs = claims.on_samples = cell_summary.summarize_cells = lambda *_, **__: []  # type: ignore[assignment]
     provenance._read_command_output = lambda _: ""  # type: ignore[assignment]
     # Loads what commands load, once for all of them.
     simulated = experiment.load("latency", settings=["protocol=push", "nodes=8"], repeats=2)

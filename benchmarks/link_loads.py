@@ -52,7 +52,7 @@ def seconds(workload: str, *, counts: bool) -> float:
         gc.collect()
         began = time.process_time()
         tables = run_directory.load(simulate(loaded, seed=1, folder=folder, progress=Progress()))
-        cell_summary.rows(tables)
+        cell_summary.summarize_cells(tables)
         assert tables.links.empty != counts
         return time.process_time() - began
 

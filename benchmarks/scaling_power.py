@@ -32,7 +32,7 @@ from testbed import experiment
 from testbed.analysis import claims
 from testbed.analysis.claims import push_latency, topology_aware, uniform_core_load
 from testbed.analysis.stats import estimates
-from testbed.analysis.stats.alpha_spending import EARLY, spending
+from testbed.analysis.stats.alpha_spending import EARLY, allocate_error_rate
 from testbed.analysis.verdicts import _constant_load, verdict
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm
@@ -153,7 +153,7 @@ class Budget:
 
 def validations(budget: Budget, count: int) -> Iterator[tuple[int, list[verdict.Verdict]]]:
     """Validations with one or two looks: the number of looks, and the verdicts."""
-    levels = spending(TWICE, verdict.ALPHA, EARLY)
+    levels = allocate_error_rate(TWICE, verdict.ALPHA, EARLY)
     gc.freeze()  # statsmodels collects garbage at each of Holm's procedures
     for _ in range(count):
         arms: list[Arm] = []
@@ -178,7 +178,7 @@ def _judge(modelled: list[verdict.Finding], arms: list[Arm], level: float) -> li
         *modelled,
         *push_latency.assess(uniform),
         *uniform_core_load.assess(uniform_load),
-        _constant_load.assess(topology_aware.CLAIM, "load: form", aware_load),
+        _constant_load.assess_constant_load(topology_aware.CLAIM, "load: form", aware_load),
         topology_aware.assess_load(aware_load),
         topology_aware.assess_time(aware),
         topology_aware.assess_slowdown(aware, uniform),

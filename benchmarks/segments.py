@@ -28,8 +28,12 @@ def limit(net: Network, most: int) -> None:
     """Sets on all interfaces how many packets of a stream they may join into one."""
     for node in net.values():
         with node.channel() as channel:
-            links = [link for link in rtnetlink.links(channel) if link.index != rtnetlink.LOOPBACK]
-            channel.ask([rtnetlink.segments(link.index, most, link.name) for link in links])
+            links = [
+                link for link in rtnetlink.list_links(channel) if link.index != rtnetlink.LOOPBACK
+            ]
+            channel.ask(
+                [rtnetlink.limit_gso_segments(link.index, most, link.name) for link in links]
+            )
 
 
 def measure(repeats: int, seconds: int) -> dict[str, list[float]]:

@@ -31,7 +31,7 @@ _NO_LIMIT = 2**62
 """Version 1 shows a larger number for a group without a limit of memory."""
 
 
-def folder(root: Path = _ROOT) -> Path:
+def find_mount_point(root: Path = _ROOT) -> Path:
     """Returns the folder in which the control groups are mounted."""
     with suppress(PermissionError):
         if (root / IN_LAB).is_symlink():
@@ -39,7 +39,7 @@ def folder(root: Path = _ROOT) -> Path:
     return root / "sys/fs/cgroup"
 
 
-def processor_quotas(root: Path = _ROOT) -> Iterator[float]:
+def read_processor_quotas(root: Path = _ROOT) -> Iterator[float]:
     """Yields the processor quota of each control group that has one, in processors."""
     for group in _list_group_folders("cpu", root):
         for files in (("cpu.max",), ("cpu.cfs_quota_us", "cpu.cfs_period_us")):
@@ -48,7 +48,7 @@ def processor_quotas(root: Path = _ROOT) -> Iterator[float]:
                 yield int(words[0]) / int(words[1])
 
 
-def memory_limits(root: Path = _ROOT) -> Iterator[tuple[int, int]]:
+def read_memory_limits(root: Path = _ROOT) -> Iterator[tuple[int, int]]:
     """Yields the limit and the free memory of each control group that has a limit, in bytes."""
     for group in _list_group_folders("memory", root):
         for limit_file, use_file, caches in _MEMORY:
@@ -63,7 +63,7 @@ def memory_limits(root: Path = _ROOT) -> Iterator[tuple[int, int]]:
 def _list_group_folders(controller: str, root: Path) -> set[Path]:
     """Returns the folders of this process's control groups and of their ancestors. Not all exist: a
     container may see its own group at the top, under the name that the group has outside."""
-    top = folder(root)
+    top = find_mount_point(root)
     folders = {top}
     for line in _read_or_empty(root / "proc/self/cgroup").splitlines():
         _, controllers, name = line.split(":", 2)

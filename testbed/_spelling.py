@@ -31,29 +31,31 @@ def in_python() -> Iterator[None]:
         _in_python = before
 
 
-def either(for_command: str, for_python: str) -> str:
+def choose_spelling(for_command: str, for_python: str) -> str:
     """Returns the text for the command line, or the other text within `in_python`."""
     return for_python if _in_python else for_command
 
 
-def option(name: str, value: object = None) -> str:
+def spell_option(name: str, value: object = None) -> str:
     """Returns an option as `--engine event`, or as `engine="event"`. A flag has the value True;
     None gives the name."""
     if value is None:
-        return either(f"--{name}", name)
-    return either(
+        return choose_spelling(f"--{name}", name)
+    return choose_spelling(
         f"--{name}" if value is True else f"--{name} {value}", _format_keyword(name, value)
     )
 
 
-def entry(name: str, key: str, value: str) -> str:
+def spell_entry(name: str, key: str, value: str) -> str:
     """Returns an entry of a mapping as `--replace push=pull`, or as `replace={"push": "pull"}`."""
-    return either(f"--{name} {key}={value}", f'{name}={{"{key}": "{value}"}}')
+    return choose_spelling(f"--{name} {key}={value}", f'{name}={{"{key}": "{value}"}}')
 
 
-def setting(key: str, value: str | bool) -> str:
+def spell_setting(key: str, value: str | bool) -> str:
     """Returns a setting as `--set timing=sync`, or as `timing="sync"`."""
-    return either(f"--set {key}={'true' if value is True else value}", _format_keyword(key, value))
+    return choose_spelling(
+        f"--set {key}={'true' if value is True else value}", _format_keyword(key, value)
+    )
 
 
 def format_options(arguments: Mapping[str, object]) -> list[str]:
@@ -71,7 +73,7 @@ def format_keywords(arguments: Mapping[str, object]) -> str:
     return ", ".join(f"{key}={value!r}" for key, value in arguments.items())
 
 
-def link_field(name: str, parameters: Mapping[str, object]) -> str:
+def spell_link_field(name: str, parameters: Mapping[str, object]) -> str:
     """Returns the name of a link's field, such as `rate_mbit`, or TCLink's name, such as `bw`, if
     the value comes from a script for Mininet. Among a topology's `parameters`, only a script has
     `wait_s`."""
@@ -79,16 +81,16 @@ def link_field(name: str, parameters: Mapping[str, object]) -> str:
     return _TCLINK_OPTIONS.get(name, name) if is_from_script else name
 
 
-def results() -> str:
-    return either("--results DIR", "results=...")
+def spell_results_option() -> str:
+    return choose_spelling("--results DIR", "results=...")
 
 
-def subcommand(name: str) -> str:
-    return either(f"`testbed {name}`", f"testbed.{name}")
+def spell_subcommand(name: str) -> str:
+    return choose_spelling(f"`testbed {name}`", f"testbed.{name}")
 
 
 def command_or_call() -> str:
-    return either("command", "call")
+    return choose_spelling("command", "call")
 
 
 def join_words(words: Iterable[str]) -> str:

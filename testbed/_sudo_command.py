@@ -42,7 +42,7 @@ def list_kept_variables() -> list[str]:
     return [f"{name}={value}" for name, value in os.environ.items() if name.startswith(_KEPT)]
 
 
-def append_to(remedy: str) -> str:
+def append_to_remedy(remedy: str) -> str:
     """Adds the command to a remedy that ends with "with sudo". Notebooks and the testbed's own
     helper processes have no command that a user could repeat."""
     if not remedy.endswith("with sudo"):

@@ -28,15 +28,15 @@ def refuse_windows() -> None:
         )
 
 
-def processors() -> int:
+def count_processors() -> int:
     """Returns the number of processors that this process may use. A container's quota is rounded
     up."""
     if not hasattr(os, "sched_getaffinity"):
         return os.cpu_count() or 1
-    return math.ceil(min([len(os.sched_getaffinity(0)), *_control_groups.processor_quotas()]))
+    return math.ceil(min([len(os.sched_getaffinity(0)), *_control_groups.read_processor_quotas()]))
 
 
 def memory_bytes() -> int:
     """Returns the total memory of the machine, or the container's limit if that is lower."""
     installed = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
-    return min([installed, *(limit for limit, _ in _control_groups.memory_limits())])
+    return min([installed, *(limit for limit, _ in _control_groups.read_memory_limits())])

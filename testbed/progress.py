@@ -227,11 +227,11 @@ def progress_bar() -> Iterator[Progress]:
         return
     from rich.console import Console
 
-    with bar(Console(stderr=True)) as drawn:
+    with make_bar(Console(stderr=True)) as drawn:
         yield BarProgress(drawn)
 
 
-def bar(console: Console) -> Bar:
+def make_bar(console: Console) -> Bar:
     """Returns rich's progress bar, with the present step, the elapsed time and the time left."""
     from rich.progress import BarColumn, ProgressColumn, Task, TextColumn, TimeElapsedColumn
     from rich.progress import Progress as Bar

@@ -123,11 +123,11 @@ def _trace(data: bytes) -> None:
 
 def _events(inputs: Sequence[bytes]) -> None:
     """Traces, each of a host of its own, as `collector.read_events` does it but for the files."""
-    records, hosts, _ = collector.joined(enumerate(inputs))
-    events = collector.frame(records, hosts, pd.Series({1: 0}))
+    records, hosts, _ = collector.parse_traces(enumerate(inputs))
+    events = collector.make_events(records, hosts, pd.Series({1: 0}))
     assert len(events) <= len(records)
-    collector.deliveries(events)
-    collector.terms_of(records, hosts, {})
+    collector.select_deliveries(events)
+    collector.count_datagrams(records, hosts, {})
 
 
 def _toml(data: bytes) -> None:
@@ -142,7 +142,7 @@ def _weather(name: str, data: bytes) -> None:
     """A trace as it comes from an experiment file, and what it makes of links."""
     path = _file(name, data)
     try:
-        weather.needs(_GRAPH, [weather.load("x", path)])
+        weather.collect_port_states(_GRAPH, [weather.load("x", path)])
     except UsageError as error:
         assert "\n" not in str(error)
 
@@ -165,7 +165,7 @@ def _manifest(data: bytes) -> None:
 def _health(data: bytes) -> None:
     path = _file("health.json", data)
     try:
-        schema_checks.health(schema_checks.document(path), path)
+        schema_checks.check_health(schema_checks.read_document(path), path)
     except RunError as error:
         assert "\n" not in str(error)
 
@@ -182,7 +182,7 @@ def _ledger(data: bytes) -> None:
 def _sweep(data: bytes) -> None:
     _file(str(_PLAN.folder(SCRATCH) / plan.FILE), data)
     try:
-        with plan.opened(_PLAN, SCRATCH):
+        with plan.open_folder(_PLAN, SCRATCH):
             pass
     except UsageError as error:
         assert "\n" not in str(error)
@@ -191,7 +191,7 @@ def _sweep(data: bytes) -> None:
 def _trial(data: bytes) -> None:
     _file("trials/latency/1/manifest.json", data)
     try:
-        assert len(plan.done(_PLAN, SCRATCH / "trials")) <= 1
+        assert len(plan.find_finished_trials(_PLAN, SCRATCH / "trials")) <= 1
     except UsageError as error:
         assert "\n" not in str(error)
 
@@ -199,14 +199,14 @@ def _trial(data: bytes) -> None:
 def _verdicts(data: bytes) -> None:
     path = _file("verdicts.json", data)
     try:
-        claims_page.judged([path.parent])
+        claims_page.make_verdicts_page_from_runs([path.parent])
     except RunError as error:
         assert "\n" not in str(error)
 
 
 def _table(data: bytes) -> None:
     try:
-        schema_checks.table(_file("deliveries.parquet", data), "deliveries")
+        schema_checks.read_table(_file("deliveries.parquet", data), "deliveries")
     except RunError as error:
         assert "\n" not in str(error)
 
@@ -232,7 +232,7 @@ def _hosts(data: bytes) -> None:
 
 
 _SMALL = experiment.load("latency", settings=("nodes=8", "protocol=push"))
-_PLAN = plan.make([({}, _SMALL)], seed=1, evidence=plan.SIMULATED)
+_PLAN = plan.make_plan([({}, _SMALL)], seed=1, evidence=plan.SIMULATED)
 
 
 def _store(data: bytes) -> None:

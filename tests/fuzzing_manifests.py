@@ -49,8 +49,8 @@ def whole_run(path: Path) -> bytes:
 
 def take_out(tables: RunTables) -> None:
     """What readers do with a manifest."""
-    variant_names.named([tables], [tables.runs])
-    cut_off_nodes.kills(tables)
+    variant_names.add_variant_column([tables], [tables.runs])
+    cut_off_nodes.find_first_kills(tables)
 
 
 def feeder(path: Path) -> Callable[[bytes], None]:
@@ -70,7 +70,7 @@ def feeder(path: Path) -> Callable[[bytes], None]:
             else:
                 holder[key] = rng.choice(VALUES)
         try:
-            schema_checks.manifest(found, path / "manifest.json", run_directory.FORMAT)
+            schema_checks.check_manifest(found, path / "manifest.json", run_directory.FORMAT)
         except RunError as error:
             assert "\n" not in str(error)
             return

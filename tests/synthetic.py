@@ -155,7 +155,7 @@ def recovery(
                     "run": run,
                     "event": "note",
                     "value": when,
-                    **notes.fields(srm_losses.DELAY),
+                    **notes.encode_name(srm_losses.DELAY),
                 }
                 events.append(noted)
             answer = {**name, "time_ns": at + 8 * delay_ns, "host": 0, "type": 0x33}
@@ -269,7 +269,14 @@ def noted(*said: tuple[str, float]) -> RunTables:
     """A stream of three multicasts during which node 2 notes a number under each name."""
     made = stream(messages=3)
     rows = [
-        {"run": 1, "time_ns": 5, "host": 2, "event": "note", "value": value, **notes.fields(name)}
+        {
+            "run": 1,
+            "time_ns": 5,
+            "host": 2,
+            "event": "note",
+            "value": value,
+            **notes.encode_name(name),
+        }
         for name, value in said
     ]
     return replace(made, events=pd.concat([made.events, pd.DataFrame(rows)], ignore_index=True))
@@ -278,7 +285,7 @@ def noted(*said: tuple[str, float]) -> RunTables:
 def replicated(*said: tuple[int, int, float]) -> RunTables:
     """`stream` with notes of replicas: (time_ns, host, state). Node 0 writes at 100 and 200 ns."""
     made = stream()
-    names = notes.fields(STATE)
+    names = notes.encode_name(STATE)
     rows = [
         {"run": 1, "time_ns": at, "host": host, "event": "note", "value": value, **names}
         for at, host, value in said
@@ -344,7 +351,7 @@ def members(
     made = stream(nodes)
     rows = [
         {"run": 1, "time_ns": round(s * 1e9), "host": host, "event": "note", "value": float(other)}
-        | notes.fields(name)
+        | notes.encode_name(name)
         for s, host, name, other in said
     ]
     faulty = [] if math.isfinite(back_s) else [3]

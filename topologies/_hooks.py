@@ -25,7 +25,7 @@ OTHER_DRAWS = "other random draws (the network is one draw, and the intervals ho
 
 
 @contextmanager
-def drawing_from(new_seed: int | None) -> Iterator[None]:
+def use_seed(new_seed: int | None) -> Iterator[None]:
     """Makes users' topologies draw their random numbers from this seed within the block."""
     global seed
     before, seed = seed, new_seed
@@ -36,7 +36,7 @@ def drawing_from(new_seed: int | None) -> Iterator[None]:
 
 
 @contextmanager
-def reading_files_once() -> Iterator[None]:
+def read_files_once() -> Iterator[None]:
     """Makes users' topology files be read again, but only once within the block."""
     global reading, keeps_readings
     reading += not keeps_readings

@@ -33,7 +33,7 @@ def names() -> list[str]:
     return sorted(stem for stem in stems if stem[0].islower() and stem not in PARTS)
 
 
-def builder(name: str) -> Callable[..., Graph]:
+def find_builder(name: str) -> Callable[..., Graph]:
     """Returns a topology's `build` function. Raises GraphError if there is no such topology or
     function."""
     if is_file(name) and _hooks.find_file is not None:
@@ -77,21 +77,21 @@ def forget_files() -> None:
         _hooks.reading += 1
 
 
-def reading(name: str) -> int:
+def get_cache_version(name: str) -> int:
     """Returns a cache key that changes when a user's topology must be built again; 0 for a shipped
     one."""
     return hash((_hooks.reading, str(_hooks.seed))) if is_file(name) else 0
 
 
-def own_size(name: str, parameters: Mapping[str, Any]) -> int | None:
+def find_fixed_size(name: str, parameters: Mapping[str, Any]) -> int | None:
     """Returns the number of hosts of a topology with a fixed size; None for any other."""
-    make = builder(name)
+    make = find_builder(name)
     return make(**parameters).nodes if getattr(make, "fixed", False) else None
 
 
 def arguments(name: str) -> tuple[Parameter, ...]:
     """Returns all parameters of a topology, in the order of its `build`."""
-    return signature.describe(builder(name))
+    return signature.describe(find_builder(name))
 
 
 def parameters(name: str) -> tuple[Parameter, ...]:
@@ -108,7 +108,7 @@ def fill(name: str, values: Mapping[str, Any], *, only_used: bool = False) -> di
             raise GraphError(
                 f"topology {name} has no parameter {key!r}; {suggest_names(key, known)}"
             )
-    filled = signature.fill(builder(name), values, only_used=only_used)
+    filled = signature.fill(find_builder(name), values, only_used=only_used)
     return {key: value for key, value in filled.items() if key in known}
 
 
@@ -130,5 +130,5 @@ def parse(name: str, texts: Mapping[str, str]) -> dict[str, Any]:
 
 def build(name: str, /, **parameters: Any) -> Graph:
     """Builds a topology by name. GraphError for a name, parameter or value that is refused."""
-    make = builder(name)
+    make = find_builder(name)
     return make(**signature.fill(make, parameters, only_used=True))

@@ -17,9 +17,9 @@ from ipaddress import IPv4Network
 from typing import Any, get_type_hints
 
 from topologies.parts import _levels, _link_settings, _rule_version, _script_hint
-from topologies.parts._core import Grouping, split_core, with_core
+from topologies.parts._core import Grouping, apply_core, split_core
 from topologies.parts._link_settings import UNSET
-from topologies.parts._lists import as_declared
+from topologies.parts._lists import convert_to_declared_type
 from topologies.parts._mesh import (
     MOST_ROUTERS,
     Mesh,
@@ -30,7 +30,7 @@ from topologies.parts._mesh import (
     distribute_hosts,
 )
 from topologies.parts._precedence import Layer, make_general_settings, of_links, overlay
-from topologies.parts._setting_names import add_named_parameters, first_free_level
+from topologies.parts._setting_names import add_named_parameters, find_first_free_level
 from topologies.parts._uniform_load import Load, compute_uniform_load
 from topologies.parts.checks import check
 from topologies.parts.elements import (
@@ -259,7 +259,7 @@ def _lay_out_with_hierarchy(
 
     network = apply_chosen_core(network)
     if grouping == "subnets" or is_table_of_regions:
-        return _groups.with_subnets_as_groups(network)
+        return _groups.assign_subnet_groups(network)
     return _groups.assign_groups(network, hierarchy, lambda tree: apply_chosen_core(on_tree(tree)))
 
 
@@ -282,7 +282,9 @@ def topology(shape: Callable[..., Shape | RadioShape | Mesh]) -> Callable[..., G
     own = inspect.signature(shape).parameters
     if "grouping" in own:  # a topology may be older than the common parameter of this name
         common = [each for each in common if each.name != "grouping"]
-    level = inspect.Parameter(first_free_level(own), inspect.Parameter.KEYWORD_ONLY, default="")
+    level = inspect.Parameter(
+        find_first_free_level(own), inspect.Parameter.KEYWORD_ONLY, default=""
+    )
     ordered = sorted([*own.values(), *common], key=lambda each: each.kind is each.KEYWORD_ONLY)
     signature = inspect.Signature([hosts, *ordered, level])
 
@@ -294,7 +296,9 @@ def topology(shape: Callable[..., Shape | RadioShape | Mesh]) -> Callable[..., G
         further = {name: kwargs.pop(name) for name in [*kwargs] if name in unlisted}
         values = fill(build, signature.bind(*args, **kwargs).arguments | further, only_used=True)
         declared = (each for each in describe(build) if each.name in own)
-        made = shape(**{p.name: as_declared(p, values.pop(p.name, None)) for p in declared})
+        made = shape(
+            **{p.name: convert_to_declared_type(p, values.pop(p.name, None)) for p in declared}
+        )
         stem = shape.__module__.rpartition(".")[2]
         if isinstance(made, Mesh):
             return _build_graph(made.name or stem, made, **values)
@@ -349,7 +353,7 @@ def _build_graph(
         unimpaired = partial(_lay_out_mesh, mesh, hosts, hosts_per_subnet, lan, *unset)
 
         def on_tree(routers: Sequence[Router]) -> Tree:
-            return apply_link_settings(with_core(unimpaired(routers), core_routers), {})
+            return apply_link_settings(apply_core(unimpaired(routers), core_routers), {})
 
         # Core and groups follow from the routes, which the delays of a level may change.
         network = _lay_out_with_hierarchy(mesh, on_tree, hosts_per_subnet, grouping)
@@ -362,12 +366,14 @@ def _build_graph(
         check_items("routers", listed, "name", 'Router("r1", 1, "r0")')
     members = sizes(hosts, hosts_per_subnet, len(edges))
     subnets = [(edge.name, size) for edge, size in zip(edges, members, strict=True)]
-    tree = with_core(Tree(name, *lay_out(routers, subnets, UNSET, UNSET, UNSET), lan), core_routers)
+    tree = apply_core(
+        Tree(name, *lay_out(routers, subnets, UNSET, UNSET, UNSET), lan), core_routers
+    )
     graph = Graph._from_tree(apply_link_settings(tree, _levels.make_level_layers(tree, of_levels)))
     if grouping == "subnets":
-        from topologies.parts._groups import with_subnets_as_groups  # it imports networkx
+        from topologies.parts._groups import assign_subnet_groups  # it imports networkx
 
-        return with_subnets_as_groups(graph)
+        return assign_subnet_groups(graph)
     return graph
 
 

@@ -8,7 +8,7 @@ from math import inf
 from agents.api import Deliver, Lost, MessageId, NodeId, Note, View
 from agents.parts.ordering import Fifo
 from agents.parts.rmtp_status import Status
-from agents.parts.rmtp_tree import served, way_up
+from agents.parts.rmtp_tree import list_designated_ancestors, list_served_groups
 
 
 class Session:
@@ -19,8 +19,8 @@ class Session:
 
     def __init__(self, view: View, source: NodeId) -> None:
         self.source = source
-        self.way_up = way_up(view, source)
-        self.served = served(view, source)
+        self.way_up = list_designated_ancestors(view, source)
+        self.served = list_served_groups(view, source)
         self.fifo = Fifo()
         self.cache: dict[int, tuple[int, bytes]] = {}
         """By number: the hop of the copies to send, and the payload."""

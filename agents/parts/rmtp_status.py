@@ -50,10 +50,10 @@ def unpack(body: bytes) -> Status:
     if not 0 <= size <= WIDEST // 8:
         raise ValueError(f"{len(body)} bytes; a status has {LOW.size} to {LOW.size + WIDEST // 8}")
     (low,) = LOW.unpack_from(body)
-    return Status(low, held(low, body[LOW.size :]))
+    return Status(low, decode_bitmap(low, body[LOW.size :]))
 
 
-def held(low: int, bitmap: Collection[int]) -> frozenset[int]:
+def decode_bitmap(low: int, bitmap: Collection[int]) -> frozenset[int]:
     """Returns the sequence numbers that a bitmap marks; its first bit stands for `low`."""
     return frozenset(
         low + 8 * place + bit

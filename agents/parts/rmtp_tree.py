@@ -14,23 +14,23 @@ from collections.abc import Iterable
 from agents.api import NodeId, View
 
 
-def designated(group: range, source: NodeId) -> NodeId:
+def find_designated_receiver(group: range, source: NodeId) -> NodeId:
     """Returns a group's designated receiver for the multicasts of a source."""
     return source if source in group else group.start
 
 
-def way_up(view: View, source: NodeId) -> tuple[NodeId, ...]:
+def list_designated_ancestors(view: View, source: NodeId) -> tuple[NodeId, ...]:
     """Returns the designated receivers above a node, nearest first. The last is the source, which
     has none itself."""
-    above = (designated(group, source) for group in view.groups)
+    above = (find_designated_receiver(group, source) for group in view.groups)
     return tuple(dict.fromkeys(node for node in above if node != view.me))
 
 
-def served(view: View, source: NodeId) -> tuple[range, ...]:
+def list_served_groups(view: View, source: NodeId) -> tuple[range, ...]:
     """Returns the groups of two or more nodes whose designated receiver this node is, the smallest
     first."""
     mine = (group for group in view.groups if len(group) > 1)
-    return tuple(group for group in mine if designated(group, source) == view.me)
+    return tuple(group for group in mine if find_designated_receiver(group, source) == view.me)
 
 
 def smallest(groups: Iterable[range], nodes: Iterable[NodeId]) -> range | None:

@@ -74,7 +74,7 @@ def decode(data: bytes) -> Write:
     return Write(stamp, origin, sequence, data[HEAD.size :], number, hop)
 
 
-def wanted(database: Replica, write: Write) -> Operation | None:
+def resolve_operation(database: Replica, write: Write) -> Operation | None:
     """Returns the operation that a write performs on the database in its present state, or None if
     it does nothing."""
     if write.payload == RETIRE:
@@ -95,7 +95,7 @@ def retirement(node: NodeId) -> bytes:
 def execute(database: Replica, write: Write) -> tuple[bytes, Entry | None] | None:
     """Applies a write to a database. Returns the key and its former entry, for undoing it; None if
     the write does nothing."""
-    operation = wanted(database, write)
+    operation = resolve_operation(database, write)
     if operation is None:
         return None
     key, value = operation

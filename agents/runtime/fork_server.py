@@ -21,7 +21,7 @@ from collections.abc import Sequence
 from select import EPOLLIN, EPOLLOUT
 from typing import Any, NoReturn
 
-from agents.runtime.protocol_run import watch
+from agents.runtime.protocol_run import make_watchdog
 from agents.runtime.shared_process import PR_SET_PDEATHSIG, SharedProcess, main, prctl
 from agents.runtime.stable_storage import StableStorage
 from agents.runtime.udp_driver import COMMAND_BYTES, UdpDriver
@@ -130,7 +130,7 @@ class ForkServer(SharedProcess):
                 os._exit(1)
             self.channel.close()
             gc.enable()
-            watch().start()
+            make_watchdog().start()
             self.stage.play(rounds=3)
             driver.kept = StableStorage(f"{self.folder}/{driver.node}.kept")
             driver.loop(Trace(f"{self.folder}/{driver.node}.trace"))

@@ -77,7 +77,7 @@ class StableStorage:
 
     def _read_all_runs(self) -> dict[int, dict[str, bytes]]:
         stored: dict[int, dict[str, bytes]] = {}
-        for line in lines(self._repair_last_line()):
+        for line in decode_lines(self._repair_last_line()):
             if line.damage:
                 raise StorageError(
                     f"{self._path}, byte {line.at}: {line.damage}; start with another file, or "
@@ -105,7 +105,7 @@ class StableStorage:
         return data + b"\n"
 
 
-def lines(data: bytes) -> Iterator[Line]:
+def decode_lines(data: bytes) -> Iterator[Line]:
     """Yields the decoded lines of a storage file, damaged ones included, but no empty ones."""
     at = 0
     for text in data.split(b"\n"):
@@ -137,7 +137,7 @@ def main(arguments: Sequence[str]) -> int:
         return 2
     source, target = arguments
     try:
-        every = list(lines(Path(source).read_bytes()))
+        every = list(decode_lines(Path(source).read_bytes()))
         with open(target, "xb") as copy:
             copy.writelines(line.text + b"\n" for line in every if not line.damage)
     except OSError as error:

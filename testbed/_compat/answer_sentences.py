@@ -17,4 +17,6 @@ def of(rows: Sequence[Row]) -> list[str]:
     for name, row in zip(names(rows), rows, strict=True):
         groups.setdefault((float(row["loss_ratio"]), name), []).append(row)
     ordered = sorted(groups.items(), key=lambda each: each[0][0])
-    return [headline.of([max(group, key=lambda row: row["nodes"])]) for _, group in ordered]
+    return [
+        headline.make_headline([max(group, key=lambda row: row["nodes"])]) for _, group in ordered
+    ]

@@ -154,7 +154,7 @@ class Compared:
 
 def compared(rows: Sequence[Row], swept: Sequence[str] = ()) -> Compared | None:
     """Returns the alternatives that the rows of a summary compare; None if no run can be judged."""
-    cells, said = varied.of(rows, swept), figures.of(rows)
+    cells, said = varied.find_main_cells(rows, swept), figures.of(rows)
     if cells is None or said.topic is None:
         return None
     shown = cells.rows[-1:] if cells.setting == "nodes" else cells.rows
@@ -189,7 +189,7 @@ def by_loss(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[varied.Varie
     a few protocols, and at least as many losses."""
     named = [
         pair
-        for pair in zip(varied.labels(rows, swept), rows, strict=True)
+        for pair in zip(varied.label_rows(rows, swept), rows, strict=True)
         if figures.has_result(pair[1])
     ]
     variants = [*dict.fromkeys(name for name, _ in named)]
@@ -200,7 +200,7 @@ def by_loss(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[varied.Varie
         return []
     series = []
     for variant in variants:
-        cells = varied.of(
+        cells = varied.find_main_cells(
             [row for name, row in named if (name, row["nodes"]) == (variant, sizes[-1])]
         )
         if cells is None or cells.setting != "loss_ratio" or len(cells.rows) < len(variants):

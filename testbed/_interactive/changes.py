@@ -129,7 +129,7 @@ class ChangeListener:
         """Yields a change for each link of a node that went down or up since the last call."""
         up: set[str] = set()
         with suppress(OSError, TestbedError), channel_of(node) as channel:  # it may be deleted
-            up = {info.name for info in rtnetlink.links(channel) if info.up}
+            up = {info.name for info in rtnetlink.list_links(channel) if info.up}
         for intf in [*node.intfs.values()]:
             if (link := intf.link) and getattr(link, "intf1", None) and link.intf2:
                 self._ends[node][intf] = link.intf1, link.intf2

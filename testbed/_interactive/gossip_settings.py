@@ -80,7 +80,7 @@ def make_order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
     return Order(
         run=0,
         seed=own.seed,
-        protocol=protocol if protocol in catalog.known() else source,
+        protocol=protocol if protocol in catalog.list_known_names() else source,
         options=asdict(checked),
         timing=make(Grid, select_given("timing")).timing,
         round_s=round_s,

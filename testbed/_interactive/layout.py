@@ -17,10 +17,10 @@ from testbed.emulator.network import Network
 from testbed.emulator.network.links import channel_of
 from testbed.errors import UsageError
 from topologies.formats import wiring_graph
-from topologies.formats._forwarding_hosts import forwarding_hosts
-from topologies.formats.wiring import End, Kind, Wire, Wiring, listed
+from topologies.formats._forwarding_hosts import find_forwarding_hosts
+from topologies.formats.wiring import End, Kind, Wire, Wiring, abbreviate_distinct_names
 from topologies.graph import Graph
-from topologies.parts._core import core_names, with_core
+from topologies.parts._core import apply_core, parse_core_names
 
 
 class Layout(NamedTuple):
@@ -69,8 +69,11 @@ def read_layout(net: Network, hosts: list[Any], core: Any) -> Layout:
     if net.graph is not None:
         graph = net.graph
         if changed := {host.name for host in hosts} ^ {host.name for host in graph.hosts}:
-            raise UsageError(f"{listed(sorted(changed))}: added or deleted; use a Topo for that")
-        graph = with_core(graph, core_names(core))
+            raise UsageError(
+                f"{abbreviate_distinct_names(sorted(changed))}: added or deleted; use a Topo for "
+                "that"
+            )
+        graph = apply_core(graph, parse_core_names(core))
         members = [net[host.name] for host in graph.hosts]
         return Layout(graph, members, [str(host.address) for host in graph.hosts])
     # A graph allows fewer names of hosts than Mininet does.
@@ -80,8 +83,8 @@ def read_layout(net: Network, hosts: list[Any], core: Any) -> Layout:
     members = [aliases.get(host.name) or net[host.name] for host in graph.hosts]
     if outside := [host.name for host in hosts if host not in members]:
         raise UsageError(
-            f"{listed(outside)}: not linked to the other hosts, or a router that does not "
-            "forward; add a link, or set net.ipv4.ip_forward=1 there"
+            f"{abbreviate_distinct_names(outside)}: not linked to the other hosts, or a router "
+            "that does not forward; add a link, or set net.ipv4.ip_forward=1 there"
         )
     if any(each.name not in net and not each.name.endswith(".sw") for each in graph.routers):
         raise UsageError("a router or switch cannot be counted; begin its name with a letter")
@@ -110,7 +113,7 @@ def select_routers(net: Network, forwarding: Collection[str]) -> set[str]:
     kinds |= {switch.name: "switch" for switch in net.switches}
     links = {intf.link for node in net.values() for intf in node.intfList() if intf.link}
     ends = ((link.intf1.node.name, link.intf2.node.name) for link in links)
-    return {*forwarding} - forwarding_hosts(kinds, (e for e in ends if kinds.keys() >= {*e}))
+    return {*forwarding} - find_forwarding_hosts(kinds, (e for e in ends if kinds.keys() >= {*e}))
 
 
 def _read_address(host: Any) -> str:

@@ -106,7 +106,7 @@ def _list_link_names(graph: Graph) -> frozenset[str]:
 
 def _collect_impairment_fields(graph: Graph) -> _Fields:
     defaults = asdict(PERFECT).items()
-    ports = weather.ports(graph)
+    ports = weather.map_port_impairments(graph)
     own = {way: asdict(way).items() - defaults for way in {*ports.values()}}
     return {(port, name): value for port, way in ports.items() for name, value in own[way]}
 

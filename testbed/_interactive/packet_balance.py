@@ -36,7 +36,7 @@ from testbed.errors import TestbedError
 from testbed.experiment.orders import Order
 from testbed.records.fidelity import achieved_loss
 from testbed.records.fidelity._balance import Balance
-from topologies.formats.wiring import listed
+from topologies.formats.wiring import abbreviate_distinct_names
 
 _READINGS, _PAUSE_S = 10, 0.1
 """A reading misses a datagram that is just being handed on, such as one that an agent has read but
@@ -194,7 +194,7 @@ class PacketBalance:
         """The names of the nodes with firewall rules, as one text. Rules that are added later, and
         those in a `Topo`, void runs already: no experiment describes them."""
         nodes = [*self._net.hosts, *self._net.routers] if self._net.graph else []
-        return listed(node.name for node in nodes if _has_firewall(node))
+        return abbreviate_distinct_names(node.name for node in nodes if _has_firewall(node))
 
     def _find_obstacle(self, last: _Reading) -> str:
         """Returns why links may have lost datagrams as declared, but without counting them;
@@ -244,7 +244,9 @@ class PacketBalance:
         if whole.missing <= last.overflows - first.overflows:
             return f"{whole.missing} datagrams found the socket of their agent full"
         if whole.missing <= undelivered.total():
-            places = f"{listed(sorted(undelivered, key=natural_sort_key))}, arriving"
+            places = (
+                f"{abbreviate_distinct_names(sorted(undelivered, key=natural_sort_key))}, arriving"
+            )
         else:
             balances = (_make_balance(*each) for each in by_segment.items())
             worst = sorted(balances, key=lambda each: -each.missing)
@@ -274,7 +276,7 @@ class PacketBalance:
             for ratio, (dropped, offered) in shaper.by_ratio(independent=True).items():
                 before = by_ratio.get(ratio, (0, 0))
                 by_ratio[ratio] = before[0] + dropped, before[1] + offered
-        return next(iter(achieved_loss.complaints(by_ratio)), "")
+        return next(iter(achieved_loss.describe_wrong_ratios(by_ratio)), "")
 
     def _read_kernel_counts(self) -> _Reading:
         segments, reading = self._segments, _Reading(self._net._list_shapers())

@@ -87,9 +87,9 @@ def _store_verdicts(outcome: Outcome, tables: RunTables) -> None:
     with suppress(TestbedError, OSError):
         if not manifest.exists():
             return
-        lock = atomic_files.locked(outcome.run_dir.parent)
+        lock = atomic_files.make_locked_folder(outcome.run_dir.parent)
         try:
-            if schema_checks.document(manifest)["script"] == tables.manifest["script"]:
+            if schema_checks.read_document(manifest)["script"] == tables.manifest["script"]:
                 _finish.store_verdicts(outcome)
         finally:
             os.close(lock)

@@ -12,7 +12,7 @@ from typing import Any
 
 from testbed._interactive.layout import Layout, get_peer_node, natural_sort_key
 from testbed.records.fidelity.packet_counts import Count
-from topologies.formats.wiring import listed
+from topologies.formats.wiring import abbreviate_distinct_names
 
 
 class Segments:
@@ -71,9 +71,13 @@ def _name_lans(
             inside += adjacent[node].difference(reached, routers)
             reached |= adjacent[node]
         ends = sorted(reached.difference(inside), key=natural_sort_key)
-        members = listed(
+        members = abbreviate_distinct_names(
             sorted([node for node in inside if node in hosts] or inside, key=natural_sort_key)
         )
-        name = f"between {listed(ends)} and {members}" if ends else f"among {members}"
+        name = (
+            f"between {abbreviate_distinct_names(ends)} and {members}"
+            if ends
+            else f"among {members}"
+        )
         names |= dict.fromkeys(inside, name)
     return names

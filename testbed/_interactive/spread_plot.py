@@ -39,7 +39,7 @@ def draw(gossips: Sequence[HasSeries]) -> Figure:
     runs."""
     series = [each for gossip in gossips for each in gossip._describe_series()]
     names = [name for name in _PANELS if any(name in _select_panels(each) for each in series)]
-    figure, _ = _style.canvas(len(names), width=4.8 + 2.6 * len(names), shared=False)
+    figure, _ = _style.make_canvas(len(names), width=4.8 + 2.6 * len(names), shared=False)
     panels = dict(zip(names, figure.axes, strict=True))
     last_round = max(each.last_news_round for each in series) + _ROUNDS_AFTER
     lines: dict[str, Any] = {}
@@ -65,9 +65,9 @@ def draw(gossips: Sequence[HasSeries]) -> Figure:
             axes.yaxis.set_major_locator(MaxNLocator(6, integer=True))
             _label_changes(axes, marks[label])
         says = "How each rumor spread" if _REACH in names else "The failure detector's convictions"
-        _style.title(figure, "", says + (", and the core's load" if _LOAD in names else ""))
-        _captions.legend(figure, figure.axes, [(line, label) for label, line in lines.items()])
-    vars(figure)["_repr_png_"] = partial(figures.png, figure)
+        _style.set_title(figure, "", says + (", and the core's load" if _LOAD in names else ""))
+        _captions.add_legend(figure, figure.axes, [(line, label) for label, line in lines.items()])
+    vars(figure)["_repr_png_"] = partial(figures.render_png, figure)
     return figure
 
 
@@ -116,4 +116,4 @@ def _name_series(series: SpreadSeries, others: Sequence[SpreadSeries]) -> str:
     alike = [other.options for other in others if other.protocol == series.protocol]
     options = series.options.items()
     own = {key: value for key, value in options if any(o.get(key) != value for o in alike)}
-    return _settings.label(series.protocol, _settings.phrases(own))
+    return _settings.format_label(series.protocol, _settings.format_settings(own))

@@ -26,7 +26,7 @@ class Paths(NamedTuple):
     """Of each whole path."""
 
 
-def routed_paths(graph: Graph) -> Iterator[Paths]:
+def trace_paths(graph: Graph) -> Iterator[Paths]:
     """Yields the paths to each of `Graph.receiver_groups`."""
     count = len(graph.routers)
     # The last entry is for -1.
@@ -36,7 +36,10 @@ def routed_paths(graph: Graph) -> Iterator[Paths]:
         by_ends[graph.numbers[here] * count + graph.numbers[there]] = place
         if here != there:
             way = graph.link(here, there).leaving(here)
-            passing[place], delay_ms[place] = 1 - way.loss_ratio, _effects.fixed_delay_ms(way)
+            passing[place], delay_ms[place] = (
+                1 - way.loss_ratio,
+                _effects.compute_fixed_delay_ms(way),
+            )
     ends, places = np.array(sorted(by_ends.items())).T
     for routers in (
         _trace_static_routes(graph) if graph.static_paths else _trace_shortest_routes(graph)

@@ -26,13 +26,13 @@ from testbed import _spelling
 from testbed.api import _class_source
 from testbed.errors import TestbedError, UsageError, suggest_names
 from testbed.experiment import _metric_names, experiment_file, loader, plugin_index
-from testbed.experiment._users_names import chooses_owner
+from testbed.experiment._users_names import selects_protocol_or_topology
 from testbed.experiment.files import text
 from testbed.records import run_directory, schema_checks
 from testbed.runner import _lost_interrupts, _plugin_exit
 from testbed.runner._seeded_loading import choose_seed
 from topologies import catalog
-from topologies._hooks import drawing_from
+from topologies._hooks import use_seed
 from topologies.graph import GraphError
 
 _PHRASES = {
@@ -66,7 +66,7 @@ _NO_SETTINGS = {
 """Keywords that users may take for settings, each with its remedy."""
 
 _LATER_KEYWORDS: dict[str, Callable[[Any], Any]] = {
-    "metrics": lambda value: _metric_names.check(check_strings("metrics", value)),
+    "metrics": lambda value: _metric_names.parse_names(check_strings("metrics", value)),
     "expect": lambda value: check_strings("expect", value),
 }
 """Keywords that the first version lacked, so a user's option may have their name. Each has the
@@ -118,7 +118,11 @@ def reword_errors() -> Iterator[None]:
 
     warnings.showwarning = show_reworded  # type: ignore[assignment]
     try:
-        with _spelling.in_python(), _plugin_exit.as_error(), _lost_interrupts.raise_again():
+        with (
+            _spelling.in_python(),
+            _plugin_exit.convert_exit_to_error(),
+            _lost_interrupts.reraise_lost_interrupts(),
+        ):
             yield
     except (TestbedError, OptionError, GraphError, KeyboardInterrupt) as error:
         notes = [note for note in getattr(error, "__notes__", ()) if "Traceback" not in note]
@@ -311,8 +315,8 @@ class Arguments:
         keys = (line.partition("=")[0].strip() for line in (*asked["settings"], *over))
         if name in (key.rpartition(".")[2] for key in keys):
             return None
-        owners = [*filter(chooses_owner, over)]
-        with suppress(UsageError, OptionError, GraphError), drawing_from(self._find_network_seed()):
+        owners = [*filter(selects_protocol_or_topology, over)]
+        with suppress(UsageError, OptionError, GraphError), use_seed(self._find_network_seed()):
             loader.forget_files()
             settings = [*asked["settings"], *owners]
             tables = experiment_file.read(
@@ -340,7 +344,7 @@ class Arguments:
         if self.extend is not None:
             with suppress(schema_checks.RunError):  # the extension says what is wrong with the run
                 run_dir = run_directory.find(self.extend, self.results)
-                return schema_checks.document(run_dir / run_directory.MANIFEST).get("seed")
+                return schema_checks.read_document(run_dir / run_directory.MANIFEST).get("seed")
         return self.seed
 
     def convert_protocol(self, value: Any, argument: str = "protocol") -> str:
@@ -420,14 +424,17 @@ class Arguments:
             from topologies.formats import networkx_graph
 
             run_directory.check_writable(self.results)
-            name, content = networks.name_of(value), networkx_graph.to_graphml(value).encode()
+            name, content = (
+                networks.make_graph_name(value),
+                networkx_graph.to_graphml(value).encode(),
+            )
             if self._graphs.setdefault(name, content) != content:
                 raise UsageError(f'topology: two graphs are called {name}; set graph.name = "mine"')
             return _class_source.store_file(f"{name}.graphml", content, self.results)
         if not isinstance(value, str | os.PathLike):
             from testbed.emulator import topology_files
 
-            with drawing_from(self._find_network_seed()):
+            with use_seed(self._find_network_seed()):
                 topo = topology_files.source_of(value)
             if topo:
                 run_directory.check_writable(self.results)

@@ -51,7 +51,7 @@ def store_file(name: str, text: bytes, results: Path) -> str:
     Returns its path."""
     path = results / FOLDER / hashlib.sha256(text).hexdigest()[:16] / name
     with atomic_files.catch_write_errors(path):
-        atomic_files.make(path.parent)
+        atomic_files.make_folder(path.parent)
     atomic_files.write_atomically_by(path, lambda partial: partial.write_bytes(text))
     return str(path.absolute())
 

@@ -185,9 +185,9 @@ def validate(
     )
     from testbed.experiment.experiment_file import VARIANTS
     from testbed.runner import tasks
-    from topologies._hooks import drawing_from, reading_files_once
+    from topologies._hooks import read_files_once, use_seed
 
-    with reword_errors(), reading_files_once():
+    with reword_errors(), read_files_once():
         given = Arguments(results, check_integer("seed", seed, 0), resume=resume)
         shown = check_flag("progress", progress)
         if "protocols" in keywords:
@@ -205,7 +205,7 @@ def validate(
             "settings": given.convert_settings(settings, keywords),
         }
         if asked["settings"]:
-            with drawing_from(given.seed):
+            with use_seed(given.seed):
                 _arguments.check_for_claims(named, **asked)
         with tasks.validate(
             named,
@@ -391,8 +391,8 @@ def output_folder(path: str | Path = "results") -> Iterator[Path]:
     from testbed.records import atomic_files
 
     folder = _arguments.check_path("path", path)
-    atomic_files.make(folder)
-    with atomic_files.handing_over(folder):
+    atomic_files.make_folder(folder)
+    with atomic_files.chown_new_files(folder):
         yield folder
 
 

@@ -17,7 +17,7 @@ def _find_topology_file(name: str) -> Callable[..., Any]:
     if catalog.is_data(name):
         from testbed.experiment.files import networks
 
-        return networks.find(name)
+        return networks.load_builder(name)
     from testbed.emulator import topology_files
 
     return topology_files.find(name)

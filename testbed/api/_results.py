@@ -68,7 +68,7 @@ def _tabulate_runs_with_loads(tables: RunTables) -> pd.DataFrame:
     runs, totals = metrics.per_run(tables), ["core_packets", "core_bytes"]
     names = [name for name in metrics.names() if metrics.load(name).OF == "batch"]
     rows = metrics.per_batch(tables).reindex(columns=["first_run", *totals, *names])
-    by_run = rows[_single_runs.counted_alone(tables)].astype(float).groupby("first_run")
+    by_run = rows[_single_runs.is_counted_alone(tables)].astype(float).groupby("first_run")
     loads = by_run[totals].sum(min_count=1).join(by_run[names].mean())
     loads = loads.reindex(runs["run"].astype(float)).set_axis(runs.index)
     return pd.concat([runs, loads.drop(columns=runs.columns, errors="ignore")], axis=1)
@@ -131,7 +131,7 @@ class _Stored:
         from testbed.reports import figures
 
         with _reword_errors():
-            return figures.names(self._tables(), self._verdicts())
+            return figures.list_figure_names(self._tables(), self._verdicts())
 
     def plot(
         self,
@@ -176,14 +176,20 @@ class _Stored:
                     "size", size, 'give "column" or "page", and no ax'
                 )
             pairs = _check_plot_labels(labels)
-            random = redraw.random_settings([each.run_dir for each in (self, *others)])
+            random = redraw.find_random_settings([each.run_dir for each in (self, *others)])
             view = plots.View(x or "", metrics, hue or "", col or "", random, labels=pairs)
             tables = [table for each in (self, *others) for table in each._tables()]
             names = view.plots([name] if name else [])
             if "overview" in names:
                 redraw.refuse_validation(self.run_dir)
-            names = names or (others and figures.names(tables, self._verdicts())) or self.plots
-            return figures.first(names, tables, ax, lambda: self.plots, view, size or "")
+            names = (
+                names
+                or (others and figures.list_figure_names(tables, self._verdicts()))
+                or self.plots
+            )
+            return figures.draw_first_fitting(
+                names, tables, ax, lambda: self.plots, view, size or ""
+            )
 
     def _render_main_plot(self) -> bytes | None:
         """Returns the main plot as PNG, or None if there is no plot."""
@@ -191,8 +197,10 @@ class _Stored:
 
         drawn = {path.stem: path for path in (self.run_dir / "plots").glob("*.png")}
         if drawn:
-            return drawn[figures.ranked(drawn, self._tables(), self._verdicts())[0]].read_bytes()
-        return figures.png(self.plot()) if self.plots else None
+            return drawn[
+                figures.sort_plot_names(drawn, self._tables(), self._verdicts())[0]
+            ].read_bytes()
+        return figures.render_png(self.plot()) if self.plots else None
 
 
 class _Judged(_Stored):
@@ -212,7 +220,7 @@ class _Judged(_Stored):
 
         with _spelling.in_python():
             return {
-                f"{each.id} {each.own}".strip(): _claim_lines.document(each)
+                f"{each.id} {each.own}".strip(): _claim_lines.make_json_entry(each)
                 for each in _registry.standings(self.verdicts)
             }
 
@@ -221,7 +229,7 @@ class _Judged(_Stored):
         """`verdicts` as a table: a row for each part of a claim under one set of conditions."""
         from testbed.reports import frames
 
-        table = frames.verdicts(self.verdicts)
+        table = frames.make_verdicts_frame(self.verdicts)
         return table.assign(reasons=_reword_for_python(table["reasons"]))
 
 
@@ -278,7 +286,7 @@ class Result(_Judged):
         `_sd`, `_low` and `_high` (95% interval). A time is NaN if some run never reached a host."""
         from testbed.reports import frames
 
-        cells = frames.cells(self.summary)
+        cells = frames.make_cells_frame(self.summary)
         variants = self.tables.manifest.get("script", {}).get("variants")
         if variants and "variant" not in cells:
             cells["variant"] = [variants[row["cell"]] for row in self.summary]
@@ -318,7 +326,7 @@ class Result(_Judged):
         """A row for each cell and router: its packets and bytes, a round and in all."""
         from testbed.analysis.queries import loads
 
-        return loads.routers(self.tables)
+        return loads.tabulate_routers(self.tables)
 
     @property
     def links(self) -> pd.DataFrame:
@@ -326,7 +334,7 @@ class Result(_Judged):
         routers: its packets and bytes."""
         from testbed.analysis.queries import loads
 
-        return loads.links(self.tables)
+        return loads.tabulate_links(self.tables)
 
     @property
     def access_links(self) -> pd.DataFrame:
@@ -334,7 +342,7 @@ class Result(_Judged):
         reached it."""
         from testbed.analysis.queries import loads
 
-        return loads.access_links(self.tables)
+        return loads.tabulate_access_links(self.tables)
 
     def show(self, *, details: bool = False) -> None:
         """Prints the answer, the table, the verdicts and the paths, as `testbed run` does.
@@ -347,13 +355,15 @@ class Result(_Judged):
 
         manifest, health = self.tables.manifest, dict(self.tables.health)
         drawn = {path.stem: path for path in (self.run_dir / "plots").glob("*.png")}
-        ranked = figures.ranked(drawn, self._tables(), self.verdicts) if drawn else []
+        ranked = figures.sort_plot_names(drawn, self._tables(), self.verdicts) if drawn else []
         script, verdicts, notes = manifest.get("script"), self.verdicts, [*self.notes]
         if script and script.get("claims") is None:  # the save chose its claims by itself
             undecided = wording.undecided_claims(verdicts)
             decided = [row for row in verdicts if row.claim not in (*undecided, BOUND)]
             if decided and script.get("shows_open"):
-                notes.append(f"{wording.sum_up(decided)} `testbed report` shows the verdicts.")
+                notes.append(
+                    f"{wording.summarize_claims(decided)} `testbed report` shows the verdicts."
+                )
             verdicts = [row for row in verdicts if row.claim == BOUND]
         details = details or bool(script and script.get("claims"))  # it has asked for verdicts
         outcome = Outcome(
@@ -364,7 +374,7 @@ class Result(_Judged):
             summary=self._rows,
             verdicts=verdicts,
             plots={name: drawn[name] for name in ranked},
-            notes=tuple(_reword_for_python(notes if details else _long_note.shorten(notes))),
+            notes=tuple(_reword_for_python(notes if details else _long_note.shorten_notes(notes))),
             details=details,
             shows_open=bool(manifest.get("script", {}).get("shows_open")),
         )
@@ -372,10 +382,10 @@ class Result(_Judged):
             outcome.show()
 
     def _collect_remarks(self) -> list[str]:
-        from testbed.reports.text_tables import health_remarks
+        from testbed.reports.text_tables import list_health_remarks
 
         reasons = (f"not healthy: {reason}" for reason in self.tables.health["reasons"])
-        return _reword_for_python([*reasons, *health_remarks(self.tables.health), *self.notes])
+        return _reword_for_python([*reasons, *list_health_remarks(self.tables.health), *self.notes])
 
     def __repr__(self) -> str:
         size = (
@@ -389,7 +399,7 @@ class Result(_Judged):
     def _repr_html_(self) -> str:
         from testbed.reports.html import notebook
 
-        return notebook.experiment(
+        return notebook.render_experiment(
             self.headline,
             self._rows,
             self.verdicts,
@@ -412,7 +422,7 @@ class Validation(_Judged):
         """How many claims hold, are refuted, or stay open."""
         from testbed.analysis.summaries import headline
 
-        return headline.of([], self.verdicts)
+        return headline.make_headline([], self.verdicts)
 
     @cached_property
     def experiments(self) -> list[Result]:
@@ -420,7 +430,7 @@ class Validation(_Judged):
         from testbed.reports import redraw
 
         with _reword_errors():
-            return [*map(_read_experiment, redraw.judged(self.run_dir))]
+            return [*map(_read_experiment, redraw.list_judged_directories(self.run_dir))]
 
     def _tables(self) -> list[RunTables]:
         return [each.tables for each in self.experiments]
@@ -432,7 +442,9 @@ class Validation(_Judged):
         from testbed.reports.html import notebook
 
         remarks = _reword_for_python(self.notes)
-        return notebook.validation(self.headline, self.verdicts, remarks, self._render_main_plot())
+        return notebook.render_validation(
+            self.headline, self.verdicts, remarks, self._render_main_plot()
+        )
 
 
 @dataclass(frozen=True, repr=False)
@@ -481,7 +493,7 @@ class Sweep(_Stored):
         """`Result.cells` of all trials, with the number of the trial and the varied settings."""
         from testbed.reports import frames
 
-        return frames.cells([*self._rows()])
+        return frames.make_cells_frame([*self._rows()])
 
     def __repr__(self) -> str:
         answer = _shorten_headline(self.headline)
@@ -550,11 +562,13 @@ def read_result(folder: Path, notes: Sequence[str] = ()) -> Result | Validation 
 
     if (folder / run_directory.SWEEP).is_file():
         return _read_sweep(folder, notes)
-    if redraw.judged(folder) == [folder]:
+    if redraw.list_judged_directories(folder) == [folder]:
         return _read_experiment(folder, notes)
-    health = schema_checks.document(folder / "health.json")
-    schema_checks.health(health, folder / "health.json")
-    notes = notes or _clock_lines.of_validation(schema_checks.document(folder / "manifest.json"))
+    health = schema_checks.read_document(folder / "health.json")
+    schema_checks.check_health(health, folder / "health.json")
+    notes = notes or _clock_lines.get_validation_notes(
+        schema_checks.read_document(folder / "manifest.json")
+    )
     return Validation(folder, _read_verdicts(folder), (*_list_health_problems([health]), *notes))
 
 
@@ -566,14 +580,18 @@ def _read_experiment(
     from testbed.reports import _clock_lines
 
     tables = run_directory.load(folder)
-    tables = tables if metrics is None else _chosen.with_choice(tables, metrics)
+    tables = tables if metrics is None else _chosen.with_chosen_metrics(tables, metrics)
     notes = notes or (
-        *_clock_lines.of_runs([tables]),
-        *_saves.describe(tables),
+        *_clock_lines.describe_runs([tables]),
+        *_saves.describe_saves(tables),
         *_fault_line.describe_runs([tables]),
     )
     return Result(
-        folder, tables, _read_verdicts(folder), [*map(dict, cell_summary.rows(tables))], notes
+        folder,
+        tables,
+        _read_verdicts(folder),
+        [*map(dict, cell_summary.summarize_cells(tables))],
+        notes,
     )
 
 
@@ -588,11 +606,11 @@ def _read_sweep(folder: Path, notes: Sequence[str]) -> Sweep:
     from testbed.records import run_directory
     from testbed.reports import _clock_lines, _trials
 
-    planned, finished = run_directory.trials(folder)
-    metrics = _trials.chosen_metrics(folder)
+    planned, finished = run_directory.read_trials(folder)
+    metrics = _trials.read_chosen_metrics(folder)
     trials = [_read_experiment(path, metrics=metrics) for _, path in finished]
     tables = [each.tables for each in trials]
-    notes = notes or [*_clock_lines.of_runs(tables), *_fault_line.describe_runs(tables)]
+    notes = notes or [*_clock_lines.describe_runs(tables), *_fault_line.describe_runs(tables)]
     if len(trials) < planned:
         notes = (f"unfinished: {len(trials)} of {planned} trials are complete", *notes)
     unhealthy = _list_health_problems(each.tables.health for each in trials)

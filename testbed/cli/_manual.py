@@ -16,7 +16,7 @@ import click
 
 from testbed.cli import app
 from testbed.reports.docs import catalogs, claims, interfaces, protocols
-from testbed.reports.docs.markdown import REFERENCE, head, table
+from testbed.reports.docs.markdown import REFERENCE, format_header, format_table
 
 _KEPT = "<!-- `make docs` keeps the rest of this page. Edit it here. -->"
 
@@ -38,8 +38,8 @@ def render_pages() -> dict[str, str]:
     """Returns the text of each generated page by its file name, except the claims and their
     verdicts."""
     generated = {
-        **catalogs.pages(),
-        "protocols.md": protocols.page(),
+        **catalogs.make_pages(),
+        "protocols.md": protocols.make_page(),
         "commands.md": _render_commands_page(),
         "python.md": _render_python_page(),
         "protocol-interface.md": _render_protocol_page(),
@@ -60,13 +60,13 @@ def _render_commands_page() -> str:
         + "".join(line for each in group for line in _render_command(each, "testbed"))
         for heading, group in app.GROUPS.items()
     )
-    return f"""{head("Commands", "testbed/cli/")}
+    return f"""{format_header("Commands", "testbed/cli/")}
 `testbed COMMAND --help` prints the same texts. `eval "$(_TESTBED_COMPLETE=bash_source testbed)"`
 completes commands and names in bash; other shells take `zsh_source` or `fish_source`.
 
 {groups}## Exit statuses
 
-{table(("Status", "Meaning"), _STATUSES.items())}
+{format_table(("Status", "Meaning"), _STATUSES.items())}
 [Statistics](../internals/statistics.md#when-a-claim-holds) has the status of each standing.
 With `--registered`, the status of `validate` is 0 if every verdict is the one that the claim
 expects. All shipped claims expect to hold.
@@ -83,7 +83,7 @@ def _render_command(command: click.Command, above: str) -> Iterator[str]:
         each.get_help_record(context) for each in command.params if isinstance(each, click.Option)
     )
     if options := [(f"`{flags.replace('|', ',')}`", text) for flags, text in filter(None, records)]:
-        yield table(("Option", "Meaning"), options) + "\n"
+        yield format_table(("Option", "Meaning"), options) + "\n"
     for each in getattr(command, "commands", {}).values():
         yield from _render_command(each, name)
 
@@ -92,27 +92,27 @@ def _render_python_page() -> str:
     testbed, emulator, topologies = map(
         import_module, ("testbed", "testbed.emulator", "topologies")
     )
-    return f"""{head("Python interface", "the docstrings of the public names")}
+    return f"""{format_header("Python interface", "the docstrings of the public names")}
 Later versions keep these names, and those of the [protocol interface](protocol-interface.md).
 
 ## Experiments and results
 
-{interfaces.section(testbed)}
+{interfaces.document_module(testbed)}
 ## Networks as data
 
-{interfaces.section(topologies)}
+{interfaces.document_module(topologies)}
 ## Mininet's classes
 
 They have Mininet's methods, with
 [some differences](limitations.md#what-differs-from-mininet).
 
-{interfaces.section(emulator, members=False)}"""
+{interfaces.document_module(emulator, members=False)}"""
 
 
 def _render_protocol_page() -> str:
     api, options = map(import_module, ("agents.api", "agents.options"))
     first = ["Protocol", "Message", "View"]
-    return f"""{head("Protocol interface", "agents/api.py and agents/options.py")}
+    return f"""{format_header("Protocol interface", "agents/api.py and agents/options.py")}
 The [tutorial](../tutorial.md#6-your-own-protocol) has a whole protocol.
 
 {inspect.getdoc(api)}
@@ -127,11 +127,11 @@ that sends zeros in their place, and only by that warning.
 
 ## Protocols and messages
 
-{interfaces.section(api, first)}
-{interfaces.section(options, ["option"])}
+{interfaces.document_module(api, first)}
+{interfaces.document_module(options, ["option"])}
 ## Actions and other names
 
-{interfaces.section(api, [name for name in api.__all__ if name not in first])}"""
+{interfaces.document_module(api, [name for name in api.__all__ if name not in first])}"""
 
 
 def main(arguments: Sequence[str]) -> int:

@@ -80,7 +80,7 @@ class Commands(click.Group):
         from testbed.runner import _lost_interrupts, _plugin_exit
 
         # Not around `cli.main`, where click itself exits after a completion or a closed pipe.
-        with _plugin_exit.as_error(), _lost_interrupts.raise_again():
+        with _plugin_exit.convert_exit_to_error(), _lost_interrupts.reraise_lost_interrupts():
             return super().invoke(ctx)
 
     def resolve_command(

@@ -43,7 +43,7 @@ def in_lab(work: Callable[[], int], runs: Path | None = None, *, kept: str = "")
     from testbed.runner import _plugin_exit
 
     started_s = time.time()
-    status = lab.run(lambda: catch_user_errors(_plugin_exit.as_error()(work)))
+    status = lab.run(lambda: catch_user_errors(_plugin_exit.convert_exit_to_error()(work)))
     if status not in KILLED:
         return status
     message = (
@@ -58,8 +58,8 @@ def _describe_surviving_results(experiment_folder: Path, started_s: float) -> st
     none. Results older than `started_s`, the start of that command, are ignored."""
     from testbed.records import unfinished
 
-    for path in unfinished.newest_first(experiment_folder):
-        with unfinished.may_end(path):
+    for path in unfinished.list_newest_first(experiment_folder):
+        with unfinished.ignore_errors_if_ended(path):
             if any(file.stat().st_mtime >= started_s for file in path.iterdir()):
                 return unfinished.resume_hint(path)
     complete_runs = [path.parent for path in experiment_folder.glob("[0-9]*/manifest.json")]
@@ -130,7 +130,9 @@ def _conclude_validation(
     from testbed.reports import junit as report
 
     rows = (
-        [*map(_standing.against_expectation, outcome.verdicts)] if registered else outcome.verdicts
+        [*map(_standing.invert_expected_refutation, outcome.verdicts)]
+        if registered
+        else outcome.verdicts
     )
     standings = _registry.standings(rows)
     claim_statuses = _standing.exit_statuses(standings, named=named)
@@ -143,7 +145,7 @@ def _conclude_validation(
         report.write(
             junit, outcome, verdict_statuses, claims=[*zip(standings, claim_statuses, strict=True)]
         )
-    return _standing.worst(claim_statuses)
+    return _standing.choose_worst_status(claim_statuses)
 
 
 def exit_code(verdicts: Sequence[Any], *, registered: bool) -> int:
@@ -207,7 +209,7 @@ def catch_user_errors(work: Callable[[], Any]) -> int:
     except (OSError, MemoryError) as error:
         from testbed.records import atomic_files
 
-        if text := atomic_files.shortage(error):
+        if text := atomic_files.describe_shortage(error):
             return say(_add_notes(text, error), 1)
         raise
 

@@ -39,7 +39,7 @@ def names_of(kind: str) -> Complete:
 
         return [
             CompletionItem(name, help=entry["about"])
-            for entry in plugin_index.entries(kind)
+            for entry in plugin_index.list_entries(kind)
             for name in {entry["name"], entry.get("id", entry["name"])}  # a claim has a number, too
             if name.startswith(typed)
         ]

@@ -91,7 +91,7 @@ def is_build(found: Any) -> bool:
 
 
 @contextmanager
-def own_modules(path: Path) -> Iterator[None]:
+def prefer_local_modules(path: Path) -> Iterator[None]:
     """Lets modules beside the file, such as a `topologies.py`, win over our packages."""
     source, own = path.read_bytes(), {}
     for name, ours in _PACKAGES.items():
@@ -149,7 +149,7 @@ def _list_frames(error: BaseException) -> list[FrameSummary]:
     return frames
 
 
-def describe(error: BaseException, path: Path) -> str:
+def describe_error(error: BaseException, path: Path) -> str:
     """Returns an error of a user's file as one line, such as `star.py: line 9: NameError: name
     'router' is not defined`."""
     where, words = locate_in_script(_list_frames(error), path), str(error)

@@ -117,7 +117,7 @@ def of_kernel() -> list[Check]:
             _run_check(
                 f"sch_{kind}",
                 "TCLink bandwidth",
-                partial(self_test.program, f"tc qdisc replace dev lo root {options}"),
+                partial(self_test.run_command, f"tc qdisc replace dev lo root {options}"),
                 MODULE(f"sch_{kind}"),
                 cost="Mininet's TCLink(bw=...)",
             )
@@ -135,7 +135,7 @@ def _check_shaping_backends() -> list[Check]:
 
     problems = {}
     for backend in backend_choice.BACKENDS:
-        problem, _ = split_remedy(backend_choice.probed(backend) or "")
+        problem, _ = split_remedy(backend_choice.probe_backend(backend) or "")
         problems[backend.name] = problem and f"{backend.name}: {problem}"
     delaying = [backend.name for backend in backend_choice.BACKENDS if "delay_ms" in backend.can]
 

@@ -47,7 +47,7 @@ class FileTopology:
 def find(name: str) -> Callable[..., Graph]:
     """Returns the `build` function of the topology file at the path `name`. Raises GraphError."""
     path = _resolve_path(name)
-    return _read(path, path.stat().st_mtime_ns, catalog.reading(str(path)))
+    return _read(path, path.stat().st_mtime_ns, catalog.get_cache_version(str(path)))
 
 
 def source_of(topo: Any) -> tuple[str, str] | None:
@@ -69,7 +69,7 @@ def _resolve_path(name: str) -> Path:
     return path
 
 
-def script(name: str) -> Path | None:
+def find_mininet_script(name: str) -> Path | None:
     """Returns the path of a file that was written for Mininet; None if it uses `@topology`."""
     path = _resolve_path(name)
     source = path.read_bytes()
@@ -97,7 +97,7 @@ def _read(path: Path, _changed_ns: int, _reading: int) -> Callable[..., Graph]:
     _opened_files.start()
     _opened_files.forget(path)
     _opened_files.watch(path)
-    if script(str(path)) and (topology := script_topology.examine(path)):
+    if find_mininet_script(str(path)) and (topology := script_topology.examine(path)):
         return topology
     parameters = partial(_read_parameters, path)
     return FileTopology(path, _without_lab.call_isolated(parameters, parameters), False)
@@ -114,7 +114,7 @@ def _build_graph(path: Path, values: Mapping[str, Any]) -> Graph:
     except GraphError:
         raise
     except (Exception, SystemExit) as error:
-        raise GraphError(_script_files.describe(error, path)) from error
+        raise GraphError(_script_files.describe_error(error, path)) from error
 
 
 def _load_build(path: Path) -> Callable[..., Graph]:
@@ -124,7 +124,7 @@ def _load_build(path: Path) -> Callable[..., Graph]:
     try:
         build = _script_files.execute(path, ModuleType(f"topology_file.{path.stem}")).get("build")
     except (Exception, SystemExit) as error:
-        raise GraphError(_script_files.describe(error, path)) from error
+        raise GraphError(_script_files.describe_error(error, path)) from error
     if not _script_files.is_build(build):
         raise GraphError(f"{path.name}: no topology; define a function `build` with @topology")
     return build  # type: ignore[return-value]

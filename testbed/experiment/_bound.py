@@ -83,7 +83,7 @@ def list_limits(bound: Bound) -> list[tuple[str, float]]:
     return [(word, limit) for word, limit in limits if limit is not None]
 
 
-def is_number(bound: Bound) -> bool:
+def has_numeric_limit(bound: Bound) -> bool:
     """Returns whether the bound is a fixed number, and not a growth law or a factor of a
     baseline."""
     return not (bound.grows or bound.baseline)
@@ -95,7 +95,7 @@ def count_needed_runs(bound: Bound) -> int:
     return 0 if bound.of_mean else math.ceil(math.log(_ALPHA) / math.log(bound.share))
 
 
-def format_typed(bound: Bound) -> str:
+def format_expect_argument(bound: Bound) -> str:
     """Returns the claim as `--expect` takes it. Of two limits, it has only the upper one."""
     if bound.grows:
         return str(bound)

@@ -49,7 +49,7 @@ def resolve_auto_round(cells: Sequence[Cell], bounds: Sequence[Bound]) -> tuple[
 def _has_times_in_seconds(cell: Cell) -> bool:
     """Whether a delay, a rate or a wait takes more rounds if the rounds are shorter."""
     waits = cell.run.check_ms or cell.run.sending_s()
-    return bool(waits or _effects.any_has(cell.graph().impairments(), "delays", "throttles"))
+    return bool(waits or _effects.any_has_effect(cell.graph().impairments(), "delays", "throttles"))
 
 
 def fit_metrics(bounds: Sequence[Bound], cells: Sequence[Cell]) -> tuple[Bound, ...]:

@@ -31,7 +31,7 @@ def add_fault(source: str, tables: list[dict[str, Any]], values: Sequence[Any]) 
         tables.append({"kind": "kill", "at_round": 0, "nodes": shares, "source": "excluded"})
 
 
-def find(faults: Sequence[Fault]) -> Fault:
+def find_fault(faults: Sequence[Fault]) -> Fault:
     """Returns the kill fault that `dead_ratio` stands for. The cell's ratio must be above 0."""
     return next(fault for fault in faults if _kills_a_share(asdict(fault)))
 
@@ -39,11 +39,11 @@ def find(faults: Sequence[Fault]) -> Fault:
 def split_dead_ratio(faults: tuple[Fault, ...]) -> tuple[float, tuple[Fault, ...]]:
     """Returns a cell's `dead_ratio` and its faults, given the faults after `add_fault`. For a ratio
     of 0, the setting's fault is dropped."""
-    share = cast(float, find(faults).nodes)
-    return share, faults if share else list_others(faults, share)
+    share = cast(float, find_fault(faults).nodes)
+    return share, faults if share else list_other_faults(faults, share)
 
 
-def list_others(faults: Sequence[Fault], dead_ratio: float | None) -> tuple[Fault, ...]:
+def list_other_faults(faults: Sequence[Fault], dead_ratio: float | None) -> tuple[Fault, ...]:
     """Returns the faults except the one that `dead_ratio` stands for. Stored results may have that
     fault even for a ratio of 0."""
     own = next((f for f in faults if f.nodes == dead_ratio and _kills_a_share(asdict(f))), None)
@@ -57,7 +57,7 @@ def name_setting_in_errors(faults: Sequence[Fault], dead_ratio: float | None) ->
     try:
         yield
     except UsageError as error:
-        if not dead_ratio or str(find(faults)) not in str(error):
+        if not dead_ratio or str(find_fault(faults)) not in str(error):
             raise
         raise UsageError(f"{KEY} = {dead_ratio:g}: {error}") from error
 

@@ -30,7 +30,7 @@ _LARGER_SIZES = [2**power for power in range(2, 11)]
 
 
 def has_own_size(topology: str) -> bool:
-    return getattr(catalog.builder(topology), "fixed", False)
+    return getattr(catalog.find_builder(topology), "fixed", False)
 
 
 def is_left_to_default(tables: Document, key: str, values: Mapping[str, Any]) -> bool:
@@ -96,7 +96,7 @@ def choose_sizes(
     """Returns the numbers of nodes for one point of the grid. Default sizes that are too small for
     the user's settings are dropped or replaced."""
     listed = as_list(tables.grid.get("nodes", Grid().nodes))
-    if "nodes" not in tables.grid and (own := catalog.own_size(topology, parameters)):
+    if "nodes" not in tables.grid and (own := catalog.find_fixed_size(topology, parameters)):
         return [own]
     if "nodes" in tables.grid and not (tables.is_default("nodes") and tables.chosen):
         return listed
@@ -139,7 +139,9 @@ def _find_fault_error(tables: Document, fault_sets: Sequence[Sequence[Fault]], n
                 each for each in (fault.nodes, *(fault.sets or ())) if isinstance(each, float)
             )
             if any(0 < share * nodes < 1 - 1e-9 for share in shares):
-                is_setting = _dead_hosts.KEY in tables.grid and fault is _dead_hosts.find(faults)
+                is_setting = _dead_hosts.KEY in tables.grid and fault is _dead_hosts.find_fault(
+                    faults
+                )
                 cause = f"{_dead_hosts.KEY} = {fault.nodes}" if is_setting else f"the fault {fault}"
                 return f"{cause}, which is none of {nodes} hosts"
     return ""
@@ -165,7 +167,7 @@ def lower_default_options(tables: Document, grid: Grid, values: dict[str, Any]) 
     if not (has_own_size(grid.topology) or _find_protocol_error(grid.protocol, values, grid.nodes)):
         return values
     lowered, others = dict(values), grid.nodes - 1
-    for info in experiment_file.describe_owner("protocol", grid.protocol):
+    for info in experiment_file.describe_options("protocol", grid.protocol):
         value = values.get(info.name, info.default)
         is_count = info.name in ("fan_out", "neighbours") and type(value) is int
         if is_count and value > others and is_left_to_default(tables, info.name, values):

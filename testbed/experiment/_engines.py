@@ -55,7 +55,9 @@ def check_engine(cells: Sequence[Cell], engine: str) -> None:
     """Checks that `engine` honours the changed `[run]` settings of each protocol's cell. It is
     "hosts" or an engine of `testbed simulate`. Raises `UsageError`."""
     subject = (
-        ENGINE_DESCRIPTIONS[engine] if engine == "hosts" else _spelling.option("engine", engine)
+        ENGINE_DESCRIPTIONS[engine]
+        if engine == "hosts"
+        else _spelling.spell_option("engine", engine)
     )
     kind = "rounds" if engine == "counts" else engine
     _refuse_or_warn(
@@ -76,10 +78,10 @@ def _refuse_or_warn(unhonoured: Iterable[tuple[str, str, Cell, OptionInfo]]) -> 
         engines = [ENGINE_DESCRIPTIONS[each] for each in info.honoured_by] or ["no engine"]
         where = f"it is only for {_spelling.join_words(engines)}"
         if info.name not in _TOLERATED[engine]:
-            default = _spelling.setting(info.name, info.default)
+            default = _spelling.spell_setting(info.name, info.default)
             remedy = f"write {default}" if info.default else "leave it out"
             if engine == "rounds" and "event" in info.honoured_by:
-                remedy += f", or choose {_spelling.option('engine', 'event')}"
+                remedy += f", or choose {_spelling.spell_option('engine', 'event')}"
             raise UsageError(f"{subject}: {setting} cannot take effect, because {where}; {remedy}")
         remarks[subject, info.name] = f"warning: {subject}: {setting} is unused, because {where}"
     for remark in remarks.values():

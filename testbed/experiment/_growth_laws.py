@@ -64,7 +64,7 @@ def read(text: str, place: str) -> str:
     )
 
 
-def space_out(sizes: Collection[int]) -> list[int]:
+def drop_close_sizes(sizes: Collection[int]) -> list[int]:
     """Returns the sizes that are at least a factor of `_MIN_STEP` apart, in ascending order. Of two
     close sizes, the larger is kept."""
     spaced: list[int] = []
@@ -74,17 +74,17 @@ def space_out(sizes: Collection[int]) -> list[int]:
     return spaced
 
 
-def describe_lack(sizes: Collection[int]) -> str:
+def explain_too_few_sizes(sizes: Collection[int]) -> str:
     """Returns why these group sizes allow no verdict on a growth law; "" if they do."""
     if len(sizes) < MIN_SIZES or max(sizes) < MIN_SPAN * min(sizes):
         return f"a verdict needs {MIN_SIZES} sizes, the largest {MIN_SPAN} times the smallest"
-    if len(space_out(sizes)) < _MIN_SPACED:
+    if len(drop_close_sizes(sizes)) < _MIN_SPACED:
         return f"a verdict needs {_MIN_SPACED} sizes that are a factor of {_MIN_STEP} or more apart"
     return ""
 
 
 def lacks_sizes(sizes: Collection[int]) -> bool:
-    return bool(describe_lack(sizes))
+    return bool(explain_too_few_sizes(sizes))
 
 
 def complete_sizes(sizes: Collection[int], law: str) -> list[int]:
@@ -95,7 +95,7 @@ def complete_sizes(sizes: Collection[int], law: str) -> list[int]:
         found.add(2 * max(found))
     while lacks_sizes(found):
         gaps = [2 * n for n in found if 4 * n <= min((m for m in found if m > n), default=0)]
-        if gaps and len(space_out(found)) < MIN_SIZES:
+        if gaps and len(drop_close_sizes(found)) < MIN_SIZES:
             found.add(min(gaps))
         else:
             found.add(min(found) // 2 if min(found) >= 16 else 2 * max(found))

@@ -30,7 +30,7 @@ def is_output(name: str) -> bool:
     return parts[:1] == ("results",) or "__pycache__" in parts
 
 
-def list_folder(folder: str | Path, pattern: str) -> Listing:
+def fingerprint_folder(folder: str | Path, pattern: str) -> Listing:
     """Returns the count and the hash of the names in a folder that match the pattern. A missing
     folder counts as empty."""
     matches = glob.glob(pattern, root_dir=folder, recursive=True)

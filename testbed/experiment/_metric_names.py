@@ -18,11 +18,11 @@ _SYNONYMS |= {"s": "second", "sec": "second", "datagram": "packet", "msg": "mess
 _FILLERS = ("the", "live", "remaining")
 
 
-def check(typed: Sequence[str], place: str = "") -> tuple[str, ...]:
+def parse_names(typed: Sequence[str], place: str = "") -> tuple[str, ...]:
     """Returns the metric names in the typed texts, each once. A text may have several names with
     commas between them. Raises `UsageError` for an unknown name; `place` begins its message."""
     names = tuple(dict.fromkeys(name.strip() for text in typed for name in text.split(",")))
-    known = [entry["name"] for entry in plugin_index.entries("metrics")] if names else []
+    known = [entry["name"] for entry in plugin_index.list_entries("metrics")] if names else []
     for name in names:
         if name not in known:
             raise UsageError(f"{place}unknown metric {name!r}; {suggest_names(name, known)}")
@@ -31,7 +31,7 @@ def check(typed: Sequence[str], place: str = "") -> tuple[str, ...]:
 
 def read_declarations() -> dict[str, dict[str, Any]]:
     """Returns the arguments of each metric's `@metric`, by the metric's name."""
-    return {entry["name"]: entry for entry in plugin_index.entries("metrics")}
+    return {entry["name"]: entry for entry in plugin_index.list_entries("metrics")}
 
 
 def read_traits(metric: str) -> Traits:

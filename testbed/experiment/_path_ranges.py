@@ -24,12 +24,12 @@ class Quantity(NamedTuple):
     """Of two links, as numbers or arrays."""
 
 
-DELAY_MS = Quantity(_effects.fixed_delay_ms, lambda one, other: one + other)
+DELAY_MS = Quantity(_effects.compute_fixed_delay_ms, lambda one, other: one + other)
 LOSS_RATIO = Quantity(lambda link: link.loss_ratio, lambda one, other: one + (1 - one) * other)
 RATE_MBIT = Quantity(lambda link: link.rate_mbit or np.inf, np.minimum)
 
 
-def over_paths(graph: Graph, quantity: Quantity) -> tuple[float, float]:
+def compute_path_range(graph: Graph, quantity: Quantity) -> tuple[float, float]:
     """Returns the minimum and the maximum of a quantity over the paths between all pairs of
     hosts."""
     of_link = quantity.of_link

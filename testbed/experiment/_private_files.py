@@ -17,7 +17,7 @@ UNREADABLE = "others may not read it"
 _SYSTEM = ("/usr/", "/bin/", "/sbin/", "/etc/")
 
 
-def why_private(file: Path, folders: Iterable[Path]) -> str:
+def explain_private(file: Path, folders: Iterable[Path]) -> str:
     """Returns why a file must not be copied; "" if it may be copied from one of the user's
     `folders`. A symbolic link is judged by its own path and by its target."""
     reasons = [_explain_private_in_folder(folder, file) for folder in folders]

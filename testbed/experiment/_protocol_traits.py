@@ -43,7 +43,7 @@ def runs_until_quiet(cell: Cell) -> bool:
     return is_promised or not keeps_sending(protocol, cell)
 
 
-def with_timers(cell: Cell, *, has_bounds: bool = True) -> Cell:
+def attach_timers(cell: Cell, *, has_bounds: bool = True) -> Cell:
     """Returns the cell with its protocol's recurring timers, and a saturated cell also with the
     periods of its sends and its `early_loads`. A shipped protocol is spared the dry run unless the
     length of a run or a bound depends on it."""
@@ -65,7 +65,7 @@ def knows_options(protocol: type[Protocol], hook: str) -> bool:
     return issubclass(protocol.Options, getattr(find_owner(protocol, hook), "Options", object))
 
 
-def forgets(cell: Cell) -> bool:
+def forgets_on_restart(cell: Cell) -> bool:
     """Returns whether a restarted node is known to lack its earlier multicasts. A program may have
     them in its files."""
     if catalog.find(cell.protocol_source):
@@ -78,7 +78,7 @@ def forgets(cell: Cell) -> bool:
 def describe_memory(cells: Iterable[Cell]) -> dict[str, Any]:
     """Returns the manifest's `memory`, so that stored runs are read without the protocols' code."""
     return {
-        name: {"forgets": forgets(cell), "kept_rounds": _get_kept_rounds(cell)}
+        name: {"forgets": forgets_on_restart(cell), "kept_rounds": _get_kept_rounds(cell)}
         for name, cell in {cell.protocol: cell for cell in cells}.items()
     }
 

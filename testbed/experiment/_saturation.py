@@ -20,8 +20,8 @@ from testbed.experiment import _steady_state, _timers
 from testbed.experiment._steady_state import (
     DEFAULT_RUNS,
     LONG_RUN_ROUNDS,
+    compute_default_warm_up,
     compute_longest_delay_s,
-    default_warm_up,
 )
 from testbed.experiment.cells import Cell
 
@@ -112,7 +112,7 @@ def plan_timer_warm_up(cell: Cell) -> int:
     return max((rounds for rounds in needs if rounds <= max_rounds), default=0)
 
 
-def with_runs(cell: Cell, runs: int, periods: int) -> Cell:
+def set_run_plan(cell: Cell, runs: int, periods: int) -> Cell:
     """Returns the cell with `repeats` and `rounds` set so that `plan_runs` gives `runs` runs of
     `periods` rounds."""
     is_divided = periods >= LONG_RUN_ROUNDS or is_steady(cell)
@@ -120,7 +120,7 @@ def with_runs(cell: Cell, runs: int, periods: int) -> Cell:
     return replace(cell, run=replace(cell.run, repeats=runs, rounds=rounds))
 
 
-def min_run_rounds(cell: Cell) -> int:
+def compute_min_run_rounds(cell: Cell) -> int:
     """Returns the fewest rounds that a run of this cell lasts, however many runs there are."""
     return plan_runs(replace(cell, run=replace(cell.run, repeats=cell.run.rounds)), 1)[1]
 
@@ -140,7 +140,7 @@ def extend_rounds(cells: tuple[Cell, ...]) -> tuple[Cell, ...]:
     )
 
 
-def shortest_round_s(cell: Cell) -> float:
+def compute_shortest_round_s(cell: Cell) -> float:
     """Returns the shortest round that hosts may choose, so that the warm-up still covers the
     longest delay and the start of the timers."""
     if any(timer.warm_up_s and not timer.round_s for timer in cell.timers):
@@ -153,7 +153,10 @@ def extend_warm_up(cells: tuple[Cell, ...]) -> tuple[Cell, ...]:
     """Returns the cells, with each saturated cell's warm-up set to cover the network's delay and
     the start of its timers."""
     cells = tuple(
-        replace(cell, run=replace(cell.run, warmup_rounds=default_warm_up(cell.graph(), cell.run)))
+        replace(
+            cell,
+            run=replace(cell.run, warmup_rounds=compute_default_warm_up(cell.graph(), cell.run)),
+        )
         if cell.run.kind == "saturated"
         else cell
         for cell in cells

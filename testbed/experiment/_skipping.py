@@ -29,25 +29,25 @@ _LIMITS = ("rate_mbit", "queue_packets")
 """The fields of links that hosts can leave out."""
 
 
-def skips(cell: Cell) -> bool:
+def uses_skip_clock(cell: Cell) -> bool:
     return cell.run.clock == "skip"
 
 
-def with_clock(cell: Cell, clock: str) -> Cell:
+def replace_clock(cell: Cell, clock: str) -> Cell:
     return replace(cell, run=replace(cell.run, clock=clock))
 
 
-def limits(cell: Cell) -> list[str]:
+def list_link_limits(cell: Cell) -> list[str]:
     """Returns the rate and queue limits that the cell's links have, named as the user wrote
     them."""
     return [
-        _spelling.link_field(name, cell.parameters)
+        _spelling.spell_link_field(name, cell.parameters)
         for name in _LIMITS
         if any(getattr(link, name) for link in cell.graph().impairments())
     ]
 
 
-def obstacle(cell: Cell, *, without_limits: bool = False) -> str:
+def find_real_time_need(cell: Cell, *, without_limits: bool = False) -> str:
     """Returns the feature of a cell that needs real time, such as "a link with rate_mbit"; "" if
     none. With `without_limits`, rates and queue limits do not count, which only a user may ask
     for."""
@@ -60,8 +60,8 @@ def obstacle(cell: Cell, *, without_limits: bool = False) -> str:
         return f"payload_bytes = {run.payload_bytes} (over {MAX_SMALL:,})"
     graph = cell.graph()
     links = set(graph.impairments())
-    if not without_limits and limits(cell):
-        return f"a link with {limits(cell)[0]}"
+    if not without_limits and list_link_limits(cell):
+        return f"a link with {list_link_limits(cell)[0]}"
     for name in (name for name in _effects.FIELDS if name not in (*_tickets.SUPPORTED, *_LIMITS)):
         if any(getattr(link, name) != getattr(PERFECT, name) for link in links):
             return f"a link with {name}"
@@ -73,18 +73,22 @@ def obstacle(cell: Cell, *, without_limits: bool = False) -> str:
             return f"the fault `{fault}`"
     if catalog.load(cell.protocol_source).protocol.GROUPS:
         multicast = f"the IP multicast of {cell.protocol}"
-        if not graph.follows_tree and _effects.any_has(links, "delays"):
+        if not graph.follows_tree and _effects.any_has_effect(links, "delays"):
             return f"{multicast} with delays on a network with cycles"
         if graph.nodes > _tickets.HOST_SEEDS and any(h.receive.loss_ratio for h in graph.hosts):
             return f"{multicast} with loss at over {_tickets.HOST_SEEDS} hosts"
     return ""
 
 
-def check(cells: Iterable[Cell], *, pcap: bool = False) -> None:
+def check_cells(cells: Iterable[Cell], *, pcap: bool = False) -> None:
     """Raises `UsageError` for a cell that has `clock = "skip"` but needs real time."""
-    for cell in filter(skips, cells):
-        if why := _spelling.option("pcap", True) if pcap else obstacle(cell, without_limits=True):
+    for cell in filter(uses_skip_clock, cells):
+        if (
+            why := _spelling.spell_option("pcap", True)
+            if pcap
+            else find_real_time_need(cell, without_limits=True)
+        ):
             raise UsageError(
                 f"clock = skip: {why} needs real time; leave that out, or write "
-                f"{_spelling.setting('clock', 'real')}"
+                f"{_spelling.spell_setting('clock', 'real')}"
             )

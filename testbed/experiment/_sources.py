@@ -26,9 +26,9 @@ from testbed.experiment import _listings, experiment_file
 from testbed.experiment._private_files import (
     HIDDEN,
     OUTSIDE,
+    explain_private,
     find_environment,
     is_user_file,
-    why_private,
 )
 from testbed.experiment.files import text
 from testbed.experiment.programs import _program_files, _user_modules, catalog
@@ -124,7 +124,7 @@ class Sources:
             name = names[path] = path.relative_to(root).as_posix() if has_place else str(path)
             group.names[path.resolve()] = name
             if reason := private.get(path) or ("" if has_place else OUTSIDE):
-                group.left_out[name], group.reasons[name] = file_digest(path), reason
+                group.left_out[name], group.reasons[name] = hash_file(path), reason
             else:
                 group.contents[name] = _intern_bytes(path.read_bytes())
                 group.modes[name] = path.stat().st_mode & 0o777
@@ -219,7 +219,9 @@ class Sources:
                 if only_with_data or os.path.isabs(name) or folder in homes | written | made:
                     patterns = _listings.choose_patterns(folder.resolve(), access.pattern, data)
                 for pattern in patterns:
-                    self.listed[str(Path(name, pattern))] = _listings.list_folder(folder, pattern)
+                    self.listed[str(Path(name, pattern))] = _listings.fingerprint_folder(
+                        folder, pattern
+                    )
 
     def _name_folder(self, reader: Path, access: _opened_files.Access) -> str:
         """Returns a folder's path among the copies, or its absolute path if it lies outside
@@ -264,7 +266,7 @@ class Sources:
         key, _, typed = (part.strip() for part in setting.partition("="))
         if owned := re.fullmatch(r"(protocol|topology)\.(.+)\.(\w+)", key):
             key = f"{owned[1]}.{self.relocate(owned[2])}.{owned[3]}"
-        value = experiment_file.from_text(typed)
+        value = experiment_file.parse_value(typed)
         if isinstance(value, str):
             moved = self.relocate(value)
             return f"{key}={typed if moved == value else moved}"
@@ -302,7 +304,7 @@ class Sources:
         original = text.read(file)
         if (rewritten := _QUOTED.sub(rewrite_path, original)) != original:
             self.contents[self.experiment] = rewritten.encode()
-            self.rewritten[self.experiment] = file_digest(file)
+            self.rewritten[self.experiment] = hash_file(file)
 
     def rename_experiment(self, name: str) -> None:
         """Gives the copy of the experiment's file another name in its folder."""
@@ -335,7 +337,7 @@ def collect_sources(document: experiment_file.Document, protocols: Iterable[str]
     return sources
 
 
-def file_digest(file: Path) -> str:
+def hash_file(file: Path) -> str:
     """Returns the SHA-256 of a file; "" if it cannot be read."""
     with suppress(OSError), file.open("rb") as stream:
         return hashlib.file_digest(stream, "sha256").hexdigest()
@@ -343,7 +345,9 @@ def file_digest(file: Path) -> str:
 
 
 def _add_topology_script(sources: Sources, script: Path) -> None:
-    if any(script.resolve().parent in Path(f).parents for f in _opened_files.opened_by(script)):
+    if any(
+        script.resolve().parent in Path(f).parents for f in _opened_files.list_opened_files(script)
+    ):
         script = script.resolve()  # the modules of a symbolic link lie beside its target
     # A module that this process has imported is not opened again for the script.
     modules = _user_modules.track_script_modules(script)
@@ -380,14 +384,14 @@ def _split_opened_files(script: Path, modules: Iterable[Path]) -> tuple[list[Pat
     opened = {
         Path(path): folder
         for reader in (script, *modules)
-        for path, folder in _opened_files.opened_by(reader).items()
+        for path, folder in _opened_files.list_opened_files(reader).items()
     }
     code = {file.resolve() for file in (script, *modules)}
     files = [
         file
         for file in sorted(opened)
         if os.path.isfile(file) and file.resolve() not in code
-        if is_user_file(file) or why_private(file, _list_user_folders(script)) != OUTSIDE
+        if is_user_file(file) or explain_private(file, _list_user_folders(script)) != OUTSIDE
     ]
     relative = [file for file in files if opened[file] == os.getcwd()]
     return [file for file in files if file not in relative], relative
@@ -404,7 +408,7 @@ def _list_user_folders(script: Path) -> list[Path]:
 def _explain_private_files(files: Iterable[Path], script: Path) -> dict[Path, str]:
     """Returns why each of a script's files must not be copied; "" if it may."""
     return {
-        file: why_private(file, _list_user_folders(script))
+        file: explain_private(file, _list_user_folders(script))
         or (TOO_LARGE if file.stat().st_size > text.MOST_BYTES else "")
         for file in files
     }
@@ -416,7 +420,7 @@ def _add_program(sources: Sources, program: str, description: Path) -> None:
     is_command = program.startswith(f"{MAELSTROM}:")
     if _SHIPPED in description.parents and not is_command:
         return
-    code = {Path(os.path.normpath(file)) for file in catalog.files(program)}
+    code = {Path(os.path.normpath(file)) for file in catalog.list_code_files(program)}
     code = {file for file in code if is_user_file(file) and _SHIPPED not in file.parents}
     if is_command:
         environments = {*filter(None, map(find_environment, code))}
@@ -434,7 +438,7 @@ def _add_program(sources: Sources, program: str, description: Path) -> None:
         sources.add({*files, *private}, private=private)
         code -= {*files, *private}
     for file in sorted(code):
-        sources.left_out[str(file)] = file_digest(file)
+        sources.left_out[str(file)] = hash_file(file)
         sources.reasons[str(file)] = private.get(file) or (OUTSIDE if is_small else TOO_LARGE)
 
 

@@ -49,13 +49,16 @@ def is_steady(
     return ceil(compute_longest_delay_s(graph) / settings.planned_round_s) <= settings.warmup_rounds
 
 
-def default_warm_up(graph: Graph, settings: RunSettings) -> int:
+def compute_default_warm_up(graph: Graph, settings: RunSettings) -> int:
     """Returns the rounds in which packets cross a network. With a shorter warm-up, the first
     measured rounds of each run would lack packets."""
     return max(1, ceil(compute_longest_delay_s(graph) / settings.planned_round_s))
 
 
 def compute_longest_delay_s(graph: Graph) -> float:
-    from testbed.experiment._path_ranges import DELAY_MS, over_paths  # NumPy is slow to import
+    from testbed.experiment._path_ranges import (  # NumPy is slow to import
+        DELAY_MS,
+        compute_path_range,
+    )
 
-    return over_paths(graph, DELAY_MS)[1] / 1e3
+    return compute_path_range(graph, DELAY_MS)[1] / 1e3

@@ -61,7 +61,7 @@ class _Claim:
         raise UsageError(f"{self.place}: {reason}")
 
 
-def add(bounds: Sequence[Bound], texts: Sequence[str]) -> tuple[Bound, ...]:
+def add_typed_bounds(bounds: Sequence[Bound], texts: Sequence[str]) -> tuple[Bound, ...]:
     """Returns `bounds` plus the bounds parsed from `texts`, without duplicates. Raises
     `UsageError`."""
     for text in texts:
@@ -72,7 +72,7 @@ def add(bounds: Sequence[Bound], texts: Sequence[str]) -> tuple[Bound, ...]:
 def parse(text: str, earlier: Sequence[Bound] = ()) -> tuple[Bound, ...]:
     """Returns the bounds that one text states. It may take its share of the hosts from an `earlier`
     bound. Raises `UsageError`."""
-    place = _spelling.either(f"--expect {text!r}", f"expect={text!r}")
+    place = _spelling.choose_spelling(f"--expect {text!r}", f"expect={text!r}")
     text = " ".join(text.split())
     if not (match := _CLAIM.fullmatch(text) or _CLAIM.fullmatch(_replace_relation(text))):
         raise UsageError(

@@ -32,7 +32,7 @@ _FIRST_OPTIONS = (
 """What only some protocols and topologies of the first version had. This list never grows."""
 
 
-def chooses_owner(setting: str) -> bool:
+def selects_protocol_or_topology(setting: str) -> bool:
     """Returns whether a text `key=value` chooses protocols or topologies."""
     return bool(re.match(r"\s*(grid\.)?(protocol|topology)\s*=", setting))
 
@@ -47,7 +47,7 @@ class UsersNames:
         self._kept_in_place = {*_FIRST_OPTIONS}
         """The names whose other meaning is no later setting. Each means an option of the protocols
         and topologies that were chosen before it."""
-        for file in (name for name in protocols if name not in programs.known()):
+        for file in (name for name in protocols if name not in programs.list_known_names()):
             for option in describe(programs.load(file).protocol.Options):
                 self._owners.setdefault(option.name, ("protocol", file))
         for file in filter(topologies.is_file, networks):

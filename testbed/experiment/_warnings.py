@@ -18,10 +18,10 @@ from testbed import _spelling
 from testbed.errors import Notice
 from testbed.experiment import _saturation
 from testbed.experiment.cells import Cell, build_graph
-from testbed.experiment.experiment_file import DEFAULT, Document, describe_owner
+from testbed.experiment.experiment_file import DEFAULT, Document, describe_options
 from testbed.experiment.programs import catalog as programs
 from topologies.graph import Graph, GraphError, Link
-from topologies.parts._core import only_names
+from topologies.parts._core import has_only_router_names
 from topologies.parts._setting_names import impairs_level
 
 
@@ -40,12 +40,12 @@ def warn_of_namesakes(document: Document, file_options: Mapping[str, Mapping[str
         name = programs.load(replaced).name
         for source in (each for each in sources if programs.load(each).name == name):
             lacking = unset - document.protocol.get(source, {}).keys()
-            if lost := [o.name for o in describe_owner("protocol", source) if o.name in lacking]:
+            if lost := [o.name for o in describe_options("protocol", source) if o.name in lacking]:
                 example = f"protocol.{name}.{lost[0]}=VALUE"
                 _warn(
                     f"{document.name} sets {', '.join(lost)} for {replaced}, and not for {source}, "
                     f"although results call both {name}; give your values, as in "
-                    + _spelling.either(f"--set {example}", f'settings=["{example}"]')
+                    + _spelling.choose_spelling(f"--set {example}", f'settings=["{example}"]')
                 )
 
 
@@ -96,7 +96,7 @@ def warn_of_unused_run_settings(
             _warn(f"{key} is left out of {name}, because duration_s sets the length")
     saturated = [cell for cell in cells if cell.run.kind == "saturated"]
     if not saturated and isinstance(rounds := user_settings.get("rounds"), int | list):
-        option = _spelling.either("--repeats N", "repeats=N")
+        option = _spelling.choose_spelling("--repeats N", "repeats=N")
         reason = f"its runs are not saturated; give {option} or set horizon_rounds"
         _warn(f"rounds = {rounds} is left out of {name}, because {reason}")
     few = (cell for cell in saturated if cell.run.rounds < cell.run.repeats)
@@ -131,7 +131,7 @@ def warn_of_unused_impairments(cells: Sequence[Cell], topologies: Mapping[str, s
             impaired_cells = [c for c in impaired_cells if impairs_level(key, c.parameters[key])]
         if key == "core":
             impaired_cells = [
-                cell for cell in impaired_cells if not only_names(cell.parameters[key])
+                cell for cell in impaired_cells if not has_only_router_names(cell.parameters[key])
             ]
         # A Topo of Mininet lacks `core_up`, and may have its own parameters of these names.
         is_for_topos = key in ("links", *levels)
@@ -158,7 +158,7 @@ def _warn_of_repeated_field(key: str, value: str) -> None:
         head, tail = value[: repetition.start()], value[repetition.end() :]
         assignments = re.split(rf", *(?={field_name} *=)", repetition[0])
         suggested_values = ",".join(f'"{head}{assignment}{tail}"' for assignment in assignments)
-        option = _spelling.either(
+        option = _spelling.choose_spelling(
             f"--set '{key}=[{suggested_values}]'", f"{key}=[{suggested_values}]"
         )
         _warn(
@@ -262,5 +262,5 @@ def _warn_if_moved(user: str, nodes: Iterable[int], graph: Graph) -> None:
         _warn(
             f"{user}: the groups of {graph.name} change the numbers of its nodes. "
             f"Node {node} is {name_node(node)}, and {name_node(now)} is node {now}{others}. "
-            f"For the numbers without groups: {_spelling.setting('grouping', 'subnets')}"
+            f"For the numbers without groups: {_spelling.spell_setting('grouping', 'subnets')}"
         )

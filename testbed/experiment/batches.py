@@ -17,7 +17,7 @@ from testbed.experiment import _dead_hosts
 from testbed.experiment.cells import Cell
 from testbed.experiment.faults.sampling import FaultSampler
 from testbed.experiment.faults.timeline import Timeline
-from testbed.experiment.replicates import Replicate, concurrency, derive_seed, replicates
+from testbed.experiment.replicates import Replicate, compute_concurrency, derive_seed, replicates
 
 
 @dataclass(frozen=True)
@@ -77,7 +77,7 @@ class Batch:
         }
 
 
-def of_saturation(cell: Cell, mine: list[Replicate]) -> Batch:
+def make_saturated_batch(cell: Cell, mine: list[Replicate]) -> Batch:
     """Makes one batch of `mine`, the runs of a saturated cell. The faults of saturated cells are
     permanent and not random, so no seed is needed."""
     return Batch(FaultSampler(cell.faults, cell.graph(), 1.0, 1.0).draw(0), mine)
@@ -105,7 +105,7 @@ def batches(
     run numbers, and `boot` is the serial number of the network. The `simulated` batches are those
     of hosts with `clock = "skip"`."""
     horizon_rounds = cell.run.sending_s() / round_s + cell.run.horizon_rounds
-    dead_hosts = _dead_hosts.find(cell.faults) if cell.dead_ratio else None
+    dead_hosts = _dead_hosts.find_fault(cell.faults) if cell.dead_ratio else None
     sampler = FaultSampler(cell.faults, cell.graph(), round_s, horizon_rounds, dead_hosts)
     is_random = any(fault.is_random for fault in cell.faults)
     follows_source = any(fault.follows_source for fault in cell.faults)
@@ -137,7 +137,7 @@ def batches(
 
 def _find_batch_starts(cell: Cell, sampler: FaultSampler, *, in_real_time: bool) -> Collection[int]:
     """Returns the first repeat of each batch."""
-    run, at_once = cell.run, concurrency(cell, sampler.round_s)
+    run, at_once = cell.run, compute_concurrency(cell, sampler.round_s)
     is_random = any(fault.is_random for fault in cell.faults)
     needs_draws = is_random and not cell.may_share_faults
     if (needs_draws and not in_real_time) or (is_random and run.concurrent == 1):

@@ -150,7 +150,9 @@ def build_graph(
 ) -> Graph:
     """Builds the network of a topology. The result is cached, so calls with equal arguments return
     the same object."""
-    return _build_cached(topology, catalog.reading(topology), nodes, loss_ratio, parameters)
+    return _build_cached(
+        topology, catalog.get_cache_version(topology), nodes, loss_ratio, parameters
+    )
 
 
 @lru_cache(maxsize=64)
@@ -164,5 +166,5 @@ def _build_cached(
     """Builds a topology. `_file_version` is only part of the cache key, so that an edited file is
     built again."""
     values = dict(parameters)
-    with nullcontext() if catalog.is_file(topology) else _rule_version.as_stored(values):
+    with nullcontext() if catalog.is_file(topology) else _rule_version.use_stored_grouping(values):
         return catalog.build(topology, hosts=nodes, loss_ratio=loss_ratio, **values)

@@ -31,7 +31,7 @@ from testbed.experiment.programs import catalog
 from testbed.experiment.programs.description import MAELSTROM
 from testbed.experiment.settings import Grid, RunSettings, check_type
 from topologies import catalog as topologies
-from topologies.parts._core import only_names, split_core
+from topologies.parts._core import has_only_router_names, split_core
 from topologies.parts._percent import read_percentages
 from topologies.parts._setting_names import add_named_parameters, sets_field
 from topologies.parts._topo_parameters import PREFIX
@@ -113,7 +113,7 @@ class Document:
         impairment fields that `key` may name."""
         parts = key.split(".")
         ends = (parts[-1], ".".join(parts[-2:]))
-        return [info for name in self.names(kind) for info in describe_owner(kind, name, ends)]
+        return [info for name in self.names(kind) for info in describe_options(kind, name, ends)]
 
     def _split_owner(self, table: str, rest: str) -> tuple[str, str]:
         """Splits the part of a key after its table into the protocol or topology ("" if none) and
@@ -160,7 +160,7 @@ class Document:
             with suppress(ValueError, UsageError):  # the protocol or topology itself may be wrong
                 for name in self.names(kind):
                     values = tables.get(DEFAULT, {}) | tables.get(name, {})
-                    for info in describe_owner(kind, name, values):
+                    for info in describe_options(kind, name, values):
                         for value in as_list(values.get(info.name, ())):
                             if error := _setting_hints.explain_mistake(info, value):
                                 return error
@@ -209,7 +209,7 @@ class Document:
         self.assign(key, value)
         if key.rpartition(".")[2] == "core":
             self._typed_core = None
-        if only_names(value) and re.fullmatch(
+        if has_only_router_names(value) and re.fullmatch(
             r"topology\.(default\.)?core", self._resolve_key(key)
         ):
             # Naming the core's routers must not take the impairments of the links away.
@@ -297,7 +297,7 @@ class Document:
     def _resolve_run_protocol(self, key: str, name: str) -> str:
         """Returns the protocol name that a key of a table in [run] stands for. Raises `UsageError`
         if it is unknown. A user's protocol may stand there by name or path."""
-        known = (DEFAULT, PROGRAM, *catalog.known())
+        known = (DEFAULT, PROGRAM, *catalog.list_known_names())
         if name in known:
             return name
         own = {source: catalog.load(source).name for source in self.names("protocol")}
@@ -315,7 +315,7 @@ class Document:
         if wrong := [size for size in sizes if type(size) is not int or size < 1]:
             raise UsageError(f"{self.source}: nodes = {wrong[0]!r}: give a whole number from 2")
         if len(value) != len(sizes):
-            sweep = _spelling.either(f"`testbed sweep --over {key}=...`", "testbed.sweep")
+            sweep = _spelling.choose_spelling(f"`testbed sweep --over {key}=...`", "testbed.sweep")
             raise UsageError(
                 f"{self.source}: [run] {key} = {value}: {len(value)} values for {len(sizes)}"
                 f" size{'s' if len(sizes) != 1 else ''}; give one for each of nodes = {sizes},"
@@ -378,7 +378,7 @@ class Document:
             if table in ("", kind) and (owners := _list_shipped_owners(kind, option)):
                 return (
                     f"it is not for {' or '.join(self.names(kind))}, but for {', '.join(owners)}; "
-                    f"choose one, as in {_spelling.setting(kind, owners[0])}"
+                    f"choose one, as in {_spelling.spell_setting(kind, owners[0])}"
                 )
         return ""
 
@@ -387,7 +387,9 @@ class BySize(dict[int, Any]):
     """A value of [run] for each number of nodes."""
 
 
-def resolve(document: Document, key: str, protocol: str, nodes: int, *, program: bool) -> Any:
+def resolve_run_setting(
+    document: Document, key: str, protocol: str, nodes: int, *, program: bool
+) -> Any:
     """Returns the value of one [run] setting in one cell. A size without a value takes that of the
     nearest size. `program` says whether the protocol is a program."""
     value = document.run[key]
@@ -412,13 +414,13 @@ def has_default_horizon(document: Document, key: str, protocol: str, *, program:
     return not (protocol in value or DEFAULT in value or (program and PROGRAM in value))
 
 
-def left_out(document: Document, protocol: str, nodes: int) -> bool:
+def is_cell_left_out(document: Document, protocol: str, nodes: int) -> bool:
     """Returns whether the table of `repeats` gives 0 runs to this protocol and size."""
     if not isinstance(document.run.get("repeats"), dict):
         return False
     program = catalog.find(protocol) is not None
     name = catalog.load(protocol).name
-    return bool(resolve(document, "repeats", name, nodes, program=program) == 0)
+    return bool(resolve_run_setting(document, "repeats", name, nodes, program=program) == 0)
 
 
 def word(kind: type) -> str:
@@ -430,7 +432,7 @@ def as_list(value: Any) -> list[Any]:
     return list(value) if isinstance(value, list | tuple) else [value]
 
 
-def describe_owner(kind: str, name: str, mentioned: Iterable[str] = ()) -> Sequence[OptionInfo]:
+def describe_options(kind: str, name: str, mentioned: Iterable[str] = ()) -> Sequence[OptionInfo]:
     """Returns the options of a protocol, or the parameters of a topology. A topology also has the
     `mentioned` levels and fields of impairments, such as `level3` and `access.delay_ms`."""
     if kind == "protocol":
@@ -536,7 +538,7 @@ def _make_document(source: str, path: Path, table: Mapping[str, Any]) -> Documen
     if not isinstance(metrics, list) or not all(isinstance(each, str) for each in metrics):
         raise UsageError(f'{source}: [experiment] metrics = {metrics!r}: write a list, ["traffic"]')
     if path.parent != FOLDER:  # a test checks the shipped ones, which spares each command the time
-        metrics = _metric_names.check(metrics, f"{source}: [experiment] metrics: ")
+        metrics = _metric_names.parse_names(metrics, f"{source}: [experiment] metrics: ")
     description = table.get("description", "")
     return Document(source, name, description, claims, variants, simulated, metrics=tuple(metrics))
 
@@ -614,7 +616,7 @@ def _flatten_impairments(document: Document, settings: Sequence[str]) -> None:
         if not isinstance(content, dict):
             return False
         key = f"{name}.{min(FIELDS)}"
-        infos = (info for each in used for info in describe_owner("topology", each, [key]))
+        infos = (info for each in used for info in describe_options("topology", each, [key]))
         return any(info.name == key for info in infos)
 
     tables = document.topology
@@ -634,7 +636,7 @@ def _list_shipped_owners(kind: str, option: str) -> list[str]:
     return [
         name
         for name in shipped
-        if any(o.name == option for o in describe_owner(kind, name, [option]))
+        if any(o.name == option for o in describe_options(kind, name, [option]))
     ]
 
 
@@ -655,7 +657,7 @@ def _parse_chosen_names(settings: Sequence[str], kind: str) -> list[str]:
     names."""
     for key, _, value in (setting.partition("=") for setting in reversed(settings)):
         if key.strip() in (kind, f"grid.{kind}"):
-            return [each for each in as_list(from_text(value.strip())) if isinstance(each, str)]
+            return [each for each in as_list(parse_value(value.strip())) if isinstance(each, str)]
     return []
 
 
@@ -678,7 +680,7 @@ def _check_option_tables(
                     f"{document.source}: [{kind}.{owner}] is not in the grid;"
                     f" {suggest_names(owner, (DEFAULT, *used))}"
                 )
-            options = {info.name for each in used for info in describe_owner(kind, each, content)}
+            options = {info.name for each in used for info in describe_options(kind, each, content)}
             for key in content:
                 if key not in options and (others := _list_shipped_owners(kind, key)):
                     raise UsageError(
@@ -712,7 +714,7 @@ _SHORT_NUMBER = re.compile(r"[-+]?(?:\.\d+|\d+\.)")
 """Numbers without a leading zero, such as `.5`, which TOML refuses."""
 
 
-def from_text(text: str) -> Any:
+def parse_value(text: str) -> Any:
     """Parses the value of `--set key=text`: as TOML if possible, `a,b` as a list, and anything else
     as a string.
 
@@ -720,7 +722,7 @@ def from_text(text: str) -> Any:
     """
     parts = text.split(",")
     if len(parts) > 1 and "=" not in text and not text.lstrip().startswith(("[", "{", '"', "'")):
-        return [from_text(part.strip()) for part in parts]
+        return [parse_value(part.strip()) for part in parts]
     if _SHORT_NUMBER.fullmatch(text):
         return float(text)
     try:

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from testbed.experiment.cells import Cell
 from testbed.experiment.faults import Fault
-from testbed.experiment.faults.kinds import GOODBYE_S, lasting, leaving
+from testbed.experiment.faults.kinds import GOODBYE_S, generate_lasting_steps, generate_leave_steps
 from testbed.experiment.faults.timeline import State
 from testbed.experiment.settings import gossips_forever
 
@@ -90,8 +90,14 @@ class Horizon:
 
 def _ends_before(fault: Fault, round_s: float, horizon_s: float) -> bool:
     """Returns whether the last step of a fault comes before `horizon_s`."""
-    if fault.record.course not in (lasting, leaving) or fault.each_round is not None:
+    if (
+        fault.record.course not in (generate_lasting_steps, generate_leave_steps)
+        or fault.each_round is not None
+    ):
         return False
     rounds = (fault.between_rounds or (fault.at_round or 0,))[-1] + (fault.for_rounds or 0)
     seconds = (fault.at_s or 0) + (fault.for_s or 0) + (fault.reroute_s or 0)
-    return rounds * round_s + seconds + GOODBYE_S * (fault.record.course is leaving) < horizon_s
+    return (
+        rounds * round_s + seconds + GOODBYE_S * (fault.record.course is generate_leave_steps)
+        < horizon_s
+    )

@@ -14,12 +14,12 @@ from itertools import filterfalse
 from agents._large_messages import MAX_SMALL
 from testbed._spelling import join_words
 from testbed.errors import Notice
-from testbed.experiment._skipping import skips
+from testbed.experiment._skipping import uses_skip_clock
 from testbed.experiment.cells import Cell
 from testbed.experiment.programs import catalog
 from topologies.parts import _effects
 
-STATES = {name: _effects.FIELDS[name].words for name in _effects.fields(*_effects.STATE)}
+STATES = {name: _effects.FIELDS[name].words for name in _effects.list_fields(*_effects.STATE)}
 """The fields of `Impairment` that give a link a state, and their names in messages."""
 
 AMPLE_MBIT = 1000
@@ -28,10 +28,10 @@ agent needs to send it. The fastest shipped experiment, with 20,000 small datagr
 3% of it."""
 
 
-def states(cell: Cell) -> list[str]:
+def describe_link_states(cell: Cell) -> list[str]:
     """Returns the stateful features of the cell's links, such as "rates" or "queues", including
     those that weather sets."""
-    fields = {*_effects.used(cell.graph().impairments(), *_effects.STATE)}
+    fields = {*_effects.list_used_fields(cell.graph().impairments(), *_effects.STATE)}
     if "rate_mbit" in fields and _rates_are_ample(cell):
         fields.remove("rate_mbit")
     rows = (row for fault in cell.faults for row in fault.profile or ())
@@ -51,18 +51,22 @@ def _rates_are_ample(cell: Cell) -> bool:
 def runs_interfere(cell: Cell) -> bool:
     """Whether runs on hosts would change each other's result, by the state of a link or by waiting
     behind each other's large messages."""
-    return cell.run.payload_bytes > MAX_SMALL or bool(states(cell))
+    return cell.run.payload_bytes > MAX_SMALL or bool(describe_link_states(cell))
 
 
-def fixed_concurrency(cell: Cell) -> int | None:
+def find_fixed_concurrency(cell: Cell) -> int | None:
     """Returns the number of runs at the same time; None if only the machine's load limits it."""
     return cell.run.concurrent or (1 if runs_interfere(cell) else None)
 
 
-def announce(cells: Sequence[Cell]) -> None:
+def announce_serial_runs(cells: Sequence[Cell]) -> None:
     """Issues one notice if stateful links make `concurrent = "auto"` start runs one at a time."""
-    for cell in filterfalse(skips, cells):
-        if cell.run.concurrent is None and cell.run.kind != "stream" and (shared := states(cell)):
+    for cell in filterfalse(uses_skip_clock, cells):
+        if (
+            cell.run.concurrent is None
+            and cell.run.kind != "stream"
+            and (shared := describe_link_states(cell))
+        ):
             warnings.warn(
                 f"links have {join_words(shared)}, so runs take place one at a time; "
                 "concurrent = N is faster, but lets them change each other's result",
@@ -72,11 +76,11 @@ def announce(cells: Sequence[Cell]) -> None:
             return
 
 
-def warn(cells: Sequence[Cell]) -> None:
+def warn_of_shared_links(cells: Sequence[Cell]) -> None:
     """Warns once if a chosen `concurrent` lets runs change each other's result."""
-    for cell in filterfalse(skips, reversed(cells)):
+    for cell in filterfalse(uses_skip_clock, reversed(cells)):
         several = cell.run.repeats != 1
-        if several and (cell.run.concurrent or 1) > 1 and (shared := states(cell)):
+        if several and (cell.run.concurrent or 1) > 1 and (shared := describe_link_states(cell)):
             warnings.warn(
                 f"warning: concurrent = {cell.run.concurrent}: runs at the same time share the "
                 f"{join_words(shared)} on hosts, but not in the simulator; set concurrent = 1 "

@@ -38,7 +38,7 @@ from testbed.experiment import (
     plugin_index,
 )
 from testbed.experiment._sources import collect_sources
-from testbed.experiment._users_names import chooses_owner
+from testbed.experiment._users_names import selects_protocol_or_topology
 from testbed.experiment.cells import Cell, Experiment, build_graph
 from testbed.experiment.experiment_file import DEFAULT, Document, as_list
 from testbed.experiment.faults import Fault, sampling
@@ -50,7 +50,7 @@ from testbed.experiment.settings import Grid, RunSettings, check_type, make_sett
 from topologies import catalog
 from topologies.formats import manifest_json
 from topologies.graph import Graph, GraphError
-from topologies.parts._core import only_names
+from topologies.parts._core import has_only_router_names
 from topologies.parts._lists import takes_list_as_one_value
 
 MOST_CELLS = 10_000
@@ -89,7 +89,7 @@ def load(
         document = experiment_file.read(name, variant, protocols, settings)
     except (OptionError, GraphError) as error:
         raise UsageError(f"{name}: {error}") from error
-    document.expect = _typed_bounds.add(document.expect, expect)
+    document.expect = _typed_bounds.add_typed_bounds(document.expect, expect)
     shipped_settings = dict(document.run) if document.folder == experiment_file.FOLDER else {}
     try:
         grid_protocols = (
@@ -140,7 +140,7 @@ def load(
         programs.load(document.names("protocol")[0]).name if has_baseline else "",
         by_size=document.settings_by_size(),
         sources=collect_sources(document, (cell.protocol_source for cell in cells)),
-        metrics=_metric_names.check(metrics) or document.metrics,
+        metrics=_metric_names.parse_names(metrics) or document.metrics,
         fixed_size_topologies=tuple(
             map(_shorten_topology_name, filter(_defaults.has_own_size, document.names("topology")))
         ),
@@ -154,7 +154,7 @@ def _fit_run_lengths(
     if network:
         cells = _claim_defaults.resolve_auto_round(cells, document.expect)
         has_bounds = bool(document.expect)
-        cells = tuple(_protocol_traits.with_timers(c, has_bounds=has_bounds) for c in cells)
+        cells = tuple(_protocol_traits.attach_timers(c, has_bounds=has_bounds) for c in cells)
     if "rounds" in document.run and not document.is_default("rounds"):
         cells = _saturation.limit_run_rounds(cells)
     if network and "warmup_rounds" not in document.run:
@@ -177,7 +177,7 @@ def _check_settings_take_effect(
         _warnings.warn_of_unused_times(document.name, cells, user_settings)
         topologies = {each: _shorten_topology_name(each) for each in document.names("topology")}
         _warnings.warn_of_unused_impairments(cells, topologies)
-        link_state.warn(cells)
+        link_state.warn_of_shared_links(cells)
         _warnings.warn_of_large_payloads(cells)
 
 
@@ -191,7 +191,7 @@ def _parse_setting(document: Document, setting: str) -> tuple[str, Any]:
     # A script's arguments are one string, also `5` and `star,5`.
     is_script_arguments = key.rpartition(".")[2] == "arguments" and document.kind(key) is str
     stays_text = is_script_arguments and not value.startswith(("[", '"'))
-    return key, value if stays_text else experiment_file.from_text(value)
+    return key, value if stays_text else experiment_file.parse_value(value)
 
 
 def forget_files() -> None:
@@ -281,7 +281,7 @@ def _assign_settings(document: Document, settings: Sequence[str]) -> None:
         try:
             document.assign_user_setting(*_parse_setting(document, setting))
         except UsageError:
-            for each in (*filter(chooses_owner, settings[place + 1 :]), setting):
+            for each in (*filter(selects_protocol_or_topology, settings[place + 1 :]), setting):
                 document.assign_user_setting(*_parse_setting(document, each))
         after = _get_shared_options(document)
         ranks |= {key: typed.index(setting) for key in after if after[key] is not before.get(key)}
@@ -345,7 +345,7 @@ def _replace_protocol(document: Document, old: str, new: str) -> None:
     document.grid["protocol"] = [
         new if name == old else name for name in document.names("protocol")
     ]
-    known_options = {info.name for info in experiment_file.describe_owner("protocol", new)}
+    known_options = {info.name for info in experiment_file.describe_options("protocol", new)}
     options = document.protocol.get(old, {})
     document.protocol[new] = {key: options[key] for key in options if key in known_options}
     new_name = programs.load(new).name
@@ -390,7 +390,7 @@ def _make_cells(document: Document, check_network: bool) -> Iterator[Cell]:
                 grid = make_settings(
                     Grid, {**dict(zip(axis_names, grid_point, strict=True)), "nodes": nodes}
                 )
-                if experiment_file.left_out(document, protocol, nodes):
+                if experiment_file.is_cell_left_out(document, protocol, nodes):
                     continue
                 adjusted_options = _defaults.lower_default_options(document, grid, options)
                 if (
@@ -447,7 +447,7 @@ def _collect_axes(document: Document, kind: str, name: str) -> dict[str, list[An
     values = {**options_by_name.get(DEFAULT, {}), **options_by_name.get(name, {})}
     if kind == "topology":
         values = _topology_axes.drop_foreign_values(document, name, values)
-    declared = {info.name: info for info in experiment_file.describe_owner(kind, name, values)}
+    declared = {info.name: info for info in experiment_file.describe_options(kind, name, values)}
     if kind == "topology" and document._typed_core and "core_up" not in declared:
         values["core"] = document._typed_core  # its `core` takes no impairments
     axes = {
@@ -456,7 +456,7 @@ def _collect_axes(document: Document, kind: str, name: str) -> dict[str, list[An
     for key in axes:
         if not axes[key]:
             raise UsageError(f"{document.source}: {kind}.{name}.{key} = []: name at least one")
-    if kind == "topology" and only_names(axes.get("core")):
+    if kind == "topology" and has_only_router_names(axes.get("core")):
         axes["core"] = _resolve_cores(name, declared, axes)
     if kind == "protocol":
         return axes
@@ -525,7 +525,7 @@ def _make_cell(
         check_type(info, options.get(info.name, info.default))
     filled_options = make(plugin.protocol.Options, options)
     plugin.protocol.check(filled_options, grid.nodes)
-    is_shipped = grid.protocol in programs.known()
+    is_shipped = grid.protocol in programs.list_known_names()
     source = str(plugin.path) if program is None else program.source
     settings = _make_run_settings(document, grid, plugin, is_program=program is not None)
     if program is not None:
@@ -582,7 +582,9 @@ def _make_run_settings(
 ) -> RunSettings:
     """Returns the settings of `[run]` for one cell, with the defaults of its kind of run."""
     run_values = {
-        key: experiment_file.resolve(document, key, plugin.name, grid.nodes, program=is_program)
+        key: experiment_file.resolve_run_setting(
+            document, key, plugin.name, grid.nodes, program=is_program
+        )
         for key in document.run
         if not experiment_file.has_default_horizon(document, key, plugin.name, program=is_program)
     }
@@ -643,7 +645,7 @@ def _check_network(cell: Cell, graph: Graph) -> None:
             + cell.run.horizon_rounds,
             concurrent=cell.run.concurrent,
             length_key="duration_s" if cell.run.duration_s else "horizon_rounds",
-            dead_hosts=_dead_hosts.find(cell.faults) if cell.dead_ratio else None,
+            dead_hosts=_dead_hosts.find_fault(cell.faults) if cell.dead_ratio else None,
         )
     _warnings.warn_of_moved_nodes(cell, graph)
 

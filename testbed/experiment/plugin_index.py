@@ -31,7 +31,7 @@ _METRIC_TEXTS = ("kind", "head", "shown_as", "words")
 """The arguments of `@metric` by which a typed claim is read."""
 
 
-def entries(kind: str) -> list[dict[str, Any]]:
+def list_entries(kind: str) -> list[dict[str, Any]]:
     """Returns the plug-ins of a kind, sorted: name, first sentence, and options if there are
     any."""
     if kind == "protocols":
@@ -53,7 +53,7 @@ def entries(kind: str) -> list[dict[str, Any]]:
         )
         return sorted(listed, key=itemgetter("name"))
     return [
-        {"name": path.stem, "about": first_sentence(path)}
+        {"name": path.stem, "about": read_first_sentence(path)}
         for path in _list_plugin_files(FOLDERS[kind])
     ]
 
@@ -83,7 +83,7 @@ def check_claims(names: Sequence[str], *, checks: bool = True) -> tuple[str, ...
     return tuple(dict.fromkeys(chosen))
 
 
-def first_sentence(path: Path) -> str:
+def read_first_sentence(path: Path) -> str:
     """Returns the first sentence of the docstring of a Python file."""
     return _extract_summary(_parse_module(path))
 
@@ -125,7 +125,7 @@ def _describe_protocol(name: str) -> dict[str, Any]:
     plugin = registry.load(name)
     return {
         "name": name,
-        "about": first_sentence(plugin.path),
+        "about": read_first_sentence(plugin.path),
         "options": _describe_options(describe(plugin.protocol.Options)),
     }
 
@@ -158,7 +158,7 @@ def _describe_topology(name: str) -> dict[str, Any]:
 
     return {
         "name": name,
-        "about": first_sentence(catalog.FOLDER / f"{name}.py"),
+        "about": read_first_sentence(catalog.FOLDER / f"{name}.py"),
         "options": _describe_options(catalog.arguments(name)),
     }
 
@@ -208,7 +208,7 @@ def _describe_metrics(path: Path) -> Iterator[dict[str, Any]]:
 def _describe_claim(path: Path) -> dict[str, Any]:
     """Returns a claim's name, id and title, from the first sentence of its file. Importing it would
     take a second."""
-    about = first_sentence(path)
+    about = read_first_sentence(path)
     return {"name": path.stem, "id": about.partition(":")[0], "about": about}
 
 

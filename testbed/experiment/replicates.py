@@ -78,7 +78,7 @@ class Replicate:
         return {
             "run": order.run,
             "cell": cell.index,
-            **cell_columns(cell),
+            **make_cell_columns(cell),
             "round_s": order.round_s,
             "seed": order.seed,
             "boot": self.boot,
@@ -90,7 +90,7 @@ class Replicate:
             "faulty": sorted(self.faulty),
             "pending": self.pending,
             "reasons": "; ".join(self.reasons),
-            "causes": void_reasons.joined(map(void_reasons.of, self.reasons)),
+            "causes": void_reasons.join_causes(map(void_reasons.get_cause, self.reasons)),
         }
 
 
@@ -99,7 +99,7 @@ COMMON = ("fan_out", "replacement", "retention")
 use them."""
 
 
-def cell_columns(cell: Cell, subnets: int | None = None) -> dict[str, Any]:
+def make_cell_columns(cell: Cell, subnets: int | None = None) -> dict[str, Any]:
     """Returns a cell's settings as columns of the table `runs`.
 
     Each protocol option in `COMMON` has its own column, which is None if the protocol lacks it. The
@@ -125,10 +125,10 @@ def cell_columns(cell: Cell, subnets: int | None = None) -> dict[str, Any]:
     }
 
 
-def concurrency(cell: Cell, round_s: float) -> int:
+def compute_concurrency(cell: Cell, round_s: float) -> int:
     """Returns how many runs of a cell take place at the same time; at least one. Unless the cell
     fixes that number, it is as many as fit within the sending rate `run.datagrams_per_s`."""
-    if fixed_count := link_state.fixed_concurrency(cell):
+    if fixed_count := link_state.find_fixed_concurrency(cell):
         return fixed_count
     if cell.run.kind == "stream" or catalog.find(cell.protocol_source) is not None:
         return 1
@@ -155,7 +155,7 @@ SPARE = 4 / 3
 protocols send more: topology-aware gossip sends 1.3 times as many."""
 
 
-def spacing_s(cell: Cell) -> float:
+def compute_spacing_s(cell: Cell) -> float:
     """Returns the seconds between the starts of two successive multicasts.
 
     An external program's description may set this time. Otherwise it is the estimated number of

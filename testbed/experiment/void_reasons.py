@@ -41,16 +41,16 @@ class VoidReason(str):
         return made
 
 
-def of(reason: str) -> str:
+def get_cause(reason: str) -> str:
     return reason.cause if isinstance(reason, VoidReason) else OTHER
 
 
-def joined(causes: Iterable[str]) -> str:
+def join_causes(causes: Iterable[str]) -> str:
     """Returns the distinct causes, sorted and joined by spaces, as the table of runs has them."""
     return " ".join(sorted({*causes} - {""}))
 
 
-def remedy(causes: str, *, program: bool = False) -> str:
+def suggest_remedy(causes: str, *, program: bool = False) -> str:
     """Returns the remedy for causes, which are given as in the table of runs. `program` says
     whether the nodes were programs."""
     known = causes.split()
@@ -58,7 +58,7 @@ def remedy(causes: str, *, program: bool = False) -> str:
     return next((remedies[cause] for cause in remedies if cause in known), remedies[LATE])
 
 
-def first_with_count(complaints: Iterable[object]) -> list[str]:
+def summarize_errors(complaints: Iterable[object]) -> list[str]:
     """Returns the first of several similar errors with a count of the others, as a list of at most
     one text."""
     texts = [*map(str, complaints)]

@@ -27,7 +27,7 @@ _TUPLE = "(tuple)"
 """The key that marks a tuple, which JSON would turn into a list."""
 
 
-def save(run_dir: Path, tables: RunTables) -> None:
+def save_cache(run_dir: Path, tables: RunTables) -> None:
     """Writes the summary and predictions computed so far into the run's cache file. A full disk is
     no error here."""
     # A link in someone else's result must not make a mere reading overwrite a file.
@@ -43,8 +43,8 @@ def save(run_dir: Path, tables: RunTables) -> None:
 
 
 def load_tables(run_dir: Path) -> RunTables:
-    """Returns the tables, with the summary and the predictions that `save` wrote, if these are
-    still valid."""
+    """Returns the tables, with the summary and the predictions that `save_cache` wrote, if these
+    are still valid."""
     tables = run_directory.load(run_dir)
     with suppress(OSError, ValueError):
         checksum, _, text = (run_dir / FILE).read_text("utf-8").partition("\n")

@@ -14,7 +14,7 @@ results: WeakKeyDictionary[RunTables, dict[str, Any]] = WeakKeyDictionary()
 predictions: dict[str, Any] = {}
 
 
-def result(tables: RunTables, name: str, compute: Callable[[], _T]) -> _T:
+def memoize_result(tables: RunTables, name: str, compute: Callable[[], _T]) -> _T:
     """Returns the cached result `name` of these tables, calling `compute` the first time. The
     caller must not change it."""
     known = results.setdefault(tables, {})
@@ -24,7 +24,7 @@ def result(tables: RunTables, name: str, compute: Callable[[], _T]) -> _T:
     return value
 
 
-def prediction(key: tuple[Any, ...], compute: Callable[[], _T]) -> _T:
+def memoize_prediction(key: tuple[Any, ...], compute: Callable[[], _T]) -> _T:
     """Returns the cached prediction for `key`, calling `compute` the first time. It is a number or
     a list of numbers that depends only on the key, such as a mean of the reference."""
     if repr(key) not in predictions:

@@ -18,7 +18,7 @@ _is_validating = False
 
 
 @contextmanager
-def validating() -> Iterator[None]:
+def mark_runs_as_inner() -> Iterator[None]:
     """Within this context, finished experiments are marked as belonging to a validation."""
     global _is_validating
     before, _is_validating = _is_validating, True
@@ -43,6 +43,8 @@ def is_inner(run_dir: Path) -> bool:
     name = run_dir.resolve().name
     for manifest in run_dir.parent.parent.glob("validation/*/manifest.json"):
         with suppress(schema_checks.RunError):
-            if f"{run_dir.parent.name}/{name}" in str(schema_checks.document(manifest).get("runs")):
+            if f"{run_dir.parent.name}/{name}" in str(
+                schema_checks.read_document(manifest).get("runs")
+            ):
                 return True
     return False

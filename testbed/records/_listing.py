@@ -36,7 +36,7 @@ class StoredResult:
     state: str = "complete"
 
 
-def stored_results(results: Path) -> list[StoredResult]:
+def list_stored_results(results: Path) -> list[StoredResult]:
     """Returns the runs, sweeps and validations in a results folder, oldest first. A damaged one is
     listed as unreadable."""
     try:
@@ -46,7 +46,7 @@ def stored_results(results: Path) -> list[StoredResult]:
     except OSError as error:
         raise UsageError(
             f"results folder {results}: {error.strerror}; "
-            f"name another one with {_spelling.results()}"
+            f"name another one with {_spelling.spell_results_option()}"
         ) from error
     found = []
     for path in (path for folder in folders for path in folder.glob("*")):
@@ -68,7 +68,7 @@ def _describe_result(path: Path) -> StoredResult:
     result = StoredResult(f"{path.parent.name}/{path.name}", date, _measure_size_bytes(path))
     try:
         if run_directory.is_complete_run(path):
-            manifest = schema_checks.document(path / run_directory.MANIFEST)
+            manifest = schema_checks.read_document(path / run_directory.MANIFEST)
             if "experiment" in manifest:
                 return _add_run_details(result, manifest)
             return _add_validation_details(result, manifest, path.parents[1])
@@ -96,18 +96,21 @@ def _add_validation_details(
     for run in manifest["runs"]:
         with suppress(TestbedError):  # the run was deleted
             file = run_directory.relocated_run(run, results) / run_directory.MANIFEST
-            evidence.add(schema_checks.document(file)["evidence"])
+            evidence.add(schema_checks.read_document(file)["evidence"])
     claims = {"claims": [*manifest["claims"]]}
     return replace(result, evidence=" and ".join(sorted(evidence)), varied=claims)
 
 
 def _add_sweep_details(result: StoredResult, path: Path) -> StoredResult:
-    plan = schema_checks.document(path / run_directory.SWEEP)
+    plan = schema_checks.read_document(path / run_directory.SWEEP)
     points = [trial["point"] for trial in sorted(plan["trials"], key=lambda each: each["index"])]
     varied = {key: _list_distinct(point[key] for point in points) for key in points[0]}
     finished = run_directory.complete_runs(path)
     if finished:  # each trial has a grid of its own
-        varied = {**_add_run_details(result, schema_checks.document(finished[0])).varied, **varied}
+        varied = {
+            **_add_run_details(result, schema_checks.read_document(finished[0])).varied,
+            **varied,
+        }
     state = "complete" if len(finished) >= len(points) else "unfinished"
     return replace(result, evidence=str(plan["evidence"]), varied=varied, state=state)
 

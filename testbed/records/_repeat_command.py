@@ -9,7 +9,7 @@ from typing import Any
 from testbed.experiment._sources import FOLDER, PLACEHOLDER
 
 
-def repeat_command(manifest: Mapping[str, Any]) -> str:
+def format_repeat_command(manifest: Mapping[str, Any]) -> str:
     """Returns the shell command that repeats a result from inside its directory; "" if the manifest
     has none. An extended result has one command for each step, and a step's verdict does not stop
     the next one."""

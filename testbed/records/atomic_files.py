@@ -60,7 +60,7 @@ class ResultsError(TestbedError):
         return ResultsError(f"{self.args[0]}; {what}")
 
 
-def shortage(error: Exception) -> str:
+def describe_shortage(error: Exception) -> str:
     """Names the resource that an error shows to be exhausted, with the remedy. Returns "" for other
     errors."""
     number = errno.ENOMEM if isinstance(error, MemoryError) else getattr(error, "errno", None)
@@ -77,7 +77,7 @@ def catch_shortage(what: str) -> Iterator[None]:
     try:
         yield
     except (OSError, MemoryError) as error:
-        words = shortage(error)
+        words = describe_shortage(error)
         if not words:
             raise
         named = "" if getattr(error, "filename", None) else f"{what}: "
@@ -91,7 +91,7 @@ def catch_write_errors(path: Path) -> Iterator[None]:
         yield
     except OSError as error:
         text, remedy = f"{path}: {error.strerror or error}", SHORTAGES.get(error.errno or 0)
-        other_folder = f"name another folder with {_spelling.results()}"
+        other_folder = f"name another folder with {_spelling.spell_results_option()}"
         elsewhere = f"; {other_folder}"
         if remedy is not None:
             text = f"{text}; {remedy}"
@@ -99,7 +99,7 @@ def catch_write_errors(path: Path) -> Iterator[None]:
         raise ResultsError(text, elsewhere) from error
 
 
-def make(folder: Path) -> None:
+def make_folder(folder: Path) -> None:
     """Makes a folder and all missing folders above it, and waits until the disk has them.
 
     Under sudo, the new folders get the user who called sudo as their owner.
@@ -122,11 +122,11 @@ def make(folder: Path) -> None:
 def durable_rename(partial: Path, path: Path) -> None:
     """Renames a file or folder, and waits until the disk has the new name."""
     partial.rename(path)
-    with suppress(PermissionError):  # as in `make`; the rename itself has worked
+    with suppress(PermissionError):  # as in `make_folder`; the rename itself has worked
         fsync(path.parent)
 
 
-def put_folder(partial: Path, path: Path, last: str) -> None:
+def move_folder(partial: Path, path: Path, last: str) -> None:
     """Renames a folder, or copies it if the system refuses to rename it.
 
     Some network shares refuse that while a program has the folder open. So do some file systems
@@ -162,7 +162,7 @@ def chown_to_sudo_user(path: Path) -> None:
 
 
 @contextmanager
-def handing_over(folder: Path) -> Iterator[None]:
+def chown_new_files(folder: Path) -> Iterator[None]:
     """Makes the user who called sudo the owner of the folder and of the files that the body makes
     there, but not of older files."""
     before = _list_inodes(folder)
@@ -215,7 +215,7 @@ def write_atomically_by(path: Path, write: Callable[[Path], object]) -> None:
 def plots_lock(folder: Path) -> Iterator[None]:
     """Locks a folder of plots for the body, waiting until no other command draws into it."""
     file = folder / f"{PARTIAL}lock"
-    with catch_write_errors(folder), handing_over(folder):
+    with catch_write_errors(folder), chown_new_files(folder):
         folder.mkdir(exist_ok=True)
         lock = _create_and_lock(file)
         try:
@@ -246,12 +246,12 @@ def fsync(path: Path) -> None:
     """Waits until the disk has a file, or the names in a folder."""
     descriptor = os.open(path, os.O_RDONLY)
     try:
-        sync(descriptor)
+        fsync_descriptor(descriptor)
     finally:
         os.close(descriptor)
 
 
-def sync(descriptor: int) -> None:
+def fsync_descriptor(descriptor: int) -> None:
     """Waits until the disk has an open file. A file system without fsync is no error."""
     try:
         os.fsync(descriptor)
@@ -260,7 +260,7 @@ def sync(descriptor: int) -> None:
             raise
 
 
-def spare_folders() -> Iterator[Path]:
+def make_spare_folders() -> Iterator[Path]:
     """Yields new temporary folders as fallbacks, possibly on other disks. /var/tmp comes before
     /tmp, because it survives a reboot."""
     for place in (os.environ.get("TMPDIR"), "/var/tmp", "/tmp", ".", os.path.expanduser("~")):
@@ -271,7 +271,7 @@ def spare_folders() -> Iterator[Path]:
                 yield folder
 
 
-def locked(folder: Path) -> int:
+def make_locked_folder(folder: Path) -> int:
     """Makes a folder and locks it, which shows that its run is alive. Returns the lock's
     descriptor.
 
@@ -279,12 +279,12 @@ def locked(folder: Path) -> int:
     folder for abandoned and remove it. Then it is made again.
     """
     while True:
-        make(folder)
-        if (lock := lock_of(folder)) >= 0:
+        make_folder(folder)
+        if (lock := lock_directory(folder)) >= 0:
             return lock
 
 
-def lock_of(directory: Path, flags: int = 0) -> int:
+def lock_directory(directory: Path, flags: int = 0) -> int:
     """Locks a directory, and returns the lock's descriptor. Returns -1 if the directory is gone, or
     if it is locked and `flags` say not to wait.
 

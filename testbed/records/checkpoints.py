@@ -104,7 +104,7 @@ class Checkpoints:
         def write_file() -> None:
             path = self.files / name
             with atomic_files.catch_write_errors(path):
-                atomic_files.make(path.parent)
+                atomic_files.make_folder(path.parent)
                 path.write_bytes(text)
 
         self._write_or_move(write_file)
@@ -225,7 +225,7 @@ class Checkpoints:
     def _fsync_files(self, *names: str) -> None:
         with atomic_files.catch_write_errors(self.folder or Path(tempfile.gettempdir())):
             for name in names:
-                atomic_files.sync(self._get_file(name).fileno())
+                atomic_files.fsync_descriptor(self._get_file(name).fileno())
 
     def _read_streams(self, name: str) -> Iterator[pa.Table]:
         """Yields the Arrow streams in a table's file, except replaced streams."""
@@ -312,7 +312,7 @@ class Checkpoints:
         is one."""
         old, files = self.folder, self._open_files
         assert old is not None
-        for spare in atomic_files.spare_folders():
+        for spare in atomic_files.make_spare_folders():
             with suppress(OSError, shutil.Error, ResultsError):
                 self.folder, self._open_files = spare / old.parent.name / old.name, {}
                 shutil.copytree(old, self.folder)

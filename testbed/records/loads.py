@@ -22,7 +22,7 @@ from testbed.experiment.settings import gossips_forever
 from testbed.records.fidelity.packet_counts import Count
 from testbed.records.tables import AMOUNTS
 from topologies.graph import Graph
-from topologies.parts.elements import link_label
+from topologies.parts.elements import format_link_label
 
 Amounts = npt.NDArray[np.int64]
 """A row for each of `Graph.places`: packets and bytes with data, then those without. Two further
@@ -55,7 +55,7 @@ def data_types(cell: Cell) -> set[int]:
     return {kind for kind, each in catalog.load(cell.protocol_source).messages.items() if each.DATA}
 
 
-def amounts_of(
+def sum_amounts(
     graph: Graph, counts: Iterable[Count], data: Container[int], *, with_own: bool = False
 ) -> Amounts:
     """Sums the kernel's counts into packets and bytes for each router and link. `data` has the
@@ -79,7 +79,7 @@ def amounts_of(
     return amounts if with_own else amounts[:, :4]
 
 
-def boundaries(periods: int, least: int = 1, runs: int = 1) -> list[int]:
+def choose_reading_periods(periods: int, least: int = 1, runs: int = 1) -> list[int]:
     """Returns the periods of a saturated run after which all routers are read, beginning with 0.
     They are `least` periods apart or more, if the runs are that long. Each of the `runs` is
     measured by itself."""
@@ -87,7 +87,7 @@ def boundaries(periods: int, least: int = 1, runs: int = 1) -> list[int]:
     return [part * periods // parts for part in range(parts + 1)]
 
 
-def tables(measurements: Sequence[Measurement]) -> dict[str, pd.DataFrame]:
+def make_tables(measurements: Sequence[Measurement]) -> dict[str, pd.DataFrame]:
     """Returns the tables `routers` and `links` by name; none without measurements."""
     cells = {each.cell.index: each.cell for each in measurements}
     parts = [
@@ -131,7 +131,7 @@ def _make_cell_tables(
     links = make_table(
         slice(len(titles), None),
         link=[graph.link(*ends).name for ends in directions],
-        label=[link_label(*(titles[end] for end in sorted(ends))) for ends in directions],
+        label=[format_link_label(*(titles[end] for end in sorted(ends))) for ends in directions],
         source=[source for source, _ in directions],
         target=[target for _, target in directions],
     )

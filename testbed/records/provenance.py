@@ -38,7 +38,7 @@ PACKAGES = ("mininet", "numpy", "pandas", "scipy", "matplotlib", "pyarrow")
 TOOLS = (("nft", "--version"), ("tc", "-V"), ("ip", "-V"))
 
 
-def describe(protocols: Iterable[str] = ()) -> dict[str, Any]:
+def describe_environment(protocols: Iterable[str] = ()) -> dict[str, Any]:
     """Returns the manifest's entries on the code, the command, the tools and the machine.
 
     `protocols` may be a user's files, which the hash then includes.
@@ -57,7 +57,7 @@ def describe(protocols: Iterable[str] = ()) -> dict[str, Any]:
         "machine": {
             "architecture": platform.machine(),
             "cpu": _read_cpu_model(),
-            "cores": machine.processors(),
+            "cores": machine.count_processors(),
             "memory_mb": machine.memory_bytes() // 2**20,
             "root": _find_caller_uid() == 0,
         },
@@ -143,7 +143,7 @@ def _add_files_to_digest(digest: hashlib._Hash, files: Iterable[str | Path]) -> 
             digest.update(f"{os.path.basename(path)}\n{len(text)}\n".encode() + text)
 
 
-def sources(*suffixes: str) -> list[Path]:
+def list_source_files(*suffixes: str) -> list[Path]:
     """Returns the testbed's files with these suffixes, sorted by their paths in a clone. A clone
     and a wheel have the same ones."""
     return [*map(Path, _walk_source_files(suffixes))]
@@ -163,7 +163,7 @@ def _walk_source_files(suffixes: tuple[str, ...]) -> Iterator[str]:
         yield from sorted(files)
 
 
-def place(source: Path) -> str:
+def get_path_in_clone(source: Path) -> str:
     """Returns the relative path that one of the testbed's files has in a clone."""
     packed = REPOSITORY / "testbed" / "clone"
     above = packed if packed in source.parents else REPOSITORY

@@ -98,8 +98,8 @@ class RunDirectory:
                 if not path.is_symlink():
                     atomic_files.fsync(path)
             atomic_files.fsync(self.partial)
-            atomic_files.put_folder(self.partial, self.final, MANIFEST)
-        hand_over(self.final)
+            atomic_files.move_folder(self.partial, self.final, MANIFEST)
+        chown_tree_to_sudo_user(self.final)
         _update_latest_link(self.final / link_name)
         return self.final
 
@@ -138,7 +138,7 @@ def write_run(directory: RunDirectory, write: Callable[[RunDirectory], object]) 
         experiment_folder = directory.final.parent
         if (path := _try_writing_to(directory, experiment_folder.parent, write)) is not None:
             return path
-        for spare_folder in atomic_files.spare_folders():
+        for spare_folder in atomic_files.make_spare_folders():
             if (path := _try_writing_to(directory, spare_folder, write)) is not None:
                 hint = f"the complete run is in {path}; move it to {experiment_folder}"
                 raise KeptElsewhere(*error.keeping(hint).args) from error
@@ -173,7 +173,7 @@ def new_run(
     experiment_folder = results / experiment
     directory = RunDirectory(experiment_folder / name, experiment_folder / f"{PARTIAL}{name}")
     with atomic_files.catch_write_errors(directory.partial):
-        lock = atomic_files.locked(directory.partial)
+        lock = atomic_files.make_locked_folder(directory.partial)
     try:
         # The writers of results raise errors of their own.
         with atomic_files.catch_shortage(experiment):
@@ -191,16 +191,16 @@ def check_writable(results: Path) -> None:
     if lab_boundary.is_private_path(results):
         raise UsageError(
             f"results folder {results}: each run has its own /run, which ends with it; name "
-            f"another one with {_spelling.results()}"
+            f"another one with {_spelling.spell_results_option()}"
         )
     try:
-        atomic_files.make(results)
+        atomic_files.make_folder(results)
         with tempfile.TemporaryFile(dir=results):  # a file without a name, so a SIGKILL leaves none
             pass
     except OSError as error:
         raise UsageError(
             f"results folder {results}: {error.strerror}; "
-            f"name another one with {_spelling.results()}"
+            f"name another one with {_spelling.spell_results_option()}"
         ) from error
 
 
@@ -215,7 +215,7 @@ def remove_abandoned(results: Path) -> list[Path]:
         path for name in (PARTIAL, unfinished.PREFIX) for path in results.glob(f"*/{name}*")
     ]
     for path in sorted(candidates):
-        if (lock := atomic_files.lock_of(path, fcntl.LOCK_NB)) >= 0:
+        if (lock := atomic_files.lock_directory(path, fcntl.LOCK_NB)) >= 0:
             # It is deleted under the lock. If a command has just made the directory and waits for
             # its lock, it then notices that the directory is gone.
             if path.name.startswith(PARTIAL) or unfinished.is_obsolete(path):
@@ -254,15 +254,15 @@ def sweep(name: str, results: Path) -> Path | None:
     return next((path.resolve() for path in candidates if os.path.isfile(path / SWEEP)), None)
 
 
-def trials(folder: Path) -> tuple[int, list[tuple[dict[str, Any], Path]]]:
+def read_trials(folder: Path) -> tuple[int, list[tuple[dict[str, Any], Path]]]:
     """Returns the number of planned trials of a sweep, and a list of the finished ones in the order
     of the grid. Each has its settings and its run directory. Raises `RunError` if none is
     finished."""
     planned_trials = sorted(
-        schema_checks.document(folder / SWEEP)["trials"], key=itemgetter("index")
+        schema_checks.read_document(folder / SWEEP)["trials"], key=itemgetter("index")
     )
     run_dir_by_seed = {
-        schema_checks.document(manifest).get("seed"): manifest.parent
+        schema_checks.read_document(manifest).get("seed"): manifest.parent
         for manifest in complete_runs(folder)
     }
     finished_trials = [
@@ -285,7 +285,7 @@ def _find_newest_run(experiment_folder: Path) -> Path | None:
         return latest
     manifests = _sort_oldest_first(experiment_folder.glob(f"*/{MANIFEST}"))
     if not (runs := [manifest.parent for manifest in reversed(manifests)]):
-        return next(iter(unfinished.newest_first(experiment_folder)), None)
+        return next(iter(unfinished.list_newest_first(experiment_folder)), None)
     own = (run for run in runs if run.name != LATEST and not _inner_runs.is_inner(run))
     return next(own, runs[0])
 
@@ -332,19 +332,19 @@ def load(path: Path) -> RunTables:
 
 
 def _load_finished(path: Path) -> RunTables:
-    manifest = schema_checks.document(path / "manifest.json")
-    schema_checks.manifest(manifest, path / "manifest.json", FORMAT)
-    health = schema_checks.document(path / "health.json")
-    schema_checks.health(health, path / "health.json")
+    manifest = schema_checks.read_document(path / "manifest.json")
+    schema_checks.check_manifest(manifest, path / "manifest.json", FORMAT)
+    health = schema_checks.read_document(path / "health.json")
+    schema_checks.check_health(health, path / "health.json")
     has_loads = any((path / f"{name}.parquet").exists() for name in _LOAD_TABLES)
     names = (*TABLES, *_LOAD_TABLES) if has_loads else TABLES
-    tables = {name: schema_checks.table(path / f"{name}.parquet", name) for name in names}
+    tables = {name: schema_checks.read_table(path / f"{name}.parquet", name) for name in names}
     for name in _LOAD_TABLES if has_loads else ():
-        schema_checks.loads(tables[name], tables["batches"], path / f"{name}.parquet")
+        schema_checks.check_loads(tables[name], tables["batches"], path / f"{name}.parquet")
     return RunTables(manifest=manifest, health=health, **tables)
 
 
-def headline(run_dir: Path) -> str:
+def read_headline(run_dir: Path) -> str:
     """Returns the stored summary of a run; "" if there is none, as in run directories of older
     versions."""
     try:
@@ -353,7 +353,7 @@ def headline(run_dir: Path) -> str:
         return ""
 
 
-def keep_headline(run_dir: Path, text: str) -> None:
+def store_headline(run_dir: Path, text: str) -> None:
     """Stores the summary of a run beside its tables, so that listing thousands of runs needs no
     analysis."""
     for name, content in ((HEADLINE, f"{text}\n"), (_HEADLINE_VERSION_FILE, _HEADLINE_VERSION)):
@@ -363,21 +363,21 @@ def keep_headline(run_dir: Path, text: str) -> None:
         atomic_files.write_atomically(file, content)
 
 
-def current_headline(run_dir: Path) -> str:
+def read_current_headline(run_dir: Path) -> str:
     """Returns the stored summary of a run, or "" if it is missing or an older version wrote it."""
     with suppress(OSError, ValueError):
         if (run_dir / _HEADLINE_VERSION_FILE).read_text("utf-8") == _HEADLINE_VERSION:
-            return headline(run_dir)
+            return read_headline(run_dir)
     return ""
 
 
-def verdicts(run_dir: Path) -> list[dict[str, Any]]:
+def read_verdicts(run_dir: Path) -> list[dict[str, Any]]:
     """Returns the rows of verdicts.json; none if nothing was judged."""
     path = run_dir / "verdicts.json"
     if not path.exists():
         return []
-    document = schema_checks.document(path)
-    schema_checks.verdicts(document, path)
+    document = schema_checks.read_document(path)
+    schema_checks.check_verdicts(document, path)
     rows: list[dict[str, Any]] = document["verdicts"]
     return rows
 
@@ -412,7 +412,7 @@ def is_complete_run(path: Path) -> bool:
     return os.path.isfile(path / MANIFEST)
 
 
-def hand_over(*paths: Path) -> None:
+def chown_tree_to_sudo_user(*paths: Path) -> None:
     """Makes the user who called sudo the owner of these paths, and of everything below the last
     one. Pass only paths that the command itself has created."""
     for path in (*paths, *paths[-1].rglob("*")):

@@ -130,7 +130,7 @@ class RunError(UsageError):
     """A run directory that cannot be read; the message names the file and the remedy."""
 
 
-def document(path: Path) -> dict[str, Any]:
+def read_document(path: Path) -> dict[str, Any]:
     """Reads the JSON object in a file. Raises `RunError` if it is missing or damaged."""
     try:
         content = json.loads(path.read_bytes())
@@ -146,7 +146,7 @@ def document(path: Path) -> dict[str, Any]:
     return content
 
 
-def table(path: Path, name: str) -> pd.DataFrame:
+def read_table(path: Path, name: str) -> pd.DataFrame:
     """Reads a run directory's table `name` from a Parquet file, and checks its columns."""
     import pyarrow.parquet as pq  # imported here, because folders are checked before it is loaded
 
@@ -161,11 +161,11 @@ def table(path: Path, name: str) -> pd.DataFrame:
     except Exception as error:  # for a damaged file, Arrow and pandas may raise any exception
         reason = f"{type(error).__name__}: {error}".splitlines()[0]
         raise RunError(f"{path}: not a whole Parquet file ({reason}); run again") from error
-    columns(frame, name, path)
+    check_columns(frame, name, path)
     return frame
 
 
-def columns(found: pd.DataFrame, name: str, path: Path) -> None:
+def check_columns(found: pd.DataFrame, name: str, path: Path) -> None:
     """Checks the columns of a table that was read from a file."""
     from pandas.api.types import is_bool_dtype, is_numeric_dtype
 
@@ -185,7 +185,7 @@ def columns(found: pd.DataFrame, name: str, path: Path) -> None:
                 )
 
 
-def loads(found: pd.DataFrame, batches: pd.DataFrame, path: Path) -> None:
+def check_loads(found: pd.DataFrame, batches: pd.DataFrame, path: Path) -> None:
     """Checks that the table `routers` or `links` holds complete measurements, each of which belongs
     to a row of `batches`."""
     import numpy as np
@@ -204,7 +204,7 @@ def loads(found: pd.DataFrame, batches: pd.DataFrame, path: Path) -> None:
     raise RunError(f"{path}: its rows do not fit batches.parquet; run again, or restore both")
 
 
-def manifest(found: Mapping[str, Any], path: Path, version: int) -> None:
+def check_manifest(found: Mapping[str, Any], path: Path, version: int) -> None:
     """Checks the manifest of a run on hosts or of a simulated one."""
     if found.get("format") != version:
         raise RunError(
@@ -239,13 +239,13 @@ def _find_schema_errors(value: Any, shape: Any, where: str = "") -> Iterator[str
                 yield f"{path} is missing"
 
 
-def verdicts(found: Mapping[str, Any], path: Path) -> None:
+def check_verdicts(found: Mapping[str, Any], path: Path) -> None:
     """Checks the verdicts of a run or a validation."""
     for misfit in _find_schema_errors(found, VERDICTS):
         raise RunError(f"{path}: {misfit}; restore it or run again")
 
 
-def health(found: Mapping[str, Any], path: Path) -> None:
+def check_health(found: Mapping[str, Any], path: Path) -> None:
     """Checks the file health.json."""
     lists = [found.get("reasons"), found.get("unexplained")]
     texts = all(

@@ -67,7 +67,7 @@ def open_checkpoints(
         begun = datetime.now(UTC).strftime("%Y%m%dT%H%M%S.%fZ")
         place = folder / name / f"{PREFIX}{begun}-{plan['seed']}"
         with atomic_files.catch_write_errors(place):
-            lock = atomic_files.locked(place)
+            lock = atomic_files.make_locked_folder(place)
         taken = Checkpoints(place, plan), lock
     run, lock = taken
     try:
@@ -97,21 +97,21 @@ def remove(run: Checkpoints) -> None:
         shutil.rmtree(run.folder, ignore_errors=True)
 
 
-def seed_of(folder: Path, plan: Mapping[str, Any], seed: int | None) -> int:
+def find_seed(folder: Path, plan: Mapping[str, Any], seed: int | None) -> int:
     """Returns the seed of the newest unfinished run with this plan, whatever seed the plan has.
     Raises `UsageError` if there is none, or none with the wanted `seed`."""
     plan, others = _normalize_as_json(plan), []
     place = folder / plan["experiment"]["name"]
-    for path in newest_first(place):
-        with may_end(path), _open_for_reading(path) as run:
+    for path in list_newest_first(place):
+        with ignore_errors_if_ended(path), _open_for_reading(path) as run:
             if not (other := _list_plan_differences(run.header, plan)) and seed in (
                 None,
                 run.header["seed"],
             ):
                 return int(run.header["seed"])
-            differences = ", ".join(other) or _spelling.option("seed")
+            differences = ", ".join(other) or _spelling.spell_option("seed")
             others.append(f"{path} was started with another {differences}")
-    resume = _spelling.option("resume", True)
+    resume = _spelling.spell_option("resume", True)
     if others:
         raise UsageError(f"{resume}: {others[0]}; use the same, or start without {resume}")
     raise UsageError(f"{resume}: nothing is unfinished in {place}; start without {resume}")
@@ -137,7 +137,7 @@ def is_obsolete(path: Path) -> bool:
 
 
 @contextmanager
-def may_end(path: Path) -> Iterator[None]:
+def ignore_errors_if_ended(path: Path) -> Iterator[None]:
     """Suppresses read errors in the body if another process has meanwhile completed and removed the
     run at `path`."""
     try:
@@ -154,14 +154,14 @@ def load(path: Path) -> RunTables:
             raise RunError(f"{path}: no cell is finished yet; wait for the first one")
         tables = {name: run.table(name) for name in COLUMNS}
         for name, table in tables.items():
-            schema_checks.columns(table, name, path / f"{name}.arrows")
-        state = health(run, tables["runs"])
-        reasons = [f"unfinished: {progress(run)}", *state["reasons"]]
+            schema_checks.check_columns(table, name, path / f"{name}.arrows")
+        state = summarize_health(run, tables["runs"])
+        reasons = [f"unfinished: {describe_progress(run)}", *state["reasons"]]
         state |= {"ok": False, "reasons": reasons}
-        return RunTables(manifest=manifest(run), health=state, **tables)
+        return RunTables(manifest=build_manifest(run), health=state, **tables)
 
 
-def manifest(run: Checkpoints) -> dict[str, Any]:
+def build_manifest(run: Checkpoints) -> dict[str, Any]:
     """Returns the manifest for the runs that the checkpoints hold."""
     plan = {name: value for name, value in run.header.items() if name != ASKED}
     boots: dict[int, dict[str, Any]] = {}
@@ -170,7 +170,7 @@ def manifest(run: Checkpoints) -> dict[str, Any]:
     return {**plan, "boots": [*boots.values()], "timelines": run.joined("timelines")}
 
 
-def health(run: Checkpoints, runs: pd.DataFrame) -> dict[str, Any]:
+def summarize_health(run: Checkpoints, runs: pd.DataFrame) -> dict[str, Any]:
     """Returns the contents of `health.json` for the runs so far. The notes of all checkpoints are
     added up."""
     from testbed.records.fidelity import health  # loads pandas
@@ -181,13 +181,13 @@ def health(run: Checkpoints, runs: pd.DataFrame) -> dict[str, Any]:
     return health.summarize(runs, run.joined("complaints"), notes)
 
 
-def progress(run: Checkpoints) -> str:
+def describe_progress(run: Checkpoints) -> str:
     """Returns a sentence on how many cells of a run are complete, and where they are kept."""
     done, cells = _count_checkpointed_cells(run)
     return f"finished runs are kept in {run.folder} ({done} of {cells} cells are complete)"
 
 
-def cells(path: Path) -> tuple[int, int]:
+def count_cells(path: Path) -> tuple[int, int]:
     """Returns the numbers of complete cells and of all cells of an unfinished run."""
     with _open_for_reading(path) as run:
         return _count_checkpointed_cells(run)
@@ -200,12 +200,15 @@ def _count_checkpointed_cells(run: Checkpoints) -> tuple[int, int]:
 def resume_hint(path: Path, moved: Path | None = None) -> str:
     """Returns a note on what is kept of an interrupted run, and how to resume it. `moved` is the
     results folder to which it was moved because its disk was full."""
-    options = _spelling.option("resume", True)
+    options = _spelling.spell_option("resume", True)
     if moved:
-        folder = _spelling.either(shlex.quote(str(moved)), str(moved))
-        options += _spelling.either(" ", ", ") + _spelling.option("results", folder)
+        folder = _spelling.choose_spelling(shlex.quote(str(moved)), str(moved))
+        options += _spelling.choose_spelling(" ", ", ") + _spelling.spell_option("results", folder)
     with _open_for_reading(path) as run:
-        return f"{progress(run)}; the same {_spelling.command_or_call()} with {options} continues"
+        return (
+            f"{describe_progress(run)}; the same {_spelling.command_or_call()} with {options} "
+            "continues"
+        )
 
 
 @contextmanager
@@ -213,7 +216,7 @@ def _open_for_reading(path: Path) -> Iterator[Checkpoints]:
     """Opens the checkpoints of an unfinished run read-only. Raises `RunError` if the plan is
     damaged."""
     with closing(Checkpoints(path, reads=True)) as run:
-        schema_checks.manifest(run.header, path / LINES, FORMAT)
+        schema_checks.check_manifest(run.header, path / LINES, FORMAT)
         yield run
 
 
@@ -222,7 +225,7 @@ def _normalize_as_json(plan: Mapping[str, Any]) -> dict[str, Any]:
     return dict(json.loads(json.dumps(plan, default=str)))
 
 
-def newest_first(place: Path) -> list[Path]:
+def list_newest_first(place: Path) -> list[Path]:
     """Returns the unfinished runs in the folder of an experiment, newest first."""
     return sorted(filterfalse(is_obsolete, place.glob(f"{PREFIX}*")), reverse=True)
 
@@ -230,8 +233,8 @@ def newest_first(place: Path) -> list[Path]:
 def _lock_matching_run(folder: Path, plan: Mapping[str, Any]) -> tuple[Checkpoints, int] | None:
     """Locks the newest unfinished run with the same plan and seed that no other command is using.
     Returns its checkpoints and the lock; None if there is none."""
-    for path in newest_first(folder / plan["experiment"]["name"]):
-        if (lock := atomic_files.lock_of(path, fcntl.LOCK_NB)) >= 0:
+    for path in list_newest_first(folder / plan["experiment"]["name"]):
+        if (lock := atomic_files.lock_directory(path, fcntl.LOCK_NB)) >= 0:
             run = Checkpoints(path)
             if run.header["seed"] == plan["seed"] and not _list_plan_differences(run.header, plan):
                 return run, lock
@@ -246,5 +249,5 @@ def _list_plan_differences(header: Mapping[str, Any], plan: Mapping[str, Any]) -
     names = [name for name in SAME if name != "kernel" or plan["evidence"] == "emulated"]
     if "opened" not in header:  # an earlier version has not recorded them
         names.remove("opened")
-    words = SAME | {"engine": _spelling.option("engine")}
+    words = SAME | {"engine": _spelling.spell_option("engine")}
     return [words[name] for name in names if header.get(name) != plan.get(name)]

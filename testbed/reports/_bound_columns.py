@@ -37,7 +37,7 @@ def summarize_verdicts(cells: Sequence[Mapping[str, Any]]) -> str:
 def make_headings(rows: Sequence[Row], stated: Collection[str]) -> Iterator[Heading]:
     """Yields the table columns of each bound. They include the metric's means, unless the metric is
     in `stated`, which means that the table has them already."""
-    by_metric = {each.metric: each for each in _cheapest.bound_figures(rows)}
+    by_metric = {each.metric: each for each in _cheapest.list_bound_figures(rows)}
     bounds = [{each["bound"]: each for each in row.get("bounds", ())} for row in rows]
     stated = {*stated}
     for name, bound in {k: each for own in bounds for k, each in own.items()}.items():
@@ -50,7 +50,7 @@ def make_headings(rows: Sequence[Row], stated: Collection[str]) -> Iterator[Head
             note = f"these runs have no {metric}"
         if figure and metric not in stated and "limits" in bound:
             stated.add(metric)
-            means = text_tables.of_figure(figure, rows, narrow=True)
+            means = text_tables.make_metric_column(figure, rows, narrow=True)
             limits = bound["limits"]
             if figure.factor != 1:  # the means are in ms or kB
                 unit = metrics.load(metric).UNIT
@@ -65,7 +65,9 @@ def describe_means(row: Row) -> Iterator[str]:
     """Yields the lines that give a single cell's means of the metrics that have a bound."""
     means = []
     legend: dict[str, str] = {}
-    for column in (text_tables.of_figure(each, [row]) for each in _cheapest.bound_figures([row])):
+    for column in (
+        text_tables.make_metric_column(each, [row]) for each in _cheapest.list_bound_figures([row])
+    ):
         (entry,) = column.entries
         if entry.counts_finished_runs:
             yield f"{column.head} has no mean: only {entry.text} got that far"

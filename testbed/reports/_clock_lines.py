@@ -12,14 +12,16 @@ from testbed.analysis.verdicts.assumptions import NEGLIGIBLE
 from testbed.records.tables import RunTables
 
 
-def of_runs(tables: Sequence[RunTables]) -> list[str]:
+def describe_runs(tables: Sequence[RunTables]) -> list[str]:
     """Returns the lines that say that these runs skipped idle time. Runs in real time and
     simulations get none."""
-    cells = [cell for each in tables for cell in cell_conditions.of(each).values()]
-    return of_cells([cell.skips_idle_time for cell in cells], (each.health for each in tables))
+    cells = [cell for each in tables for cell in cell_conditions.read_conditions(each).values()]
+    return describe_cells(
+        [cell.skips_idle_time for cell in cells], (each.health for each in tables)
+    )
 
 
-def of_cells(skipping: Sequence[bool], health: Iterable[Mapping[str, Any]]) -> list[str]:
+def describe_cells(skipping: Sequence[bool], health: Iterable[Mapping[str, Any]]) -> list[str]:
     """Returns the lines that say that cells skipped idle time. `skipping` has a flag for each cell,
     and `health` has the contents of the files `health.json`."""
     if not any(skipping):
@@ -27,10 +29,10 @@ def of_cells(skipping: Sequence[bool], health: Iterable[Mapping[str, Any]]) -> l
     which = "" if all(skipping) else f" in {sum(skipping)} of {len(skipping)} cells"
     line = f"clock = skip{which}: routes, losses and counts are the kernel's; times are computed"
     health = [*health]
-    return [line, *limits_left_out(health), *describe_fallbacks(health)]
+    return [line, *describe_omitted_limits(health), *describe_fallbacks(health)]
 
 
-def limits_left_out(health: Iterable[Mapping[str, Any]]) -> list[str]:
+def describe_omitted_limits(health: Iterable[Mapping[str, Any]]) -> list[str]:
     """Returns a line on the rate and queue limits that were not emulated, if there are any. Cells
     that came near a limit have no entry, because their runs are void."""
     health = [*health]
@@ -51,7 +53,7 @@ def limits_left_out(health: Iterable[Mapping[str, Any]]) -> list[str]:
     if any(cell["neglected_ms"] > 1000 * NEGLIGIBLE * cell["round_s"] for cell in cells):
         line += (
             f". That time is over {NEGLIGIBLE:.0%} of a round, so measure times with "
-            f"{_spelling.setting('clock', 'real')}"
+            f"{_spelling.spell_setting('clock', 'real')}"
         )
     return [line]
 
@@ -61,7 +63,7 @@ def _round_up(bound: float) -> str:
     return f"{Context(2, ROUND_CEILING).create_decimal(f'{bound:.9g}'):f}"
 
 
-def of_validation(manifest: Mapping[str, Any]) -> list[str]:
+def get_validation_notes(manifest: Mapping[str, Any]) -> list[str]:
     return [*map(str, manifest.get("clock_notes") or ())]
 
 

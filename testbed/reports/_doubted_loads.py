@@ -25,7 +25,7 @@ def reopen_doubted(run_dir: Path, stored: list[Verdict]) -> list[Verdict]:
     measurement which this version doubts is replaced by a new verdict with a remedy."""
     if not (stored and run_directory.is_complete_run(run_dir)):
         return stored
-    manifest = schema_checks.document(run_dir / run_directory.MANIFEST)
+    manifest = schema_checks.read_document(run_dir / run_directory.MANIFEST)
     if manifest.get("testbed_code") == provenance.code_hash():
         return stored
     if manifest.get("timelines") and any(row.claim == BOUND for row in stored):
@@ -48,9 +48,9 @@ def _rejudge_bounds_with_shared_faults(tables: RunTables, stored: list[Verdict])
 
 def _load_saturated_experiments(run_dir: Path) -> Iterator[RunTables]:
     """Yields the tables of each judged experiment that has a saturated cell."""
-    for path in redraw.judged(run_dir):
+    for path in redraw.list_judged_directories(run_dir):
         try:
-            if "saturated" in {*schema_checks.table(path / "runs.parquet", "runs")["kind"]}:
+            if "saturated" in {*schema_checks.read_table(path / "runs.parquet", "runs")["kind"]}:
                 yield run_directory.load(path)
         except RunError:  # a validation still has its verdicts if its runs are gone
             continue

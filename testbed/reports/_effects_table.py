@@ -21,8 +21,8 @@ from testbed.analysis.summaries import (
     _settings,
     figures,
 )
-from testbed.analysis.summaries._answer import Answer, sentences
-from testbed.analysis.summaries._axes import RIVALS, TableCell, group
+from testbed.analysis.summaries._answer import Answer, make_sentences
+from testbed.analysis.summaries._axes import RIVALS, TableCell, group_by
 from testbed.analysis.summaries._caveat import Place
 from testbed.analysis.summaries._effects import NO_TEST, CellComparison, MeasureEffect, Table
 from testbed.analysis.summaries._measures import COVERAGE, MISSED, UNTESTED, Measure
@@ -75,7 +75,9 @@ def show(
         notes = [*texts.notes, *texts.details] if details else texts.notes
         console.say("\n".join(notes).translate(signs), indent=INDENT)
     for line in (
-        _caveat.select(answer.footnotes, Place.LINE, Place.DETAILS) if answer.tables else ()
+        _caveat.select_by_place(answer.footnotes, Place.LINE, Place.DETAILS)
+        if answer.tables
+        else ()
     ):
         console.say(line, indent=INDENT)
 
@@ -83,10 +85,10 @@ def show(
 def list_opening_lines(answer: Answer) -> list[str]:
     """Returns the lines above the table, or the whole answer if it has no table."""
     if answer.tables or answer.given_headline is not None:
-        return [*filter(None, _caveat.select(answer.statements, Place.LINE))]
-    lines = _caveat.select(answer.statements, Place.LINE, Place.DETAILS)
+        return [*filter(None, _caveat.select_by_place(answer.statements, Place.LINE))]
+    lines = _caveat.select_by_place(answer.statements, Place.LINE, Place.DETAILS)
     lines[-1:] = filter(None, [" ".join([*lines[-1:], answer.caption]).strip()])
-    lines += _caveat.select(answer.caveats, Place.LINE, Place.DETAILS)
+    lines += _caveat.select_by_place(answer.caveats, Place.LINE, Place.DETAILS)
     for row in (table.grid.cells[0].row for table in answer.single_cells):
         lines += _bound_columns.describe_means(row)
     return lines
@@ -112,16 +114,16 @@ def _fit_to_width(
     return layout.lines, texts
 
 
-def for_comparison(found: Comparison) -> tuple[Answer, list[Column], list[str]]:
+def prepare_comparison(found: Comparison) -> tuple[Answer, list[Column], list[str]]:
     """Returns the answer, the columns and the notes that show a comparison. The columns replace the
     answer's table if the user chose metrics or that table compares nothing; otherwise they are
     empty."""
     answer = found._answer
     if found.has_chosen_metrics or not any(table.lines for table in answer.tables):
-        columns = text_tables.of_differences(found)
-        sample = "".join(_sample.describe(table.grid) for table in answer.tables)
-        return replace(answer, tables=[]), columns, text_tables.not_compared(found, sample)
-    return answer, [], text_tables.not_compared(replace(found, rows=[], never=()))
+        columns = text_tables.make_comparison_columns(found)
+        sample = "".join(_sample.describe_sample(table.grid) for table in answer.tables)
+        return replace(answer, tables=[]), columns, text_tables.list_comparison_notes(found, sample)
+    return answer, [], text_tables.list_comparison_notes(replace(found, rows=[], never=()))
 
 
 def make_template_values(answer: Answer) -> dict[str, Any]:
@@ -165,7 +167,7 @@ def tabulate(
     name = ""
     if unnamed and keys and len({*names.values()}) == 1:
         name, labels[0] = names[cells[0]], Column("", [""] * len(rows))
-    caption = " ".join(sentences(_write_caption(table, cells, headings, name, base)))
+    caption = " ".join(make_sentences(_write_caption(table, cells, headings, name, base)))
     columns = [column for heading in headings for column in heading.columns]
     legend = [
         *_explain_parentheses(table, rows),
@@ -174,15 +176,17 @@ def tabulate(
     ]
     signs = _choose_caveat_signs(table, cells)
     headings, footnotes, unplaced = _footnotes.add_footnotes(headings, legend, table.caveats, signs)
-    lines, details = (sentences(_caveat.select(unplaced, p)) for p in (Place.LINE, Place.DETAILS))
+    lines, details = (
+        make_sentences(_caveat.select_by_place(unplaced, p)) for p in (Place.LINE, Place.DETAILS)
+    )
     changes = [at for at, row in enumerate(rows) if isinstance(row, Change)]
     return Texts(labels, headings, [caption, *footnotes, *lines], details, changes)
 
 
 def _name_baseline(table: Table) -> str:
     baseline = dict(table.baseline)
-    protocol, variant = baseline.pop("protocol", ""), _settings.phrases(baseline)
-    return _settings.label(protocol, variant) if protocol else variant or "first"
+    protocol, variant = baseline.pop("protocol", ""), _settings.format_settings(baseline)
+    return _settings.format_label(protocol, variant) if protocol else variant or "first"
 
 
 def _choose_caveat_signs(table: Table, cells: Sequence[TableCell]) -> dict[str, str]:
@@ -205,7 +209,7 @@ def _write_caption(
     columns = [column for heading in headings for column in heading.columns]
     if len(cells) < total:
         yield f"these are {len(cells)} of {total:,} cells; the report page has all"
-    parts = [name, f"{_sample.describe(table.grid, cells)} {table.kind}".strip()]
+    parts = [name, f"{_sample.describe_sample(table.grid, cells)} {table.kind}".strip()]
     if any(entry.has_interval for column in columns for entry in column.entries):
         parts.append("with 95% intervals")
     yield ", ".join(filter(None, parts))
@@ -214,7 +218,7 @@ def _write_caption(
     yield from _describe_workload_and_loss(table, rows)
     subjects = {subject for text in table.caveats for subject in _caveat.as_caveat(text).about}
     if _caveat.ROUND_LENGTH in subjects or any(column.needs_round for column in columns):
-        yield _equal_terms.rounds_of(rows)
+        yield _equal_terms.describe_rounds_of_rows(rows)
     if hidden := [cell.row for cell in table.failed if cell not in cells]:
         coverage = table.measures[0].shown.share(hidden[0]) if table.measures else 0
         lowest = f"{figures.part_of(100 * coverage, 100)}%"
@@ -227,7 +231,7 @@ def _describe_workload_and_loss(table: Table, rows: Sequence[Row]) -> Iterator[s
     counts = [row.get("messages") or 0 for row in rows]
     if all(_row.is_stream(row) and not row.get("live") for row in rows) and min(counts) > 1:
         yield f"a source sends {figures.span(counts, max(counts))} multicasts a run"
-    *paired, loss = text_tables.of_settings(rows, excluded=table.grid.swept)
+    *paired, loss = text_tables.make_setting_columns(rows, excluded=table.grid.swept)
     yield from dict.fromkeys(each.note for each in paired)
     kinds = (KINDS[kind] for row in rows for kind in row.get("fault_kinds", ()))
     if not any(kind.of_network or "drop" in kind.steps for kind in kinds):  # see `faults:`
@@ -257,7 +261,7 @@ def _explain_missing_test(line: CellComparison, effect: MeasureEffect) -> str:
     if effect.shape == NO_TEST:
         return "runs missed hosts or were cut short"
     rows = [cell.row for cell in line.cells]
-    if line.axis == RIVALS and not _comparability.is_level(rows, effect.measure.shown):
+    if line.axis == RIVALS and not _comparability.faults_struck_equally(rows, effect.measure.shown):
         return "faults struck the rows unequally"
     return "there are too few independent runs"
 
@@ -268,7 +272,9 @@ def _select_cells(table: Table, count: int) -> list[TableCell]:
     cells = table.grid.cells
     if len(cells) <= count:
         return cells
-    largest = max(group(cells, lambda cell: cell.row["nodes"]), key=lambda own: own[0].row["nodes"])
+    largest = max(
+        group_by(cells, lambda cell: cell.row["nodes"]), key=lambda own: own[0].row["nodes"]
+    )
     cells = largest if len(largest) > 1 else cells
     stated = {cell for line in table.main_lines for each in line.effects for cell in each.shown}
     chosen = {*sorted(cells, key=lambda cell: cell not in stated)[:count]}
@@ -278,7 +284,7 @@ def _select_cells(table: Table, count: int) -> list[TableCell]:
 def _choose_setting_columns(table: Table, cells: Sequence[TableCell]) -> tuple[list[str], str]:
     """Returns the settings that get a column, and the setting along which the series run ("" if
     none does). For the series, the numeric setting with the most values is preferred."""
-    grid, differing = table.grid, _settings.differing([cell.settings for cell in cells])
+    grid, differing = table.grid, _settings.list_differing([cell.settings for cell in cells])
     keys = [n for n in differing if n != "protocol" and all(n in c.settings for c in cells)]
     has_rivals = "protocol" in table.baseline
     axes = [
@@ -298,13 +304,15 @@ def _arrange_rows(
 ) -> Iterator[TableCell | Change]:
     """Yields the table's rows: the cells, grouped by name and outer settings, with a row for the
     change after each series."""
-    grid, groups = table.grid, group(names, names.__getitem__)
+    grid, groups = table.grid, group_by(names, names.__getitem__)
     for key in (key for key in keys if key in grid.axes):
         if key in grid.numeric:
             for cells in groups:
                 cells.sort(key=lambda cell: cell.position(key) if key in cell.settings else 0)
         if key != inner:
-            groups = [own for cells in groups for own in group(cells, methodcaller("label", key))]
+            groups = [
+                own for cells in groups for own in group_by(cells, methodcaller("label", key))
+            ]
     for cells in groups:
         yield from cells
         lines = [
@@ -331,7 +339,7 @@ def _make_label_columns(
         same = max(count for count in range(len(own)) if own[:count] == above[:count])
         labels.append([""] * same + own[same:])
         above = own
-    heads = {"nodes": "hosts", "loss_ratio": _settings.loss_noun([cell.row for cell in names])}
+    heads = {"nodes": "hosts", "loss_ratio": _settings.name_loss([cell.row for cell in names])}
     columns = zip(["protocol", *keys], *labels, strict=True)
     return [Column(heads.get(key, key), texts) for key, *texts in columns]
 
@@ -352,7 +360,8 @@ def _make_headings(table: Table, rows: Rows, versus: str) -> Iterator[Heading]:
 
     if any(row["voided"] for row in summaries):
         yield Heading(
-            "", [add_change_rows(Column("", [*map(text_tables.runs, summaries)]), "runs")]
+            "",
+            [add_change_rows(Column("", [*map(text_tables.format_run_count, summaries)]), "runs")],
         )
     measures = _order_measures(table, summaries)
     for at, measure in measures:
@@ -366,7 +375,7 @@ def _make_headings(table: Table, rows: Rows, versus: str) -> Iterator[Heading]:
         subjects = measure.figure.metric, COVERAGE if is_coverage else measure.kind
         yield Heading(means.head, columns, has_factors, subjects)
     stated = {measure.figure.metric for _, measure in measures}
-    for column in () if stated else text_tables.measured(summaries)[1:]:
+    for column in () if stated else text_tables.make_result_columns(summaries)[1:]:
         yield Heading(column.head, [add_change_rows(column, "mean")])
     for heading in _bound_columns.make_headings(summaries, stated):
         yield replace(
@@ -394,7 +403,7 @@ def _format_means(measure: Measure, rows: Sequence[Row]) -> Column:
     if measure.kind == COVERAGE:
         column = Column("", [measure.amounts([row]) for row in known])
     else:
-        column = text_tables.of_figure(measure.figure, known, narrow=True)
+        column = text_tables.make_metric_column(measure.figure, known, narrow=True)
     if omission := max(_chosen.describe_omission(measure, row) for row in known):
         column = replace(column, note=column.note or omission)
     signs = ["?" if measure.is_biased(row) else "" for row in known]

@@ -11,15 +11,15 @@ from typing import Any
 
 from testbed import _spelling
 from testbed.analysis.summaries._law_remedies import (
-    describe,
+    describe_remedy,
     has_size_in_parameters,
-    with_all_sizes,
+    merge_sizes,
 )
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts._remedies import Change
 from testbed.experiment import _typed_bounds
 from testbed.experiment._bound import read_bounds
-from testbed.experiment._sources import FOLDER, PLACEHOLDER, file_digest
+from testbed.experiment._sources import FOLDER, PLACEHOLDER, hash_file
 
 _OF_SATURATED_RUNS = ("kind", "sources", "rounds", "warmup_rounds")
 
@@ -31,7 +31,7 @@ def write_command(
     decided. It extends the stored runs if it can. If no command can be made, the change is
     described in words."""
     if "arguments" not in manifest or ("nodes" in change.settings and has_size_in_parameters(rows)):
-        return describe(change, rows)
+        return describe_remedy(change, rows)
     verb = "run" if manifest["evidence"] == "emulated" else "simulate"
     folder, engine = shorten_path(run_dir.parent.parent), manifest.get("engine", "event")
     results = {} if folder == "results" else {"results": folder}
@@ -41,9 +41,9 @@ def write_command(
         arguments = {"extend": shorten_path(run_dir), **change.settings, **results}
         command = shlex.join(["testbed", verb, *_spelling.format_options(arguments)])
         call = f"testbed.{verb}({name!r}, {_spelling.format_keywords(arguments)})"
-        return f"{change.action}: {_spelling.either(command, call)}"
+        return f"{change.action}: {_spelling.choose_spelling(command, call)}"
     words = ["testbed", verb, name]
-    settings = with_all_sizes(change, rows, always=len(steps) > 1) | results
+    settings = merge_sizes(change, rows, always=len(steps) > 1) | results
     words += _repeat_options(run_dir, manifest, change, settings)
     claims = [change.claim] if change.experiment else _collect_arguments(steps, "expect")
     if change.replaces:
@@ -52,16 +52,16 @@ def write_command(
             for each in claims
         ]
         if change.claim not in claims:  # the open claim is in the file, and would stay open
-            return describe(change, rows)
+            return describe_remedy(change, rows)
     words += [word for claim in claims for word in ("--expect", claim)]
     if steps[0]["repeats"] and not change.experiment:
         settings.setdefault("repeats", steps[0]["repeats"])
     if engine != "event":
         settings["engine"] = engine
     if change.experiment and PLACEHOLDER in steps[0]["name"]:  # the file's settings would be lost
-        return describe(change, rows)
+        return describe_remedy(change, rows)
     command = f"{change.action}: {shlex.join([*words, *_spelling.format_options(settings)])}"
-    return _spelling.either(command, describe(change, rows))
+    return _spelling.choose_spelling(command, describe_remedy(change, rows))
 
 
 def _repeat_options(
@@ -105,6 +105,6 @@ def _resolve_placeholder(text: str, run_dir: Path, manifest: Mapping[str, Any]) 
     before, found, name = text.partition(f"{PLACEHOLDER}/")
     originals = manifest["originals"]
     original = Path(originals.get(name) or Path(originals.get(".", "."), name))
-    if not (found and file_digest(original) == manifest["sources"].get(name, "unknown")):
+    if not (found and hash_file(original) == manifest["sources"].get(name, "unknown")):
         return text.replace(PLACEHOLDER, shorten_path(run_dir / FOLDER))
     return before + os.path.join(".", shorten_path(original))

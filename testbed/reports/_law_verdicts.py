@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from testbed.analysis.summaries import wording
 from testbed.analysis.summaries._answer import Answer
-from testbed.analysis.summaries._axes import group
+from testbed.analysis.summaries._axes import group_by
 from testbed.analysis.summaries._claim_text import describe_claim
 from testbed.analysis.summaries._settings import capitalize
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, REFUTED, Verdict
@@ -52,7 +52,7 @@ def make_blocks(answer: Answer) -> list[Block]:
             [*map(_make_line, alike)],
             [*dict.fromkeys(each.remedy for each in alike if each.remedy)],
         )
-        for alike in group(answer.laws, describe_claim)
+        for alike in group_by(answer.laws, describe_claim)
     ]
     of_numbers = []
     for index, (words, cells, remedies) in enumerate(answer.bounds):

@@ -35,9 +35,12 @@ def read_verdicts(run_dir: Path) -> list[Verdict]:
     judged here, and so are the claims of a script. Those of another version are open if they rest
     on a doubted load."""
     if run_directory.is_complete_run(run_dir) and not (run_dir / FILE).exists():
-        manifest = schema_checks.document(run_dir / run_directory.MANIFEST)
+        manifest = schema_checks.read_document(run_dir / run_directory.MANIFEST)
         if "script" in manifest or manifest.get("experiment", {}).get("expect"):
             tables = run_directory.load(run_dir)
             of_claims = judge_claims(tables) if "script" in manifest else []
-            return [*of_claims, *_user_claims.judge_all(tables, cell_summary.rows(tables))]
-    return reopen_doubted(run_dir, [*map(Verdict.of_row, run_directory.verdicts(run_dir))])
+            return [
+                *of_claims,
+                *_user_claims.judge_all(tables, cell_summary.summarize_cells(tables)),
+            ]
+    return reopen_doubted(run_dir, [*map(Verdict.of_row, run_directory.read_verdicts(run_dir))])

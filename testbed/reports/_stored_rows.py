@@ -31,15 +31,19 @@ def load(folder: Path, chosen: Sequence[str] = ()) -> list[StoredRows]:
     found = []
     if (folder / run_directory.SWEEP).is_file():
         trials = _trials.load(folder, chosen)
-        rows = [_row.add_point(r, t.point) for t in trials for r in cell_summary.rows(t.tables)]
+        rows = [
+            _row.add_point(r, t.point)
+            for t in trials
+            for r in cell_summary.summarize_cells(t.tables)
+        ]
         found.append(StoredRows(rows, [each.tables for each in trials], [*trials[0].point], {}))
     else:
-        is_validation = redraw.judged(folder) != [folder]
+        is_validation = redraw.list_judged_directories(folder) != [folder]
         for stored in redraw.tables_of(folder):
-            tables = _chosen.with_choice(stored, chosen) if chosen else stored
+            tables = _chosen.with_chosen_metrics(stored, chosen) if chosen else stored
             name = tables.manifest["experiment"]["name"]
             origin = {"experiment": name, "evidence": tables.evidence} if is_validation else {}
-            found.append(StoredRows(cell_summary.rows(tables), [tables], (), origin))
+            found.append(StoredRows(cell_summary.summarize_cells(tables), [tables], (), origin))
     for text in _chosen.describe_missing([row for each in found for row in each.rows], ()):
         warnings.warn(f"warning: {text}", Notice, stacklevel=1)
     return found

@@ -54,11 +54,11 @@ def format_stored_csv(folder: Path, chosen: Sequence[str] = ()) -> str:
 
 
 def _list_records(all_rows: Sequence[Row], swept: Sequence[str] = ()) -> Iterator[_Record]:
-    for kind, rows in _kinds.divided(all_rows).items():
+    for kind, rows in _kinds.split_by_kind(all_rows).items():
         shown = _results.choose_figures(rows)
         measures = _choose_measures([*filter(figures.has_result, rows)], shown)
         mismatches = [_describe_mismatches(measure, rows) for measure in measures]
-        settings = _settings.all_differences(rows, swept)
+        settings = _settings.find_all_differences(rows, swept)
         names = dict.fromkeys([*_settings.IN_COLUMNS, *(name for own in settings for name in own)])
         records = []
         for row in rows:
@@ -98,10 +98,14 @@ def _choose_measures(rows: Sequence[Row], shown: Figures) -> list[Measure]:
     and those that have a bound."""
     if not rows:
         return []
-    found = _chosen.measures(rows, shown, _measures.choose_measures(rows, shown, has_misses=False))
+    found = _chosen.choose_columns(
+        rows, shown, _measures.choose_measures(rows, shown, has_misses=False)
+    )
     bounded = {bound["metric"] for row in rows for bound in row.get("bounds", ())}
     bounded -= {each.figure.metric for each in found}
-    of_bounds = (each.metric for each in _cheapest.bound_figures(rows) if each.metric in bounded)
+    of_bounds = (
+        each.metric for each in _cheapest.list_bound_figures(rows) if each.metric in bounded
+    )
     return [*found, *(_chosen.make_measure(name, rows, shown) for name in of_bounds)]
 
 
@@ -120,7 +124,7 @@ def _describe_measure(measure: Measure, row: Row, mismatch: str) -> _Record:
         return _make_mean_columns(name, Mean(math.nan, math.nan, math.nan, 0)) | {
             f"{name}_note": obstacle
         }
-    until = measure.figure.counted([row]) or _equal_terms.counted_until(name, row)
+    until = measure.figure.counted([row]) or _equal_terms.describe_count_end(name, row)
     is_of_some_runs = metrics.load(name).OF == "run" and mean.runs < figures.healthy(row)
     wait = row.get("late_by_polling", {}).get(name)
     notes = [
@@ -153,7 +157,7 @@ def _format_csv(records: Sequence[_Record]) -> str:
     heads = [n for n in names if not n.endswith("_note") or any(r.get(n) for r in records)]
     text = io.StringIO()
     writer = csv.writer(text, lineterminator="\n")
-    writer.writerow(map(spreadsheet.plain, heads))
+    writer.writerow(map(spreadsheet.escape_formula, heads))
     writer.writerows([_format_value(record.get(name)) for name in heads] for record in records)
     return text.getvalue()
 
@@ -163,4 +167,6 @@ def _format_value(value: Any) -> str:
         return ""
     if isinstance(value, int | float) and not isinstance(value, bool):
         return f"{value:.12g}"
-    return spreadsheet.plain(value if isinstance(value, str) else _settings.value_words(value))
+    return spreadsheet.escape_formula(
+        value if isinstance(value, str) else _settings.format_value(value)
+    )

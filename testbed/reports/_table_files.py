@@ -60,7 +60,7 @@ def _list_document_parts(
     if answer.tables or not answer.single_cells:
         yield from _effects_table.list_opening_lines(answer)
     yield from map(_effects_table.tabulate, [*answer.tables, *answer.single_cells])
-    yield _settings.fixed_line(stored.rows, stored.swept)
+    yield _settings.format_fixed_settings(stored.rows, stored.swept)
     yield from (*warnings, *_list_conditions(stored))
 
 
@@ -73,7 +73,7 @@ def _render_screen(answer: Answer, stored: StoredRows, warnings: Sequence[str]) 
         console.say(", ".join(stored.origin.values()))
     _law_verdicts.show(console, answer)
     _effects_table.show(console, answer, max_cells=None)
-    if line := _settings.fixed_line(stored.rows, stored.swept):
+    if line := _settings.format_fixed_settings(stored.rows, stored.swept):
         console.say(line, indent=2)
     for line in warnings:
         console.say(line, indent=_effects_table.INDENT)
@@ -86,7 +86,7 @@ def _render_screen(answer: Answer, stored: StoredRows, warnings: Sequence[str]) 
 def _list_warnings(stored: StoredRows, verdicts: Sequence[Verdict]) -> list[str]:
     healths = [tables.health for tables in stored.tables]
     reasons = (f"not healthy: {reason}" for health in healths for reason in health["reasons"])
-    remarks = (text for health in healths for text in text_tables.health_remarks(health))
+    remarks = (text for health in healths for text in text_tables.list_health_remarks(health))
     bounds = [each for each in verdicts if each.claim == BOUND and not is_law_or_comparison(each)]
     on_bounds = _verdict_lines.list_bound_warnings(bounds, stored.rows)
     return [*dict.fromkeys([*reasons, *remarks, *on_bounds])]
@@ -94,4 +94,7 @@ def _list_warnings(stored: StoredRows, verdicts: Sequence[Verdict]) -> list[str]
 
 def _list_conditions(stored: StoredRows) -> list[str]:
     tables = stored.tables
-    return [*_long_note.shorten(network_line.of_runs(tables)), *_clock_lines.of_runs(tables)]
+    return [
+        *_long_note.shorten_notes(network_line.describe_run_networks(tables)),
+        *_clock_lines.describe_runs(tables),
+    ]

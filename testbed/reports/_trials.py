@@ -17,17 +17,17 @@ class Trial(NamedTuple):
     tables: RunTables
 
 
-def chosen_metrics(folder: Path) -> Sequence[str]:
+def read_chosen_metrics(folder: Path) -> Sequence[str]:
     """Returns the metrics that the sweep's latest command chose. Its finished trials may have
     stored an earlier choice."""
-    return [*schema_checks.document(folder / run_directory.SWEEP).get("metrics", ())]
+    return [*schema_checks.read_document(folder / run_directory.SWEEP).get("metrics", ())]
 
 
 def load(folder: Path, metrics: Sequence[str] = ()) -> list[Trial]:
     """Loads a sweep's finished trials, in the order of the grid. `metrics` replace the stored
     choice."""
-    metrics = metrics or chosen_metrics(folder)
+    metrics = metrics or read_chosen_metrics(folder)
     return [
-        Trial(point, path, _chosen.with_choice(_analysis_cache.load_tables(path), metrics))
-        for point, path in run_directory.trials(folder)[1]
+        Trial(point, path, _chosen.with_chosen_metrics(_analysis_cache.load_tables(path), metrics))
+        for point, path in run_directory.read_trials(folder)[1]
     ]

@@ -64,7 +64,7 @@ def make_screen_lines(
     in_part = [each for each in passed if not each.holds]
     in_model = [each for each in modelled if each.holds]
     held = [each for each in passed if each.holds and each not in modelled]
-    on_hosts = [each for each in held if wording.on_hosts(each.held)]
+    on_hosts = [each for each in held if wording.select_emulated(each.held)]
     where = _describe_hosts(on_hosts)
     simulated = [each for each in held if each not in on_hosts]
     is_short = len(standings) <= wording.NAMED
@@ -97,7 +97,7 @@ def _select_modelled(passed: Sequence[Standing]) -> list[Standing]:
 def _describe_hosts(on_hosts: Sequence[Standing]) -> str:
     """Returns the heading of the claims that hold on hosts, which says if all of them skipped idle
     time."""
-    clocks = {row.clock for each in on_hosts for row in wording.on_hosts(each.held)}
+    clocks = {row.clock for each in on_hosts for row in wording.select_emulated(each.held)}
     return _SKIPPING if clocks == {"skip"} else _ON_HOSTS
 
 
@@ -130,13 +130,15 @@ def describe_judged_claims(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
             standing.held
             or standing.failed
             or shows_growth
-            or _claim_lines.other_constants(standing)
+            or _claim_lines.describe_other_constants(standing)
         ):
             yield ScreenLine(
-                _claim_lines.sentence(standing, brief=True), _choose_colour(standing), indent=4
+                _claim_lines.describe_standing(standing, brief=True),
+                _choose_colour(standing),
+                indent=4,
             )
-            details = _claim_lines.details(standing)
-            remedy = _claim_lines.remedy(standing, of_validation=False)
+            details = _claim_lines.list_detail_lines(standing)
+            remedy = _claim_lines.suggest_remedy(standing, of_validation=False)
             if remedy and not any(remedy in text for text in details):
                 details.append(remedy)
             yield from (ScreenLine(f"  {text}", indent=4) for text in details)
@@ -170,7 +172,7 @@ def _select_shown_verdicts(standing: Standing) -> list[Verdict]:
     """Returns the holding verdicts that a claim's line reports. They all have one kind of evidence:
     hosts, or else simulated code, or else a model. If the claim holds only in part and is not
     limited to one size, a model with a summary comes before code without one."""
-    if on_hosts := wording.on_hosts(standing.held):
+    if on_hosts := wording.select_emulated(standing.held):
         return on_hosts
     of_code = [row for row in standing.held if not row.from_model]
     of_model = [row for row in standing.held if row.from_model]
@@ -188,9 +190,9 @@ def _summarize_parts(standing: Standing, rows: Sequence[Verdict]) -> dict[str, V
     parts = standing.claim.parts if standing.claim else {}
     first: dict[str, Verdict] = {}
     for row in rows:
-        if (part := parts.get(row.part)) and wording.summary(row, part):
+        if (part := parts.get(row.part)) and wording.summarize_part(row, part):
             first.setdefault(part.summary, row)
-    return {wording.summary(row, parts[row.part]): row for row in first.values()}
+    return {wording.summarize_part(row, parts[row.part]): row for row in first.values()}
 
 
 def _prefix_claim_id(standing: Standing, text: str) -> str:
@@ -240,17 +242,24 @@ def _describe_held_claims(
     for each in held:
         summaries = _summarize_parts(each, _select_shown_verdicts(each))
         if each.own:  # a summary names the lecture's protocol
-            others.append(_prefix_claim_id(each, _claim_lines.sentence(each)))
-            others += [" " * MARGIN + text for text in _claim_lines.details(each)]
+            others.append(_prefix_claim_id(each, _claim_lines.describe_standing(each)))
+            others += [" " * MARGIN + text for text in _claim_lines.list_detail_lines(each)]
         elif not summaries:
-            whole = [_claim_lines.title(each)] if each.holds else _claim_lines.shown_in_part(each)
+            whole = (
+                [_claim_lines.format_title(each)]
+                if each.holds
+                else _claim_lines.describe_partial_results(each)
+            )
             others.append(_prefix_claim_id(each, "; ".join(whole)))
         if details and not each.own:
-            texts = filter(None, [*_claim_lines.details(each), _claim_lines.reach_limit(each)])
+            texts = filter(
+                None,
+                [*_claim_lines.list_detail_lines(each), _claim_lines.describe_reach_limit(each)],
+            )
             findings += [_prefix_claim_id(each, text) for text in texts]
         for text, row in summaries.items():
             quantity = each.claim.parts[row.part].by_size if each.claim else ""
-            if quantity and (means := wording.by_size(row)):
+            if quantity and (means := wording.format_means_by_size(row)):
                 line = _format_table_row(
                     _prefix_claim_id(each, each.own or text), [*means.values()]
                 )
@@ -292,13 +301,13 @@ def _describe_partly_judged_claims(
     if named and of_code:
         yield ScreenLine(_join_claim_ids(of_code), indent=2)
     for each in () if named else of_code:
-        texts = [*_claim_lines.shown_in_part(each)]
+        texts = [*_claim_lines.describe_partial_results(each)]
         if each.one_size:
             texts.append(_claim_lines.ONE_SIZE)
         yield ScreenLine(
             _prefix_claim_id(each, (f"your {each.own}: " if each.own else "") + "; ".join(texts))
         )
-        yield from _indent_lines(_claim_lines.other_constants(each))
+        yield from _indent_lines(_claim_lines.describe_other_constants(each))
     if of_model:
         yield ScreenLine(f"  {_MODELLED}" if counted or of_code else _MODELLED, "bold")
         yield from _describe_held_claims(of_model, named=named, details=False)
@@ -308,7 +317,10 @@ def _describe_unjudged_findings(standings: Sequence[Standing]) -> Iterator[Scree
     """Yields what the runs showed about claims of which no part could be judged."""
     for each in standings:
         if not (each.held or each.failed):
-            for text in (*_claim_lines.shown_in_part(each), *_claim_lines.other_constants(each)):
+            for text in (
+                *_claim_lines.describe_partial_results(each),
+                *_claim_lines.describe_other_constants(each),
+            ):
                 yield ScreenLine(f"{each.id}: {text}")
 
 
@@ -333,31 +345,33 @@ def _describe_failed_claims(failed: Sequence[Standing], *, named: bool) -> Itera
     for reasons, group in () if named else alike.items():
         for each in group:
             yield ScreenLine(
-                _prefix_claim_id(each, f"{_describe_status(each)}: {_claim_lines.title(each)}"),
+                _prefix_claim_id(
+                    each, f"{_describe_status(each)}: {_claim_lines.format_title(each)}"
+                ),
                 _choose_colour(each),
             )
         yield from _indent_lines(reasons)
     remedies: dict[str, dict[str, None]] = {}
     for each in failed:
-        if remedy := _claim_lines.remedy(each):
+        if remedy := _claim_lines.suggest_remedy(each):
             remedies.setdefault(remedy, {})[each.id] = None
     for remedy, names in remedies.items():
         yield ScreenLine(f"  {', '.join(names)}: {remedy}", indent=2)
 
 
 def _describe_status(standing: Standing) -> str:
-    return _standing.subject(standing) if standing.own else standing.word
+    return _standing.describe_standing(standing) if standing.own else standing.word
 
 
 def _list_reasons(standing: Standing) -> tuple[str, ...]:
     """Returns what the runs showed about a claim, and then why that does not support it."""
-    reasons = _claim_lines.reasons(standing)
+    reasons = _claim_lines.list_reasons(standing)
     more = len(reasons) - REASONS
     return (
-        *_claim_lines.findings(standing, [row for row in standing.rows if not row.from_model]),
+        *_claim_lines.list_findings(standing, [row for row in standing.rows if not row.from_model]),
         *reasons[:REASONS],
         *([f"{more} more: see --details"] if more > 0 else []),
-        *_claim_lines.other_constants(standing),
+        *_claim_lines.describe_other_constants(standing),
         *([_claim_lines.ONE_SIZE] if standing.one_size else []),
     )
 

@@ -49,7 +49,7 @@ def describe_claims(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
     standings = _registry.standings([row for row in verdicts if row.claim != BOUND])
     standings = [each for each in standings if each.word not in _UNJUDGED]
     lines = [
-        (_claim_lines.sentence(each, brief=True), _DECIDED[each.word])
+        (_claim_lines.describe_standing(each, brief=True), _DECIDED[each.word])
         for each in standings
         if each.word in _DECIDED
     ]
@@ -109,10 +109,14 @@ def _summarize_standings(standings: Sequence[Standing]) -> str:
         if ids := [each.id for each in standings if each.word == one and not each.own]:
             words = several if len(ids) > 1 else one
             names = [claim + titles.pop(claim, "") for claim in ids]
-            clauses.append(f"{wording.listed(names)} {words.replace('still ', '')}")
-    clauses += (_standing.subject(each) + titles.pop(each.id, "") for each in standings if each.own)
+            clauses.append(f"{wording.join_or_count(names)} {words.replace('still ', '')}")
+    clauses += (
+        _standing.describe_standing(each) + titles.pop(each.id, "")
+        for each in standings
+        if each.own
+    )
     return "; ".join(clauses)
 
 
 def _point_to_details() -> str:
-    return f"{_spelling.either('--details', 'show(details=True)')} says why"
+    return f"{_spelling.choose_spelling('--details', 'show(details=True)')} says why"

@@ -24,12 +24,12 @@ from testbed.reports.plots import _frame, _style
 from testbed.reports.plots._view import OVERVIEW, View
 
 
-def names(tables: Sequence[RunTables], verdicts: Sequence[Verdict]) -> list[str]:
+def list_figure_names(tables: Sequence[RunTables], verdicts: Sequence[Verdict]) -> list[str]:
     """Returns the names of the figures for which the runs have data, the main one first."""
-    return ranked(_draw_figures(tables, ()), tables, verdicts)
+    return sort_plot_names(_draw_figures(tables, ()), tables, verdicts)
 
 
-def ranked(
+def sort_plot_names(
     found: Iterable[str], tables: Sequence[RunTables], verdicts: Sequence[Verdict]
 ) -> list[str]:
     """Sorts names of plots: the general one, the experiment's own, those of its claims, others."""
@@ -51,7 +51,7 @@ def ranked(
     )
 
 
-def first(
+def draw_first_fitting(
     candidates: Sequence[str],
     tables: Sequence[RunTables],
     ax: Any,
@@ -86,15 +86,15 @@ def draw(
     if not all(isinstance(each, Axes) for each in given):
         raise UsageError(f"ax={ax!r:.60}: give axes, as plt.subplots() returns them")
     view = replace(view or View(), panels=len(given))
-    with _style.canvases() as made, _style.sized(size):
+    with _style.collect_canvases() as made, _style.use_size(size):
         figures = _draw_figures(tables, [plot], view) if plot else {}
     if name not in figures:
         raise UsageError(f"no plot {name!r} for these runs; {suggest_names(name, fitting())}")
     figure = figures[name]
     if ax is None:
-        _style.plain_powers(figure.axes)
+        _style.use_unicode_powers(figure.axes)
         # A notebook shows figures only after pyplot was used, unless they can show themselves.
-        vars(figure)["_repr_png_"] = partial(png, figure)
+        vars(figure)["_repr_png_"] = partial(render_png, figure)
         return figure
     if figure not in made:
         raise UsageError(f"plot {name} lays out a figure of its own; leave ax out")
@@ -104,12 +104,12 @@ def draw(
             f"not {len(given)}; give the axes of plt.subplots(1, {panels}), or leave ax out"
         )
     of_user = _find_texts_with_dollars(given)
-    with _style.canvases({[*made].index(figure): given}), _style.sized(_style.LENT):
+    with _style.collect_canvases({[*made].index(figure): given}), _style.use_size(_style.LENT):
         beside = _draw_figures(tables, [str(plot)], view)[name]
     for legend in beside.legends:
         labels = [text.get_text() for text in legend.get_texts()]
         _frame.add_legend_above_axes(given[0], [*zip(legend.legend_handles, labels, strict=True)])
-    _style.plain_powers(given)
+    _style.use_unicode_powers(given)
     for text, _ in _find_texts_with_dollars(given) - of_user:
         text.set_parse_math(False)
     root = given[0].figure
@@ -147,7 +147,7 @@ def _draw_figures(
     }
 
 
-def png(figure: Figure) -> bytes:
+def render_png(figure: Figure) -> bytes:
     file = BytesIO()
     figure.savefig(file, format="png")
     return file.getvalue()

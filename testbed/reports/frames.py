@@ -22,12 +22,12 @@ _OF_VERDICT = (
 )
 
 
-def cells(rows: Sequence[Mapping[str, Any]]) -> pd.DataFrame:
+def make_cells_frame(rows: Sequence[Mapping[str, Any]]) -> pd.DataFrame:
     """Returns the rows of a summary as a DataFrame. Each option of a protocol has a column, and so
     has each parameter of a topology in which cells differ."""
     levels = _optional_parameters.find_levels([row["parameters"] for row in rows])
     parameters = [{name: repr(value) for name, value in row["parameters"].items()} for row in rows]
-    varied = {*_settings.differing(parameters)}
+    varied = {*_settings.list_differing(parameters)}
     options = {name for row in rows for name in row["options"]}
     cells = [_flatten_row(row, varied, options) for row in rows]
     columns = {column for cell in cells for column in cell}
@@ -35,8 +35,8 @@ def cells(rows: Sequence[Mapping[str, Any]]) -> pd.DataFrame:
         for row, cell in zip(rows, cells, strict=True):  # such as `protocol.runs` = 3 with 3 runs
             values = {f"{owner}.{key}": value for key, value in row[table].items()}
             cell.update({column: values[column] for column in values if column in columns})
-    settings = _settings.all_differences(cast("Sequence[Row]", rows))
-    for name in _settings.differing(settings):
+    settings = _settings.find_all_differences(cast("Sequence[Row]", rows))
+    for name in _settings.list_differing(settings):
         column = name.replace(" ", ".") if name.partition(" ")[0] in levels else name
         if " " not in column and not any(column in cell for cell in cells):  # such as `check_ms`
             for cell, own in zip(cells, settings, strict=True):
@@ -85,7 +85,7 @@ def _none_to_nan(value: float | None) -> float:
     return math.nan if value is None else value
 
 
-def verdicts(rows: Sequence[Verdict]) -> pd.DataFrame:
+def make_verdicts_frame(rows: Sequence[Verdict]) -> pd.DataFrame:
     """Returns the verdicts as a DataFrame. Their conditions, such as `protocol`, are the last
     columns."""
     flat = []

@@ -73,9 +73,12 @@ def write(
                 reasons = f"{row.verdict}, but {unless}: {reasons}"
         if element == "failure" and row.verdict != REFUTED:
             reasons = f"{row.verdict}, but registered as {row.expected}"
-        figures = {"measured": wording.measured(row), "holds if": wording.rule(row)}
+        figures = {
+            "measured": wording.format_measurement(row),
+            "holds if": wording.describe_margin(row),
+        }
         if row.claim != BOUND:
-            figures = {"predicted": wording.number(row.predicted), **figures}
+            figures = {"predicted": wording.format_number(row.predicted), **figures}
         summary = ", ".join(f"{name} {text}" for name, text in figures.items() if text)
         summary = ": ".join(filter(None, [row.unit, summary]))
         if _claimed_laws.is_law_or_comparison(row):
@@ -92,7 +95,7 @@ def write(
         if not (standing.holds or standing.failed):
             name = f"{standing.own}, as {standing.id}" if standing.own else standing.id
             element = _BY_STATUS[status] if status else "skipped"
-            cases.append(_Case(name, element, _claim_lines.sentence(standing)))
+            cases.append(_Case(name, element, _claim_lines.describe_standing(standing)))
     if error:
         cases.append(_Case("the runs", "error", error))
     _write_suite(path, outcome.experiment, cases)
@@ -128,7 +131,7 @@ def _write_suite(path: Path, name: str, cases: Sequence[_Case]) -> None:
     ElementTree.indent(suite)
     text = ElementTree.tostring(suite, encoding="unicode", xml_declaration=True)
     with atomic_files.catch_write_errors(path):
-        atomic_files.make(path.parent)
+        atomic_files.make_folder(path.parent)
     atomic_files.write_atomically(path, _strip_control_characters(text) + "\n")
 
 

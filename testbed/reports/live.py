@@ -129,14 +129,14 @@ def _render_rows(shares: list[float], blocks: str) -> list[str]:
 
 
 @contextmanager
-def shown() -> Iterator[Progress]:
+def show_live_progress() -> Iterator[Progress]:
     """Shows the progress bar and the picture while the body runs."""
     if not sys.stderr.isatty():
         yield Progress()
         return
     console = Console(stderr=True)
     blocks = BLOCKS if console.encoding.lower().startswith("utf") else PLAIN
-    bar = progress.bar(console)
+    bar = progress.make_bar(console)
     watching = LiveProgress(bar)
 
     def render_display() -> Group:

@@ -97,7 +97,11 @@ class Outcome:
     def _shown_verdicts(self) -> Sequence[Verdict]:
         """Returns the verdicts to print: all for a validation, and for an experiment only those
         that its runs can judge."""
-        return self.verdicts if self.brief or self.shows_open else wording.judgeable(self.verdicts)
+        return (
+            self.verdicts
+            if self.brief or self.shows_open
+            else wording.select_judgeable(self.verdicts)
+        )
 
     def document(self) -> dict[str, Any]:
         """Returns the result as the JSON document that --json prints."""
@@ -111,7 +115,9 @@ class Outcome:
             **engine,
             "experiment": self.experiment,
             "seed": self.seed,
-            "claims": [*map(_claim_lines.document, _registry.standings(self._shown_verdicts))],
+            "claims": [
+                *map(_claim_lines.make_json_entry, _registry.standings(self._shown_verdicts))
+            ],
             "verdicts": [verdict.row() for verdict in self.verdicts],
             "health": {"ok": self.health["ok"], "reasons": self.health["reasons"]},
             "summary": self.summary,
@@ -132,7 +138,7 @@ class Outcome:
         _law_verdicts.show(console, self._answer, self.run_dir)
         _effects_table.show(console, self._answer, details=self.details)
         if not self.brief:
-            if line := _settings.fixed_line(self.summary):
+            if line := _settings.format_fixed_settings(self.summary):
                 console.say(line, indent=2)
             for remark in self.remarks:
                 console.say(remark, indent=_effects_table.INDENT)
@@ -160,9 +166,13 @@ class Outcome:
                 console.print(table)
         for reason in self._describe_health():
             console.say(f"not healthy: {reason}", style="yellow", indent=2)
-        for remark in () if is_compact else text_tables.health_remarks(self.health):
+        for remark in () if is_compact else text_tables.list_health_remarks(self.health):
             console.say(remark)
-        if self.brief and self.details and (missing_parts := wording.missing(self.verdicts)):
+        if (
+            self.brief
+            and self.details
+            and (missing_parts := wording.describe_partly_judged(self.verdicts))
+        ):
             console.say(f"only some parts were judged: {missing_parts}")
         for note in self.notes:
             console.say(note)
@@ -184,14 +194,14 @@ class Outcome:
             console.say(f"not healthy: {reason}", style="yellow", indent=2)
         bounds = [row for row in self.bounds if not is_law_or_comparison(row)]
         warnings = _verdict_lines.list_bound_warnings(bounds, self.summary)
-        for text in (*text_tables.health_remarks(self.health), *warnings):
+        for text in (*text_tables.list_health_remarks(self.health), *warnings):
             console.say(text, indent=_effects_table.INDENT)
         console.line()
         # Beside the user's own claims, the lecture's would read as a second answer.
         claim_lines = _verdict_lines.describe_claims(() if self.bounds else self._shown_verdicts)
         for line in (*_verdict_lines.describe_open_bounds(bounds), *claim_lines):
             console.say(line.text, style=line.style, indent=line.indent)
-        for note in _long_note.shorten(self.notes):
+        for note in _long_note.shorten_notes(self.notes):
             console.say(note, indent=_verdict_lines.INDENT)
         if self.plots:
             console.unbroken(f"plots:   {next(iter(self.plots.values()))}")
@@ -212,8 +222,8 @@ class Outcome:
         shown_rows = [row for row in self._shown_verdicts if not is_law_or_comparison(row)]
         for title, rows in self._group_by_table(shown_rows).items():
             if rows:
-                columns = text_tables.of_verdicts(title, rows)
-                console.print(text_tables.table(columns, console.width, STYLE))
+                columns = text_tables.make_verdict_columns(title, rows)
+                console.print(text_tables.render_tables(columns, console.width, STYLE))
         explained_rows = [row for row in shown_rows if self.brief or row.claim == BOUND]
         for text in _verdict_lines.group_reasons(explained_rows, shown_rows, _list_reasons):
             console.say(text)

@@ -25,7 +25,7 @@ class SweepPlot:
     def write(self, sweep_dir: Path) -> dict[str, Path]:
         """Draws and saves the overview plot, and returns its PNG file by name; empty if nothing
         varies. Raises `ResultsError`."""
-        view = View(random=redraw.random_settings([sweep_dir]))
+        view = View(random=redraw.find_random_settings([sweep_dir]))
         try:
             figure = overview.of_cells(cells.add_verdicts(self._cells), view)
         except Exception as error:

@@ -38,7 +38,7 @@ from testbed.analysis.summaries import (
     wording,
 )
 from testbed.analysis.summaries._row import Row
-from testbed.analysis.summaries.cell_summary import in_ms, names, names_in_trials
+from testbed.analysis.summaries.cell_summary import is_shown_in_ms, label_sweep_rows, names
 from testbed.analysis.summaries.differences import Comparison, Group
 from testbed.analysis.summaries.figures import Figure
 from testbed.analysis.verdicts.verdict import Verdict
@@ -106,7 +106,7 @@ class Column:
         return self.word if self.folds else self.least
 
 
-def answering(rows: Sequence[Row]) -> Sequence[Row]:
+def select_printed_rows(rows: Sequence[Row]) -> Sequence[Row]:
     """Returns the rows to print: all of them, or if there are too many, the rows that the headline
     compares."""
     if len(rows) <= MOST_ROWS:
@@ -115,17 +115,21 @@ def answering(rows: Sequence[Row]) -> Sequence[Row]:
     return [row for row in rows if id(row) in headline_rows] or rows
 
 
-def of_cells(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
+def make_summary_columns(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
     """Returns the columns of a summary table: the settings of each cell, and its mean values. If
     `rows` are a selection, `among` are all rows, which decide the names and the metrics."""
     name_of = dict(zip(map(id, among), names(among), strict=True))
     labels = (
         [name_of[id(row)] for row in rows] if name_of.keys() >= {*map(id, rows)} else names(rows)
     )
-    return [Column("protocol", labels, folds=True), *of_settings(rows), *measured(rows, among)]
+    return [
+        Column("protocol", labels, folds=True),
+        *make_setting_columns(rows),
+        *make_result_columns(rows, among),
+    ]
 
 
-def of_settings(rows: Sequence[Row], excluded: Collection[str] = ()) -> list[Column]:
+def make_setting_columns(rows: Sequence[Row], excluded: Collection[str] = ()) -> list[Column]:
     """Returns the columns of the size, the loss, and the settings that are paired with the size,
     except the `excluded` ones."""
     other_losses = " and ".join(
@@ -138,7 +142,7 @@ def of_settings(rows: Sequence[Row], excluded: Collection[str] = ()) -> list[Col
     return [
         Column("nodes", [str(row["nodes"]) for row in rows], key=True),
         *_make_paired_columns(rows, excluded),
-        Column("loss", [loss(row) for row in rows], key=True, note=note),
+        Column("loss", [format_loss(row) for row in rows], key=True, note=note),
     ]
 
 
@@ -149,7 +153,7 @@ def _make_paired_columns(rows: Sequence[Row], excluded: Collection[str] = ()) ->
     for row, row_settings in zip(rows, settings, strict=True):
         if row.get("given_round_s"):  # shown even if it changes no figure in rounds
             row_settings.setdefault("round_s", row["given_round_s"])
-    paired = [name for name in _settings.paired(settings) if name not in excluded]
+    paired = [name for name in _settings.list_paired_with_size(settings) if name not in excluded]
     if not paired:
         return []
     verb = "is" if len(paired) == 1 else "are"
@@ -157,35 +161,37 @@ def _make_paired_columns(rows: Sequence[Row], excluded: Collection[str] = ()) ->
     return [
         Column(
             name,
-            [_settings.value_words(row_settings.get(name, "-")) for row_settings in settings],
+            [_settings.format_value(row_settings.get(name, "-")) for row_settings in settings],
             note=note,
         )
         for name in paired
     ]
 
 
-def compared(one: Group, other: Group, metrics: Sequence[str] = ()) -> Comparison:
+def compare_groups(one: Group, other: Group, metrics: Sequence[str] = ()) -> Comparison:
     """Compares two groups of runs in `metrics`. The default is the metrics of the summary table,
     and the network's loads. Raises `UsageError` if nothing can be compared."""
     rows = [
         row
         for group in (one, other)
-        for row in cell_summary.rows(group.tables)
+        for row in cell_summary.summarize_cells(group.tables)
         if group.has(row["cell"])
     ]
     has_chosen_metrics = bool(metrics)
     if not metrics:
         shown, loads = (
             [each.metric for each in _choose_figures(rows)],
-            differences.load_metrics((one, other), rows),
+            differences.choose_load_metrics((one, other), rows),
         )
         if _loads.CROSSINGS in loads:  # the same load, with an interval
             shown = [name for name in shown if name != figures.LOAD]
-        metrics = [*dict.fromkeys([*_chosen.available(rows), *shown, *loads])]
+        metrics = [*dict.fromkeys([*_chosen.list_available_metrics(rows), *shown, *loads])]
     comparison = differences.compare(one, other, metrics)
     lacks = _describe_missing_metrics((one, other), metrics) if has_chosen_metrics else {}
     if not comparison.rows and lacks.keys() >= {*metrics}:
-        listing = _spelling.either("`testbed list metrics`", "the manual's page on metrics")
+        listing = _spelling.choose_spelling(
+            "`testbed list metrics`", "the manual's page on metrics"
+        )
         raise UsageError(f"{'; '.join(lacks.values())}; {listing} says what each one measures")
     if not comparison.rows:
         raise UsageError(
@@ -199,7 +205,11 @@ def compared(one: Group, other: Group, metrics: Sequence[str] = ()) -> Compariso
 def _describe_missing_metrics(groups: Sequence[Group], metrics: Sequence[str]) -> dict[str, str]:
     """Returns a sentence for each metric that no valid run of a group has."""
     valid = [
-        [r for r in cell_summary.rows(group.tables) if group.has(r["cell"]) and figures.healthy(r)]
+        [
+            r
+            for r in cell_summary.summarize_cells(group.tables)
+            if group.has(r["cell"]) and figures.healthy(r)
+        ]
         for group in groups
     ]
     lacks = {}
@@ -211,11 +221,11 @@ def _describe_missing_metrics(groups: Sequence[Group], metrics: Sequence[str]) -
         ]
         if lacking:
             subject = "these runs" if len(lacking) > 1 else f"the runs of {lacking[0]}"
-            lacks[name] = _chosen.describe_lack([name], subject)
+            lacks[name] = _chosen.describe_lacking_metrics([name], subject)
     return lacks
 
 
-def of_differences(found: Comparison) -> list[Column]:
+def make_comparison_columns(found: Comparison) -> list[Column]:
     """Returns the columns of a comparison table. An undecided row says how many more runs would
     decide it."""
     rows, (first, second) = found.rows, found.labels
@@ -224,7 +234,7 @@ def of_differences(found: Comparison) -> list[Column]:
         f"open: {row.more_runs:,} more runs" if row.more_runs else row.verdict for row in rows
     ]
     verdicts = [word if row.tested else "no test" for word, row in zip(verdicts, rows, strict=True)]
-    texts = [difference_texts(row) for row in rows]
+    texts = [format_difference(row) for row in rows]
     return [
         Column("metric", names, folds=True),
         Column("nodes", [str(row.nodes) for row in rows], key=True),
@@ -237,7 +247,7 @@ def of_differences(found: Comparison) -> list[Column]:
     ]
 
 
-def difference_texts(row: differences.Difference) -> dict[str, str]:
+def format_difference(row: differences.Difference) -> dict[str, str]:
     """Formats the numbers of one row of a comparison. If the first mean is 0, the signed difference
     is shown in place of the ratio."""
     factor = row.figure.factor
@@ -261,7 +271,7 @@ def difference_texts(row: differences.Difference) -> dict[str, str]:
     return texts | {"ratio": ratio, "ratio_interval": f"[{low}, {high}]" if row.tested else ""}
 
 
-def not_compared(found: Comparison, sample: str = "") -> list[str]:
+def list_comparison_notes(found: Comparison, sample: str = "") -> list[str]:
     """Returns the notes below a comparison table: which cells and metrics were left out and why,
     and how costs and times were measured. `sample` says of which runs the table has the means."""
     labels_by_note: dict[str, dict[str, None]] = {}
@@ -285,7 +295,7 @@ def not_compared(found: Comparison, sample: str = "") -> list[str]:
         *unmatched_note,
         *found._unmeasurable,
         *(f"{side}: hosts skipped their idle time (clock = skip)" for side in found._skipping),
-        *(f"{wording.metric(name)}: {unfinished_note}" for name in found.never),
+        *(f"{wording.name_metric(name)}: {unfinished_note}" for name in found.never),
         *dict.fromkeys(
             f"{row.label}: {single_count_note}"
             for row in found.rows
@@ -297,31 +307,33 @@ def not_compared(found: Comparison, sample: str = "") -> list[str]:
     ]
 
 
-def of_verdicts(title: str, rows: Sequence[Verdict]) -> list[Column]:
+def make_verdict_columns(title: str, rows: Sequence[Verdict]) -> list[Column]:
     """Returns the columns of a table of verdicts, with a row for each part of a claim."""
     return [
         Column(title, [wording.name(row, rows) for row in rows], folds=True),
-        Column("predicted", [wording.number(row.predicted) for row in rows]),
-        Column("measured", [wording.measured(row) for row in rows], folds=True),
-        Column("holds if", [wording.rule(row) for row in rows], folds=True),
+        Column("predicted", [wording.format_number(row.predicted) for row in rows]),
+        Column("measured", [wording.format_measurement(row) for row in rows], folds=True),
+        Column("holds if", [wording.describe_margin(row) for row in rows], folds=True),
         Column("verdict", [wording.word(row) for row in rows]),
     ]
 
 
-def loss(row: Row) -> str:
+def format_loss(row: Row) -> str:
     """Formats the packet loss of the links between two hosts, as a range if it differs between
     pairs of hosts."""
     loss_range = row.get("path_loss") or [row["loss_ratio"]]
     return "-".join(dict.fromkeys(f"{round(each, 3):g}" for each in loss_range))
 
 
-def of_trials(rows: Sequence[Row], keys: Sequence[str], among: Sequence[Row] = ()) -> list[Column]:
+def make_sweep_columns(
+    rows: Sequence[Row], keys: Sequence[str], among: Sequence[Row] = ()
+) -> list[Column]:
     """Returns the columns of a sweep's table: the swept `keys`, and the mean values. `among` is as
-    in `of_cells`."""
+    in `make_summary_columns`."""
     # A trial may have several cells. The table shows the conditions in which they differ.
     paired = _make_paired_columns(rows, excluded=[key.rpartition(".")[2] for key in keys])
     rows = [
-        {**row, "protocol": name} for row, name in zip(rows, names_in_trials(rows), strict=True)
+        {**row, "protocol": name} for row, name in zip(rows, label_sweep_rows(rows), strict=True)
     ]
     unswept = [name for name in ("protocol", "nodes", "loss_ratio") if name not in keys]
     headings = [
@@ -333,7 +345,7 @@ def of_trials(rows: Sequence[Row], keys: Sequence[str], among: Sequence[Row] = (
         get_value = _row.get_field if name == "protocol" else _row.get_swept  # a name, not a path
         texts = [str(get_value(row, name, "")) for row in rows]
         key_columns.append(Column(_format_heading(name), texts, folds=True, key=True))
-    return [*key_columns, *paired, *measured(rows, among)]
+    return [*key_columns, *paired, *make_result_columns(rows, among)]
 
 
 def _format_heading(key: str) -> str:
@@ -342,20 +354,20 @@ def _format_heading(key: str) -> str:
     return key.removeprefix("protocol.").replace(".", " ").replace("_", " ")
 
 
-def measured(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
+def make_result_columns(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[Column]:
     """Returns the columns with results: the number of runs, and each metric."""
-    columns = [Column("runs", [runs(row) for row in rows])]
+    columns = [Column("runs", [format_run_count(row) for row in rows])]
     if any(figures.stopped(row, rows) and _row.is_stream(row) for row in rows):
         # The times of a stream are those of the hosts that it reached, so they look complete.
         columns.append(Column("runs stopped", [str(figures.stopped(row, rows)) for row in rows]))
     shown = {figure.metric: figure for figure in _choose_figures(among or rows)}
-    for figure in _cheapest.bound_figures(among or rows):
+    for figure in _cheapest.list_bound_figures(among or rows):
         shown.setdefault(figure.metric, figure)
-    means = (of_figure(figure, rows) for figure in shown.values())
+    means = (make_metric_column(figure, rows) for figure in shown.values())
     return columns + [column for column in means if any(column.cells)]
 
 
-def of_figure(figure: Figure, rows: Sequence[Row], *, narrow: bool = False) -> Column:
+def make_metric_column(figure: Figure, rows: Sequence[Row], *, narrow: bool = False) -> Column:
     """Returns the column of one metric, with its notes. In a `narrow` one, a precise mean does
     not give the others more than one decimal."""
     lacks_deliveries = figure.metric in _TIMES_TO_LAST and any(
@@ -383,7 +395,7 @@ def of_figure(figure: Figure, rows: Sequence[Row], *, narrow: bool = False) -> C
 def _describe_payload(metric: str, rows: Sequence[Row]) -> str:
     """Names the payload that all rows share, beside the first chosen metric that counts bytes."""
     sizes = {row.get("settings", {}).get("payload_bytes") for row in rows}
-    first = next(filter(_equal_terms.in_bytes, _chosen.available(rows)), None)
+    first = next(filter(_equal_terms.is_in_bytes, _chosen.list_available_metrics(rows)), None)
     if metric != first or len(sizes) > 1 or sizes <= {None, RunSettings().payload_bytes}:
         return ""
     return f"a payload has {sizes.pop():,} bytes"
@@ -392,8 +404,8 @@ def _describe_payload(metric: str, rows: Sequence[Row]) -> str:
 def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Column:
     """Returns the column with a note on how it was measured: the round length for a time in
     seconds, or the end of the count for a cost."""
-    if _equal_terms.in_seconds(figure.metric) or figure.metric == _cheapest.PEAK_MBIT:
-        return replace(column, terms=_equal_terms.rounds_of(rows), needs_round=True)
+    if _equal_terms.is_in_seconds(figure.metric) or figure.metric == _cheapest.PEAK_MBIT:
+        return replace(column, terms=_equal_terms.describe_rounds_of_rows(rows), needs_round=True)
     if figure.metric in (figures.LOAD, _loads.GROUPS_PER_ROUND) and not figures.is_saturated(rows):
         count_ends = {row.get("cost_until", "") for row in rows} - {"", _costs.UNTIL_LAST}
         until = _costs.UNTIL_END if len(count_ends) > 1 else "".join(count_ends)
@@ -413,10 +425,10 @@ def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Col
     if figure.metric == "traffic_to_last":
         counted = f"counted {figure.counted(rows)}"
         return replace(column, terms=f"messages are {counted}", footnote=counted)
-    if not (words := _equal_terms.partial_words(figure.metric, rows)):
+    if not (words := _equal_terms.describe_partial_costs(figure.metric, rows)):
         return column
     if words == _costs.UNTIL_LAST and any(
-        cell_summary.at_once(row) and _row.has_partial_costs(row) for row in rows
+        cell_summary.forwards_on_receipt(row) and _row.has_partial_costs(row) for row in rows
     ):
         words += " (linger_rounds adds the copies still under way)"
     elif any(row.get("runs_cut_short", 0) > row.get("stopped_runs", 0) for row in rows):
@@ -427,7 +439,8 @@ def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Col
     if not _equal_terms.mixes_costs(figure.metric, rows):
         return replace(column, head=column.head + _PARTIAL_COST_MARK, head_mark=_PARTIAL_COST_MARK)
     marks = (
-        _PARTIAL_COST_MARK if _equal_terms.counted_until(figure.metric, row) else "" for row in rows
+        _PARTIAL_COST_MARK if _equal_terms.describe_count_end(figure.metric, row) else ""
+        for row in rows
     )
     return replace(column, cells=[*map(str.__add__, column.cells, marks)])
 
@@ -445,7 +458,7 @@ def _choose_table_kind(rows: Sequence[Row]) -> str:
         return "maelstrom"
     if figures.has_programs(rows):
         return "program_stream" if has_streams else "programs"
-    if results and all(in_ms(row) and "outdated" not in row for row in results):
+    if results and all(is_shown_in_ms(row) and "outdated" not in row for row in results):
         return "stream_at_once" if has_streams else "at_once"
     return "stream" if has_streams else "rounds"
 
@@ -467,7 +480,7 @@ def _choose_figures(rows: Sequence[Row]) -> list[Figure]:
         shown.insert(shown.index(figures._FALSE_RATE), "false_convictions")
     if any(figures.figure("pause_convictions").mean(row).value > 0 for row in rows):
         shown.append("pause_convictions")
-    if (load := _loads.core(rows)) and load.metric == _loads.CROSSINGS:
+    if (load := _loads.choose_core_load(rows)) and load.metric == _loads.CROSSINGS:
         shown = [load.metric if name == figures.LOAD else name for name in shown]
     return figures.columns(rows, shown)
 
@@ -505,7 +518,7 @@ def _format_entry(figure: Figure, row: Row, decimals: int = 0) -> TableEntry:
         return shown._replace(text=f"{shown.text} (n={estimate.runs})") if lacks_runs else shown
     sign, horizon = "" if is_spread_time else _marks.NOT_YET, ""
     if is_spread_time and row.get("stopped_runs"):
-        period = row["round_s"] * figure.factor if _equal_terms.in_seconds(figure.metric) else 1
+        period = row["round_s"] * figure.factor if _equal_terms.is_in_seconds(figure.metric) else 1
         sign, horizon = _marks.MORE_THAN, figures.horizon(row, period)
     unfinished_runs = _row.get_entry(row, figure.metric).get("infinite", estimate.runs)
     died_out = figures.figure("died_out").mean(row).value
@@ -520,18 +533,18 @@ def _format_entry(figure: Figure, row: Row, decimals: int = 0) -> TableEntry:
     return TableEntry(text, sign=sign, unfinished=(unfinished_runs, estimate.runs))
 
 
-def runs(row: Row) -> str:
+def format_run_count(row: Row) -> str:
     """Formats the number of valid runs, as in "58 of 60" if some are void."""
     healthy = row["runs"] - row["voided"]
     return f"{healthy} of {row['runs']}" if row["voided"] else str(healthy)
 
 
-def health_remarks(health: Mapping[str, Any]) -> list[str]:
+def list_health_remarks(health: Mapping[str, Any]) -> list[str]:
     unchecked = (text for text in health.get("unexplained", ()) if text.startswith(NOT_CHECKED))
-    return [*repeated(health), *unchecked, *program_warnings([health])]
+    return [*describe_repeated_runs(health), *unchecked, *list_program_warnings([health])]
 
 
-def program_warnings(health: Sequence[Mapping[str, Any]]) -> list[str]:
+def list_program_warnings(health: Sequence[Mapping[str, Any]]) -> list[str]:
     """Returns the warnings about external programs. Warnings that differ only in numbers, such as a
     host's, are listed once."""
     texts: dict[tuple[str, str], str] = {}
@@ -541,7 +554,7 @@ def program_warnings(health: Sequence[Mapping[str, Any]]) -> list[str]:
     return [*texts.values()]
 
 
-def repeated(health: Mapping[str, Any]) -> list[str]:
+def describe_repeated_runs(health: Mapping[str, Any]) -> list[str]:
     """Returns a line that says how many late runs were discarded and repeated, or no line if none
     were."""
     why = "because the machine was late"
@@ -554,7 +567,7 @@ def repeated(health: Mapping[str, Any]) -> list[str]:
     return []
 
 
-def mean(cell: Mapping[str, float | None] | None, decimals: int = 0) -> str:
+def format_mean(cell: Mapping[str, float | None] | None, decimals: int = 0) -> str:
     """Formats a mean with the half width of its 95% confidence interval, as in "5.2±0.3". It gets
     at least the `decimals` of its column, unless the half width would then have three digits."""
     return "" if cell is None else _format_mean(cell, decimals).text
@@ -590,7 +603,7 @@ def _format_with_ends(value: float, low: float, high: float) -> str:
     return "{} [{}, {}]".format(*texts)
 
 
-def explained(columns: Sequence[Column]) -> str:
+def explain_columns(columns: Sequence[Column]) -> str:
     """Returns a legend for the symbols in these columns, with their notes; "" if there are none."""
     entries = (each.entries or [*map(_marks.parse_entry, each.cells)] for each in columns)
     marks = _marks.explain_signs([entry for own in entries for entry in own])
@@ -599,7 +612,9 @@ def explained(columns: Sequence[Column]) -> str:
     return "; ".join(dict.fromkeys(filter(None, notes)))
 
 
-def common(columns: Sequence[Column], width: float = math.inf) -> tuple[list[Column], str]:
+def remove_redundant_columns(
+    columns: Sequence[Column], width: float = math.inf
+) -> tuple[list[Column], str]:
     """Removes the columns in which all rows are equal. While the table is too wide, it also removes
     each column that repeats another one.
 
@@ -628,7 +643,7 @@ def common(columns: Sequence[Column], width: float = math.inf) -> tuple[list[Col
     return remaining, ", ".join(removed)
 
 
-def table(
+def render_tables(
     columns: Sequence[Column], width: int, styles: Mapping[str, str] | None = None
 ) -> Table | Stacked:
     """Renders columns for a terminal of that width, as several tables if they are too wide. The
@@ -663,7 +678,7 @@ def _render_table(columns: Sequence[Column], width: int, styles: Mapping[str, st
     columns, footnotes = _move_names_to_footnotes(columns, width - len(columns) - 1)
     min_widths = [column.least for column in columns]
     pad = 1 if sum(min_widths) + 2 * len(min_widths) + 1 <= width else 0
-    widths = fitted(columns, width - (1 + pad) * len(min_widths) - 1)
+    widths = fit_column_widths(columns, width - (1 + pad) * len(min_widths) - 1)
     rendered = Table(box=SIMPLE_HEAD, padding=(0, pad, 0, 0), caption_justify="left")
     if footnotes:  # a caption is as wide as its table
         rendered.caption, rendered.min_width = Text("\n".join(footnotes), style="none"), width
@@ -697,7 +712,7 @@ def _move_names_to_footnotes(
     return shortened, [f" {mark} {name}" for name, mark in notes.items()]
 
 
-def fitted(columns: Sequence[Column], room: int) -> list[int]:
+def fit_column_widths(columns: Sequence[Column], room: int) -> list[int]:
     """Returns a width for each column, so that the sum is at most `room`. Headings wrap over as few
     lines as possible."""
     widths = [column.least for column in columns]

@@ -16,12 +16,12 @@ from typing import Any
 from testbed import _spelling
 from testbed.analysis.queries import _cell_choice, cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
-from testbed.analysis.summaries._axes import group
-from testbed.analysis.summaries._settings import value_words
+from testbed.analysis.summaries._axes import group_by
+from testbed.analysis.summaries._settings import format_value
 from testbed.analysis.verdicts._remedies import find_missing_metric
 from testbed.errors import Notice, UsageError, suggest_names
 from testbed.experiment import Experiment, _growth_laws
-from testbed.experiment._bound import Bound, count_needed_runs, format_typed
+from testbed.experiment._bound import Bound, count_needed_runs, format_expect_argument
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.settings import RunSettings
 from testbed.runner._repetition import Arguments, format_arguments
@@ -38,7 +38,9 @@ def check_claims(
     the whole command that adds the missing cells."""
     if not any(trial.expect for trial in trials):
         return
-    planned = [[*map(cell_conditions.from_cell, each.manifest()["cells"])] for each in trials]
+    planned = [
+        [*map(cell_conditions.parse_conditions, each.manifest()["cells"])] for each in trials
+    ]
     everywhere = [cell for cells in planned for cell in cells]
     bounds = dict.fromkeys(bound for trial in trials for bound in trial.expect)
     notices: list[str] = []
@@ -50,7 +52,7 @@ def check_claims(
         judged = [[c for c in cells if _cell_choice.is_about(bound, c, extra)] for cells in planned]
         if (bound.cells or bound.baseline) and not any(judged):
             remedy = "add a protocol or a value to compare" if bound.baseline else "name others"
-            raise UsageError(f"{format_typed(bound)}: no cell is left to judge; {remedy}")
+            raise UsageError(f"{format_expect_argument(bound)}: no cell is left to judge; {remedy}")
         if bound.grows:
             _check_sizes(bound, [*filter(None, judged)], trials[0].fixed_size_topologies)
         baselines = [cell for cell in everywhere if _cell_choice.is_baseline(bound, cell)]
@@ -61,7 +63,8 @@ def check_claims(
     for needed, names in lacking_runs.items():
         notices.append(
             f"so few runs can break {_spelling.join_words(names)}, but cannot keep "
-            f"{'them' if names[1:] else 'it'}; that takes {_spelling.option('repeats', needed)}"
+            f"{'them' if names[1:] else 'it'}; that takes "
+            f"{_spelling.spell_option('repeats', needed)}"
         )
     for notice in dict.fromkeys(notices):
         warnings.warn(notice, Notice, stacklevel=1)
@@ -93,7 +96,7 @@ def _check_named_cells(
     """Raises `UsageError` if the experiment lacks a protocol or a value that the claim names."""
     additions: dict[str, list[str]] = {}
     for text in (bound.baseline, bound.cells):
-        for key, values in _cell_choice.parse(text).items():
+        for key, values in _cell_choice.parse_choice(text).items():
             lacking = [
                 v for v in values if not any(_cell_choice.has_value(c, key, v) for c in cells)
             ]
@@ -101,23 +104,25 @@ def _check_named_cells(
     if not (additions := {key: values for key, values in additions.items() if values}):
         if bound.baseline and not any(_cell_choice.is_baseline(bound, cell) for cell in cells):
             raise UsageError(
-                f"{format_typed(bound)}: no cell has all of {bound.baseline}; name less"
+                f"{format_expect_argument(bound)}: no cell has all of {bound.baseline}; name less"
             )
         return
     protocols = additions.pop(_cell_choice.PROTOCOL, [])
-    known = sorted({*programs.known(), *(cell.protocol for cell in cells)})
+    known = sorted({*programs.list_known_names(), *(cell.protocol for cell in cells)})
     for name in protocols:
         if name not in known and not name.endswith((".py", ".toml")):
-            option = _spelling.option("protocol")
+            option = _spelling.spell_option("protocol")
             remedy = f"{suggest_names(name, known, most=3)}; or add your file with {option}"
-            raise UsageError(f"{format_typed(bound)}: there is no protocol {name}; {remedy}")
+            raise UsageError(
+                f"{format_expect_argument(bound)}: there is no protocol {name}; {remedy}"
+            )
     settings = {key: _list_values(bound, key, values, cells) for key, values in additions.items()}
     missing = [*protocols, *(f"{k}={v}" for k, values in additions.items() for v in values)]
     if protocols:
         typed = (arguments or {}).get("protocols") or [cell.protocol_source for cell in cells]
         protocols = [*dict.fromkeys([*typed, *protocols])]
     raise UsageError(
-        f"{format_typed(bound)}: the experiment has no {_spelling.join_words(missing)}; "
+        f"{format_expect_argument(bound)}: the experiment has no {_spelling.join_words(missing)}; "
         + _suggest_addition(protocols, settings, verb, arguments)
     )
 
@@ -132,8 +137,8 @@ def _list_values(
     known = {name for cell in cells for name in _cell_choice.list_settings(cell.settings)}
     if not (present or "." in key or key in known or key in _SETTINGS_WITHOUT_DEFAULT):
         hint = suggest_names(key, sorted(known), most=3)
-        raise UsageError(f"{format_typed(bound)}: there is no setting {key}; {hint}")
-    return [*dict.fromkeys([*map(value_words, present), *lacking])]
+        raise UsageError(f"{format_expect_argument(bound)}: there is no setting {key}; {hint}")
+    return [*dict.fromkeys([*map(format_value, present), *lacking])]
 
 
 def _suggest_addition(
@@ -146,8 +151,8 @@ def _suggest_addition(
     settings = [f"{key}={','.join(each)}" for key, each in values.items()]
     of_run = {each.name for each in fields(RunSettings)}
     if swept := [setting for setting in settings if setting.partition("=")[0] in of_run]:
-        option = _spelling.option("over", swept[0])
-        return f"only {_spelling.subcommand('sweep')} varies that: {option}"
+        option = _spelling.spell_option("over", swept[0])
+        return f"only {_spelling.spell_subcommand('sweep')} varies that: {option}"
     keywords = [f"protocols={[*protocols]}"] if protocols else []
     keywords += (f"{key}=[{', '.join(each)}]" for key, each in values.items())
     if not arguments:
@@ -156,7 +161,7 @@ def _suggest_addition(
     whole = {"variant": "default", "repeats": None, **arguments, "settings": [*kept, *settings]}
     words = format_arguments(whole | {"protocols": protocols or arguments.get("protocols", ())})
     command = f"run: testbed {verb} {shlex.join(words)}" if verb else f"add {shlex.join(words)}"
-    return _spelling.either(command, f"add {', '.join(keywords)}")
+    return _spelling.choose_spelling(command, f"add {', '.join(keywords)}")
 
 
 def _check_sizes(
@@ -169,11 +174,12 @@ def _check_sizes(
         advice = _advise_sizes(bound, [cell for cells in trials for cell in cells], fixed_size)
         raise UsageError(
             f"{bound}: a sweep over the size gives each trial only one; sweep another setting with "
-            f"{advice}, or use {_spelling.subcommand('run')} or {_spelling.subcommand('simulate')}"
+            f"{advice}, or use {_spelling.spell_subcommand('run')} or "
+            f"{_spelling.spell_subcommand('simulate')}"
         )
-    for own in (own for cells in trials for own in group(cells, lambda cell: cell.protocol)):
+    for own in (own for cells in trials for own in group_by(cells, lambda cell: cell.protocol)):
         sizes = sorted({cell.nodes for cell in own})
-        if lack := _growth_laws.describe_lack(sizes):
+        if lack := _growth_laws.explain_too_few_sizes(sizes):
             raise UsageError(
                 f"{bound}: {lack}, but {own[0].protocol} has only "
                 f"{_spelling.join_words(map(str, sizes))} hosts; "
@@ -205,4 +211,4 @@ def _format_settings(settings: Mapping[str, Any]) -> str:
     options = shlex.join(_spelling.format_options(settings))
     has_dots = any("." in key for key in settings)
     keywords = f"settings={dict(settings)}" if has_dots else _spelling.format_keywords(settings)
-    return _spelling.either(options, keywords)
+    return _spelling.choose_spelling(options, keywords)

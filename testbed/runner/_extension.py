@@ -18,11 +18,11 @@ from pathlib import Path
 from typing import Any, NamedTuple, NoReturn
 
 from testbed import _spelling
-from testbed.analysis.queries.cell_conditions import from_cell
+from testbed.analysis.queries.cell_conditions import parse_conditions
 from testbed.analysis.queries.networks import UNIMPAIRED
 from testbed.errors import UsageError
 from testbed.experiment import Cell, Experiment, _saturation, load
-from testbed.experiment._sources import PLACEHOLDER, file_digest
+from testbed.experiment._sources import PLACEHOLDER, hash_file
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.settings import AUTO_ROUND_S
 from testbed.records import provenance, run_directory, schema_checks, unfinished
@@ -54,11 +54,11 @@ class Extension:
 
     def __init__(self, name: str, results: Path, *, evidence: str, engine: str = "") -> None:
         self._run_dir = run_directory.find(name, results)
-        self._option = _spelling.option("extend", name)
+        self._option = _spelling.spell_option("extend", name)
         if unfinished.is_unfinished(self._run_dir):
-            resume = _spelling.option("resume", True)
+            resume = _spelling.spell_option("resume", True)
             self._refuse("this run is unfinished", f"finish it first, with {resume}")
-        self._manifest = schema_checks.document(self._run_dir / run_directory.MANIFEST)
+        self._manifest = schema_checks.read_document(self._run_dir / run_directory.MANIFEST)
         self._check_origin(evidence, engine)
         self.stored = StoredResult(self._run_dir, self._manifest, self._option)
         self.stored.choose_files(results)
@@ -72,7 +72,9 @@ class Extension:
         if the user has `typed` another one."""
         seed = int(self._manifest["seed"])
         if typed not in (None, seed):
-            self._refuse(f"this run has the seed {seed}", f"leave out {_spelling.option('seed')}")
+            self._refuse(
+                f"this run has the seed {seed}", f"leave out {_spelling.spell_option('seed')}"
+            )
         return seed
 
     def plan_missing_runs(self, typed: Arguments) -> Experiment:
@@ -133,7 +135,7 @@ class Extension:
         runs."""
         if stored is None:
             return _Addition(0, {"rounds": cell.run.rounds}, {})
-        cells = schema_checks.table(self._run_dir / "runs.parquet", "runs")["cell"]
+        cells = schema_checks.read_table(self._run_dir / "runs.parquet", "runs")["cell"]
         runs = max(1, int((cells == stored["index"]).sum()))
         rounds = max(stored["run"]["rounds"], runs)
         more_runs, more_rounds = cell.run.repeats - runs, cell.run.rounds - rounds
@@ -146,16 +148,18 @@ class Extension:
         total = {"repeats": runs + more_runs, "rounds": rounds + more_rounds}
         if _saturation.is_steady(cell):
             return _Addition(rounds, {"repeats": more_runs, "rounds": more_rounds}, total)
-        batches = schema_checks.table(self._run_dir / "batches.parquet", "batches")
+        batches = schema_checks.read_table(self._run_dir / "batches.parquet", "batches")
         measured = (batches["rounds"] * batches["runs"])[batches["cell"] == stored["index"]].sum()
         periods = max(round(measured / runs), math.ceil(more_rounds / more_runs))
-        new = _saturation.with_runs(cell, more_runs, max(periods, _saturation.min_run_rounds(cell)))
+        new = _saturation.set_run_plan(
+            cell, more_runs, max(periods, _saturation.compute_min_run_rounds(cell))
+        )
         total["rounds"] = max(stored["run"]["rounds"], cell.run.rounds)
         return _Addition(rounds + runs, {"repeats": more_runs, "rounds": new.run.rounds}, total)
 
     def _check_addition(self, added: Experiment, whole: Experiment) -> None:
         if not added.cells:
-            more = _spelling.either(
+            more = _spelling.choose_spelling(
                 "--repeats, --set rounds= or --set nodes=", "repeats, rounds or nodes"
             )
             reason = "it has all these runs already"
@@ -163,25 +167,25 @@ class Extension:
                 reason += ", and a new claim is judged only with further runs"
             self._refuse(reason, f"ask for more with {more}")
         _claim_checks.check_claims([whole])
-        numbers = _message_types.numbers(whole)
-        if any(numbers[name] != own for name, own in _message_types.numbers(added).items()):
+        numbers = _message_types.assign_numbers(whole)
+        if any(numbers[name] != own for name, own in _message_types.assign_numbers(added).items()):
             self._refuse("its protocols share message types", "ask for more runs of all of them")
 
     def _refuse(self, reason: str, remedy: str = "") -> NoReturn:
-        anew = f"start a new run without {_spelling.option('extend')}"
+        anew = f"start a new run without {_spelling.spell_option('extend')}"
         raise UsageError(f"{self._option}: {reason}; {remedy or anew}")
 
     def _check_origin(self, evidence: str, engine: str) -> None:
         manifest = self._manifest
         if "claims" in manifest and "experiment" not in manifest:
-            example = _spelling.option("extend", "latency")
+            example = _spelling.spell_option("extend", "latency")
             self._refuse("this result is a validation", f"name your experiment, as in {example}")
         if "arguments" not in manifest:
             self._refuse("this result is not from `run` or `simulate` of this version")
         if manifest["evidence"] != evidence:
             verb = "run" if manifest["evidence"] == "emulated" else "simulate"
             self._refuse(
-                f"its runs are {manifest['evidence']}", f"use {_spelling.subcommand(verb)}"
+                f"its runs are {manifest['evidence']}", f"use {_spelling.spell_subcommand(verb)}"
             )
         if stale := manifest.get("stale_data"):
             self._refuse(f"its runs may have used an earlier version of {stale[0]}")
@@ -271,7 +275,7 @@ def _identify_protocols(experiment: Experiment) -> dict[str, tuple[str, str]]:
     named = {}
     for name, source in {cell.protocol: cell.protocol_source for cell in experiment.cells}.items():
         words = experiment.sources.relocate(source).replace(PLACEHOLDER, ".")
-        named[name] = words, (source.endswith(".py") and file_digest(Path(source))) or words
+        named[name] = words, (source.endswith(".py") and hash_file(Path(source))) or words
     return named
 
 
@@ -290,7 +294,7 @@ def _list_size_settings(wanted: Experiment, typed: Arguments) -> set[str]:
 def _describe_changes(old: Cell, new: Cell, by_size: Collection[str]) -> list[str]:
     """Returns a clause for each setting in which two cells differ, apart from their size and their
     number of runs."""
-    both = [from_cell(_to_stored_cell(asdict(cell))) for cell in (old, new)]
+    both = [parse_conditions(_to_stored_cell(asdict(cell))) for cell in (old, new)]
     was, now = asdict(old.run) | {**both[0].settings}, asdict(new.run) | {**both[1].settings}
     free = {*_list_length_settings(new.run.kind), *(by_size if old.nodes != new.nodes else ())}
     free |= {"warmup_rounds"} if all(each.has_default_warm_up for each in both) else set()

@@ -14,7 +14,7 @@ from types import FrameType
 
 
 @contextmanager
-def raise_again() -> Iterator[None]:
+def reraise_lost_interrupts() -> Iterator[None]:
     """Raises a lost `KeyboardInterrupt` again, at the first call or return after the finalizer."""
     if threading.current_thread() is not threading.main_thread():  # it gets no signals
         yield

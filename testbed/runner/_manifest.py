@@ -32,8 +32,8 @@ def plan_manifest(
         "programs": _describe_programs(experiment),
         "failure_detectors": _list_failure_detectors(experiment),
         "memory": _protocol_traits.describe_memory(experiment.cells),
-        **provenance.describe(
-            file for source in protocol_sources for file in catalog.files(source)
+        **provenance.describe_environment(
+            file for source in protocol_sources for file in catalog.list_code_files(source)
         ),
         unfinished.ASKED: [name for name, is_set in output_flags.items() if is_set],
         "testbed_code": provenance.code_hash(),
@@ -41,7 +41,7 @@ def plan_manifest(
         **experiment.origin,
     }
     if "arguments" in manifest:
-        manifest["repeat"] = _repetition.commands(manifest, experiment.sources)
+        manifest["repeat"] = _repetition.build_commands(manifest, experiment.sources)
     return manifest
 
 
@@ -63,7 +63,7 @@ def describe_message_types(experiment: Experiment) -> dict[str, Any]:
     """Returns the manifest's entries on message types: the name of each type number, the types that
     carry payloads, and how the receivers of each type are chosen."""
     sources = sorted({cell.protocol_source for cell in experiment.cells})
-    message_classes = _message_types.classes(experiment)
+    message_classes = _message_types.list_numbered_classes(experiment)
     program_types: dict[str, str] = {}
     if any(map(catalog.find, sources)):
         from testbed.emulator.counters import (

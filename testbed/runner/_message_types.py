@@ -18,7 +18,7 @@ NEXT = 4096
 """The distance between the numbers of two protocols. Those of programs' packets are smaller."""
 
 
-def numbers(experiment: Experiment) -> dict[str, dict[int, int]]:
+def assign_numbers(experiment: Experiment) -> dict[str, dict[int, int]]:
     """Returns, for each protocol, a mapping from its message TYPEs to their numbers in the
     tables."""
     owners: dict[int, list[str]] = {}
@@ -31,9 +31,9 @@ def numbers(experiment: Experiment) -> dict[str, dict[int, int]]:
     return found
 
 
-def classes(experiment: Experiment) -> list[tuple[int, type[Message]]]:
+def list_numbered_classes(experiment: Experiment) -> list[tuple[int, type[Message]]]:
     """Returns each message class of an experiment with its number in the tables."""
-    known = numbers(experiment)
+    known = assign_numbers(experiment)
     return [
         (known[name][kind], message)
         for name, messages in _load_message_classes(experiment).items()
@@ -52,7 +52,7 @@ def renumber_types(
         "counters": tables["batches"].drop_duplicates("batch").set_index("batch")["cell"],
     }
     changed = dict(tables)
-    for protocol, known in numbers(experiment).items():
+    for protocol, known in assign_numbers(experiment).items():
         for kind, number in known.items():
             for name, cell in cells.items() if kind != number else ():
                 table = changed[name]

@@ -35,10 +35,12 @@ def list_notes(
         ]
     asked_claim_files = [] if script and script.get("claims") is None else claim_files
     network_notes = describe_user_networks(experiment["cells"], asked_claim_files, judged_claim_ids)
-    comparisons = user_protocols.compared([tables], _settings.name_arms, max_variants=wording.NAMED)
+    comparisons = user_protocols.describe_against_push(
+        [tables], _settings.name_arms, max_variants=wording.NAMED
+    )
     return (
-        *network_line.of_runs([tables]),
-        *_clock_lines.of_runs([tables]),
+        *network_line.describe_run_networks([tables]),
+        *_clock_lines.describe_runs([tables]),
         *describe_looks(tables.manifest),
         *map(LongNote, network_notes),
         *_repetition.describe_copies(tables.manifest),
@@ -66,7 +68,9 @@ def describe_user_networks(
     assumptions. Claims about protocols that did not run are skipped. Then a note for each network
     gives the sizes of its subnets.
     """
-    graphs = ((cell["topology"], networks.graph(cell)) for cell in cells if cell.get("network"))
+    graphs = (
+        (cell["topology"], networks.rebuild_graph(cell)) for cell in cells if cell.get("network")
+    )
     user_graphs = dict(graphs)
     protocols = {cell["protocol"] for cell in cells}
     # A protocol from a file may stand in for that of a claim.
@@ -97,10 +101,10 @@ def _describe_busiest_host_links(tables: RunTables) -> Iterator[str]:
     """Yields a note on the busiest host links, if the network is a single switch and so has no
     other links."""
     cells = tables.manifest["experiment"]["cells"]
-    graphs = (networks.graph(cell) if cell.get("network") else None for cell in cells)
+    graphs = (networks.rebuild_graph(cell) if cell.get("network") else None for cell in cells)
     if not all(graph and not (graph.links or graph.cores) for graph in graphs):
         return
-    links = loads.access_links(tables).dropna(subset="packets_per_round")
+    links = loads.tabulate_access_links(tables).dropna(subset="packets_per_round")
     if not links.empty:
         packets_by_link = links.groupby(["cell", "protocol", "link"])["packets_per_round"].sum()
         cell, protocol, _ = packets_by_link.nlargest(1).index[0]
@@ -134,12 +138,12 @@ def _describe_program_counts(tables: RunTables) -> Iterator[str]:
 def _describe_program_events(tables: RunTables) -> Iterator[str]:
     """Yields a note for each custom event of an external program: how often it occurred, and
     when."""
-    events = program_runs.own_events(tables)
-    rows = cell_summary.rows(tables) if len(events) else []
+    events = program_runs.tabulate_program_events(tables)
+    rows = cell_summary.summarize_cells(tables) if len(events) else []
     for cell_name, row in zip(cell_summary.names(rows), rows, strict=True):
         for name, occurrences in events[events["cell"] == row["cell"]].groupby("name"):
             yield (
-                f"{cell_name}, {row['nodes']} nodes, loss {text_tables.loss(row)}: {name} "
+                f"{cell_name}, {row['nodes']} nodes, loss {text_tables.format_loss(row)}: {name} "
                 f"{len(occurrences) / (row['runs'] - row['voided']):.3g} times in a run, at "
                 f"{occurrences['seconds'].min():.1f} to {occurrences['seconds'].max():.1f} s"
             )
@@ -148,9 +152,9 @@ def _describe_program_events(tables: RunTables) -> Iterator[str]:
 def _describe_unknown_hosts(tables: RunTables) -> Iterator[str]:
     """Yields a note for each external program that reported failures of hosts which the testbed
     could not identify."""
-    if not program_runs.programs(tables):
+    if not program_runs.get_programs(tables):
         return
-    counts = notes.total(tables, note_names.UNKNOWN_HOST)
+    counts = notes.sum_notes(tables, note_names.UNKNOWN_HOST)
     for name, runs in tables.runs.groupby("protocol")["run"]:
         if count := counts[runs].sum():
             yield (
@@ -162,17 +166,17 @@ def _describe_unknown_hosts(tables: RunTables) -> Iterator[str]:
 def _describe_failed_requests(tables: RunTables) -> Iterator[str]:
     """Yields a note for each program that answered requests wrongly or not at all. It concerns only
     programs written for Maelstrom, Jepsen's workbench for distributed systems."""
-    runs = tables.runs[tables.runs["run"].isin(program_runs.of_maelstrom(tables))]
+    runs = tables.runs[tables.runs["run"].isin(program_runs.list_maelstrom_runs(tables))]
     runs = runs[~runs["voided"].astype(bool)]
     if runs.empty:
         return
-    broadcasts_per_run = notes.total(tables, note_names.BROADCASTS)
+    broadcasts_per_run = notes.sum_notes(tables, note_names.BROADCASTS)
     counts_by_problem = {
         "broadcasts without broadcast_ok": broadcasts_per_run
-        - notes.total(tables, note_names.ACKNOWLEDGED),
-        "unanswered reads": notes.total(tables, note_names.UNANSWERED_READS),
-        "reads that failed": notes.total(tables, note_names.FAILED_READS),
-        "values that a node listed and then forgot": notes.total(tables, note_names.FORGOTTEN),
+        - notes.sum_notes(tables, note_names.ACKNOWLEDGED),
+        "unanswered reads": notes.sum_notes(tables, note_names.UNANSWERED_READS),
+        "reads that failed": notes.sum_notes(tables, note_names.FAILED_READS),
+        "values that a node listed and then forgot": notes.sum_notes(tables, note_names.FORGOTTEN),
     }
     for name, run_numbers in runs.groupby("protocol")["run"]:
         totals = {

@@ -24,7 +24,7 @@ ours would not do: the program may wait for its own subclass of `SystemExit`."""
 
 
 @contextmanager
-def as_error() -> Iterator[None]:
+def convert_exit_to_error() -> Iterator[None]:
     """Raises `TestbedError` in place of a plug-in's `SystemExit`."""
     try:
         with _mark_signal_exits():

@@ -141,7 +141,7 @@ def run_parallel(
     """
     waiting = deque(reversed(list(tasks)))
     answers: dict[str, Any] = {}
-    processors = machine.processors()
+    processors = machine.count_processors()
     with Workers[str](lambda name: tasks[name]()) as busy:
         for answer in busy.work_off(waiting, lambda: processors):
             answers[answer.task] = answer.value
@@ -191,12 +191,12 @@ def attempt(work: Callable[[Task], Any], task: Task) -> tuple[TestbedError | Non
     """Calls `work` on a task. Returns (None, result), or (error, None) if it raised an
     exception."""
     try:
-        with _plugin_exit.as_error():
+        with _plugin_exit.convert_exit_to_error():
             return None, work(task)
     except TestbedError as error:
         return error, None
     except Exception as error:
-        words = atomic_files.shortage(error)
+        words = atomic_files.describe_shortage(error)
         if not words:
             traceback.print_exc()
             words = f"{type(error).__name__}: {error}; a bug, with its traceback above"

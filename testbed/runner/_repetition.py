@@ -15,7 +15,7 @@ from typing import Any
 from testbed.experiment import Experiment
 from testbed.experiment._sources import FOLDER, PLACEHOLDER, Sources
 from testbed.records import atomic_files, unfinished
-from testbed.records._repeat_command import repeat_command
+from testbed.records._repeat_command import format_repeat_command
 
 Arguments = Mapping[str, Any]
 """`name`, `variant`, `protocols`, `settings`, `repeats` and perhaps `metrics` and `expect`, as
@@ -63,11 +63,11 @@ def describe_metrics(plan: Mapping[str, Any], experiment: Experiment) -> dict[st
         if typed != last.get("metrics"):
             last = {**without_metrics([last])[0], **({"metrics": typed} if typed else {})}
             entries["arguments"] = [*earlier, last]
-            entries["repeat"] = commands({**plan, **entries}, experiment.sources)
+            entries["repeat"] = build_commands({**plan, **entries}, experiment.sources)
     return entries
 
 
-def commands(plan: Mapping[str, Any], sources: Sources) -> list[list[str]]:
+def build_commands(plan: Mapping[str, Any], sources: Sources) -> list[list[str]]:
     """Returns the command lines that reproduce a result: the first one, and one for each
     `--extend`."""
     subcommand = "run" if plan["evidence"] == "emulated" else "simulate"
@@ -87,7 +87,7 @@ def commands(plan: Mapping[str, Any], sources: Sources) -> list[list[str]]:
     ]
 
 
-def keep_for_command(
+def store_sources_and_command(
     verb: str, experiments: Iterable[Experiment], seed: int, folder: Path
 ) -> dict[str, Any]:
     """Writes the user's files of a validation or a sweep below `folder`. Returns the manifest's
@@ -102,7 +102,7 @@ def keep_for_command(
     if sys.argv[1:2] == [verb]:
         typed = _rewrite_command_line(sys.argv[2:], sources)
         entries["repeat"] = [[*_make_command_prefix(sources), verb, *typed, "--seed", str(seed)]]
-        entries["command"] = repeat_command(entries)
+        entries["command"] = format_repeat_command(entries)
     return entries
 
 
@@ -111,7 +111,7 @@ def write_copies(sources: Sources, run_dir: Path) -> None:
     for name, content in sources.contents.items():
         path, mode = run_dir / FOLDER / name, sources.modes[name] | stat.S_IRUSR | stat.S_IWUSR
         with atomic_files.catch_write_errors(path):
-            atomic_files.make(path.parent)
+            atomic_files.make_folder(path.parent)
             path.unlink(missing_ok=True)
             with open(path, "wb", opener=partial(os.open, mode=mode)) as file:
                 file.write(content)

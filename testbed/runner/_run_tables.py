@@ -15,7 +15,7 @@ import numpy as np
 import numpy.typing as npt
 import pandas as pd
 
-from testbed.analysis.queries.cell_conditions import from_cell
+from testbed.analysis.queries.cell_conditions import parse_conditions
 from testbed.experiment import Cell
 from testbed.experiment.replicates import Replicate
 from testbed.records import collector, loads
@@ -106,7 +106,7 @@ class RunTableBuffer:
         """Records a network: its hosts, and its `entries` for the manifest. If the network with the
         serial number `boot` is already in a checkpoint, only the entries are added."""
         if boot not in self._checkpointed_boots:
-            self.hosts.append(collector.host_rows(graph).assign(boot=boot))
+            self.hosts.append(collector.make_host_table(graph).assign(boot=boot))
             entries = {"graph": graph.name, "nodes": graph.nodes, **entries}
         self.network_entries.append({"boot": boot, **entries})
 
@@ -190,7 +190,7 @@ class RunTableBuffer:
         """Adds a new batch: its rows of `counters`, and a row of `batches` for each interval
         between two `samples`."""
         batch_number, has_core = self._get_last_batch_number() + 1, bool(cell.graph().cores)
-        self.samples += collector.sample_rows(samples, batch_number)
+        self.samples += collector.make_counter_rows(samples, batch_number)
         for (from_ns, before), (until_ns, after) in pairwise(samples):
             packets, byte_count = (
                 sum(getattr(count, name) for count in after)
@@ -210,7 +210,7 @@ class RunTableBuffer:
 
     def void_unsent_deliveries(self, events: pd.DataFrame) -> None:
         """Voids the runs in which a node delivers a multicast that nobody sent."""
-        reason_by_run = unsent_deliveries.reasons(events)
+        reason_by_run = unsent_deliveries.find_void_reasons(events)
         for replicate in self.replicates:
             # A source that is killed may not have written the record of its multicast.
             has_kill_fault = any("kill" in fault.record.steps for fault in replicate.cell.faults)
@@ -225,7 +225,7 @@ class RunTableBuffer:
         return {
             "counters": pd.DataFrame(self.samples, columns=list(collector.SAMPLE_COLUMNS)),
             "batches": mark_void_batches(batches, runs),
-            **loads.tables(self._loads),
+            **loads.make_tables(self._loads),
             **({"hosts": pd.concat(self.hosts, ignore_index=True)} if self.hosts else {}),
         }
 
@@ -237,7 +237,7 @@ def crossing_time_s(cell: Cell) -> float:
     On links with rate limits, the routers' counters are read this long after the end of a run.
     Packets that are still queued then count as the run's backlog, and not as its load.
     """
-    return (from_cell(asdict(cell)).longest_delay_ms + 1) / 1e3
+    return (parse_conditions(asdict(cell)).longest_delay_ms + 1) / 1e3
 
 
 def mark_void_batches(batches: pd.DataFrame, runs: pd.DataFrame) -> pd.DataFrame:

@@ -18,7 +18,7 @@ from testbed.experiment._sources import Sources
 from testbed.experiment.programs import catalog
 from testbed.records import run_directory, schema_checks, unfinished
 from testbed.records._merging import merge_stored_run
-from testbed.records._repeat_command import repeat_command
+from testbed.records._repeat_command import format_repeat_command
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.run_directory import KeptElsewhere, RunDirectory
 from testbed.runner import _repetition
@@ -50,9 +50,9 @@ def write_run_directory(checkpoints: Checkpoints, folder: Path, experiment: Expe
         unfinished.remove(checkpoints)
         raise
     _warn_of_edited_data(sources, checkpoints)
-    manifest = unfinished.manifest(checkpoints) | sources.describe()
+    manifest = unfinished.build_manifest(checkpoints) | sources.describe()
     manifest |= _repetition.describe_metrics(checkpoints.header, experiment)
-    health = unfinished.health(checkpoints, checkpoints.table("runs"))
+    health = unfinished.summarize_health(checkpoints, checkpoints.table("runs"))
 
     def write_files(directory: RunDirectory) -> None:
         checkpoints.save(directory.partial)
@@ -60,7 +60,7 @@ def write_run_directory(checkpoints: Checkpoints, folder: Path, experiment: Expe
         full_manifest, full_health = manifest, health
         if "extends" in manifest:
             full_manifest, full_health = merge_stored_run(directory, manifest, health)
-        command = repeat_command(full_manifest) or full_manifest["command"]
+        command = format_repeat_command(full_manifest) or full_manifest["command"]
         directory.write_json("health.json", full_health)
         directory.write_json(run_directory.MANIFEST, {**full_manifest, "command": command})
 
@@ -86,8 +86,8 @@ def _complete_sources(experiment: Experiment, checkpoints: Checkpoints) -> Sourc
             sources.add_opened_in_runs(Path(source))
     origin = experiment.origin
     if stored_dir := origin.get("repeats") or origin.get("extends", {}).get("run"):
-        manifest = schema_checks.document(Path(stored_dir, run_directory.MANIFEST))
-        option = _spelling.option("extend", stored_dir) if "extends" in origin else ""
+        manifest = schema_checks.read_document(Path(stored_dir, run_directory.MANIFEST))
+        option = _spelling.spell_option("extend", stored_dir) if "extends" in origin else ""
         stored = StoredResult(Path(stored_dir), manifest, option)
         stored.check_listings(sources, checkpoints)
         stored.check_opened(sources, experiment.cells, is_complete=True)

@@ -14,7 +14,7 @@ from testbed.records.checkpoints import Checkpoints
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import FORMAT
 from testbed.runner._repetition import without_metrics
-from topologies._hooks import OTHER_DRAWS, drawing_from
+from topologies._hooks import OTHER_DRAWS, use_seed
 
 
 def choose_seed(seed: int | None, *, continues: bool) -> int | None:
@@ -35,23 +35,23 @@ def load_with_seed(
     unfinished run with the same arguments, or else of the newest of all."""
     seed = choose_seed(seed, continues=resume)
     plans = [*_list_unfinished_random_plans(results)] if seed is None else []
-    with drawing_from(plans[0]["seed"] if plans else seed):
+    with use_seed(plans[0]["seed"] if plans else seed):
         loaded = load()
     own = without_metrics(loaded.origin["arguments"]) if plans else []
     same = [plan for plan in plans if without_metrics(plan.get("arguments", ())) == own]
     if same and same[0] is not plans[0]:
-        with drawing_from(same[0]["seed"]):
+        with use_seed(same[0]["seed"]):
             loaded = load()
     return loaded, seed
 
 
 def _list_unfinished_random_plans(results: Path) -> Iterator[Mapping[str, Any]]:
     """Yields the plans of the unfinished runs on random networks, newest first."""
-    paths = (path for place in results.glob("*/") for path in unfinished.newest_first(place))
+    paths = (path for place in results.glob("*/") for path in unfinished.list_newest_first(place))
     for path in sorted(paths, key=lambda path: path.name, reverse=True):
         # A damaged run of the user's experiment is reported when it is resumed.
         with suppress(OSError, RunError), closing(Checkpoints(path, reads=True)) as run:
-            schema_checks.manifest(run.header, path, FORMAT)
+            schema_checks.check_manifest(run.header, path, FORMAT)
             cells = run.header["experiment"]["cells"]
             if any(OTHER_DRAWS in cell.get("left_out", ()) for cell in cells):
                 yield run.header

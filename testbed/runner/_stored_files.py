@@ -12,9 +12,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from testbed.experiment._listings import Listing, list_folder
-from testbed.experiment._private_files import why_private
-from testbed.experiment._sources import FOLDER, file_digest
+from testbed.experiment._listings import Listing, fingerprint_folder
+from testbed.experiment._private_files import explain_private
+from testbed.experiment._sources import FOLDER, hash_file
 from testbed.records import atomic_files, run_directory
 
 WORKING_COPIES = ".working-copies"
@@ -38,7 +38,7 @@ class Originals:
         """Yields a clause for each data file or listed folder that has changed."""
         yield from self.list_edits(self._manifest.get("opened", {}))
         for name, old in self._manifest.get("listed", {}).items():
-            new = list_folder(self._rebase_path(old["folder"]), old["pattern"])
+            new = fingerprint_folder(self._rebase_path(old["folder"]), old["pattern"])
             if change := describe_change(name, old, new):
                 yield change
 
@@ -53,7 +53,7 @@ class Originals:
         for name in sorted(self.paths.keys() & names):
             if not os.path.isfile(self.paths[name]):
                 yield f"{name} is missing"
-            elif file_digest(Path(self.paths[name])) != digests.get(name):
+            elif hash_file(Path(self.paths[name])) != digests.get(name):
                 yield f"{name} has changed since"
 
     def _rebase_path(self, path: str) -> str:
@@ -81,17 +81,19 @@ def make_working_copy(stored_dir: Path, manifest: Mapping[str, Any], results: Pa
     source = stored_dir.resolve() / FOLDER
     files = (file for file in source.rglob("*") if file.is_file() or file.is_symlink())
     names = sorted(str(file.relative_to(source)) for file in files if file.suffix != ".pyc")
-    kept = {n for n in names if (source / n).is_file() and not why_private(source / n, [source])}
+    kept = {
+        n for n in names if (source / n).is_file() and not explain_private(source / n, [source])
+    }
     kept |= manifest.get("sources", {}).keys() - manifest.get("not_copied", {}).keys()
-    digests = {name: file_digest(source / name) for name in names if name in kept}
+    digests = {name: hash_file(source / name) for name in names if name in kept}
     key = hashlib.sha256(ascii((source, names, digests)).encode()).hexdigest()[:12]
     copy = results.resolve() / WORKING_COPIES / key / FOLDER
     with atomic_files.catch_write_errors(copy):
         for name in (".", *manifest.get("written", ()), *map(os.path.dirname, names)):
             if (copy / name).resolve().is_relative_to(copy):
-                atomic_files.make(copy / name)
+                atomic_files.make_folder(copy / name)
         for name in names:
-            if name in kept and file_digest(copy / name) != digests[name]:
+            if name in kept and hash_file(copy / name) != digests[name]:
                 atomic_files.chown_to_sudo_user(Path(shutil.copy(source / name, copy / name)))
             elif not os.path.lexists(copy / name):
                 (copy / name).symlink_to(source / name)

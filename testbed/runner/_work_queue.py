@@ -35,11 +35,11 @@ validation with two workers have 1.0 GB in all; the rest is for the kernel and f
 _INDEX = Struct("H")
 
 
-def workers(further_bytes: int = 0) -> int:
+def count_affordable_workers(further_bytes: int = 0) -> int:
     """Returns the number of workers for which this machine has processors and free memory, if each
     needs `further_bytes` beyond `PROCESS_BYTES`."""
     fitting = memory_limit.free_bytes() // (PROCESS_BYTES + further_bytes) - 1
-    return max(1, min(machine.processors(), fitting))
+    return max(1, min(machine.count_processors(), fitting))
 
 
 class WorkQueue:
@@ -85,7 +85,7 @@ class WorkQueue:
             indices.write(b"".join(map(_INDEX.pack, range(len(tasks)))))
         self._names.update(tasks)
         started = []
-        for _ in range(min(count or workers(), len(tasks))):
+        for _ in range(min(count or count_affordable_workers(), len(tasks))):
             receiver, sender = Pipe(duplex=False)
             with sender:
                 self._workers.append(ChildProcess(partial(_run_worker, tasks, queue, sender)))

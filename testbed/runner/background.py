@@ -11,7 +11,7 @@ from contextlib import contextmanager, suppress
 from typing import TypeVar
 
 from testbed import machine
-from testbed.emulator.kernel._child_process import ChildProcess, NoAnswer, silently
+from testbed.emulator.kernel._child_process import ChildProcess, NoAnswer, suppress_failures
 
 T = TypeVar("T")
 
@@ -28,9 +28,9 @@ def in_background(task: Callable[[], T]) -> Iterator[Callable[[], T]]:
     A task that still runs at the end of the context is killed.
     """
     child = None
-    if allowed and machine.processors() > 1:
+    if allowed and machine.count_processors() > 1:
         with suppress(OSError):
-            child = ChildProcess(silently(task))
+            child = ChildProcess(suppress_failures(task))
     if child is None:
         yield task
         return

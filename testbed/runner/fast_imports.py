@@ -15,7 +15,7 @@ WRITES_HELP = "_update_set_signature_and_docstring"
 
 
 @contextmanager
-def imports(library: str) -> Iterator[None]:
+def pause_gc_for_import(library: str) -> Iterator[None]:
     """Turns garbage collection off while the body imports `library`, whose objects never become
     garbage. This acts only in the command, so a program that calls the testbed keeps its own
     garbage collector."""
@@ -32,5 +32,5 @@ def imports(library: str) -> Iterator[None]:
 
 def import_matplotlib() -> None:
     """Imports matplotlib's figures."""
-    with imports("matplotlib"):
+    with pause_gc_for_import("matplotlib"):
         importlib.import_module("matplotlib.figure")

@@ -26,7 +26,7 @@ def preflight_check(cells: Iterable[Cell]) -> None:
     protocol hangs."""
     for cell in _select_user_protocol_cells(cells):
         try:
-            sandbox = _run_probe(cell, payload_probe.play)
+            sandbox = _run_probe(cell, payload_probe.run_probe)
         except UsageError:
             raise
         except Exception as error:  # its constructor fails
@@ -67,7 +67,7 @@ def allow_encoding(experiment: Experiment) -> Experiment:
                 "effect; leave that out, pass the payload on, or set ENCODES = True"
             )
     for name in sorted(unchecked_protocols):
-        warnings.warn(payload_probe.warning(name), Notice, stacklevel=2)
+        warnings.warn(payload_probe.format_hidden_payload_warning(name), Notice, stacklevel=2)
     cells = (
         replace(cell, checked=cell.protocol not in unchecked_protocols) for cell in experiment.cells
     )

@@ -30,7 +30,7 @@ def free_bytes(root: Path = Path("/")) -> int:
     except FileNotFoundError:
         return sys.maxsize
     free = int(fields[fields.index("MemAvailable:") + 1]) * 1024
-    return min([free, *(left for _, left in _control_groups.memory_limits(root))])
+    return min([free, *(left for _, left in _control_groups.read_memory_limits(root))])
 
 
 def _format_gigabytes(count: int) -> str:

@@ -47,7 +47,7 @@ class Trace(NamedTuple):
 
 def measure(trains: Trains) -> Trace:
     with Network(trains.graph, shaped=False) as net:
-        _neighbours.fill(net)
+        _neighbours.add_static_entries(net)
         shaper = shaping.apply(net, trains.graph, "netem")
         sockets = [_socket(host.netns) for host in net.hosts]
         events: list[Event] = []

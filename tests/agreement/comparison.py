@@ -14,7 +14,7 @@ import pandas as pd
 from testbed.emulator.shaping.backend import ports
 from testbed.emulator.shaping.backend_choice import BACKENDS, _inexact_fields, unsupported_field
 from testbed.experiment import Cell, void_reasons
-from testbed.experiment.faults.weather import needs, places
+from testbed.experiment.faults.weather import collect_port_states, key_by_router_port
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.fidelity.health import MAX_LATE_SHARE
@@ -57,8 +57,10 @@ def _cell(name: str) -> Cell:
 def backends(name: str) -> list[str]:
     """The backends that claim to give a row's impairments exactly."""
     cell = _cell(name)
-    later = needs(cell.graph(), [fault.profile for fault in cell.faults if fault.profile])
-    wanted = list(ports(cell.graph(), places(cell.graph(), later)))
+    later = collect_port_states(
+        cell.graph(), [fault.profile for fault in cell.faults if fault.profile]
+    )
+    wanted = list(ports(cell.graph(), key_by_router_port(cell.graph(), later)))
     return [
         backend.name
         for backend in BACKENDS

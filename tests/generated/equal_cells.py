@@ -167,7 +167,7 @@ def measure(case: Case, seed: int, experiments: int) -> Tally:
     """
     with tempfile.TemporaryDirectory() as folder:
         file = case.write(Path(folder), 2 * experiments)
-        rows = cell_summary.rows(run_directory.load(simulation.record(file, seed, ())))
+        rows = cell_summary.summarize_cells(run_directory.load(simulation.record(file, seed, ())))
     tally, metrics = Tally(experiments), set()
     for pair in zip(rows[::2], rows[1::2], strict=True):
         answer = _answer.make_answer(pair)

@@ -30,7 +30,7 @@ def make_row(bound, protocol, samples, nodes=16, **fields):
     row = {"cell": 0, "protocol": protocol, "topology": "", "nodes": nodes, "loss_ratio": 0.0}
     row |= {"timing": "free", "round_s": 0.5, "runs": len(samples), "voided": 0, "parameters": {}}
     row |= {"residue": {"mean": 0.0, "low": 0.0, "high": 0.0}, "comparisons": [entry], **fields}
-    row[bound.metric] = cell_summary.describe(samples) | {"n": len(samples)}
+    row[bound.metric] = cell_summary.summarize_values(samples) | {"n": len(samples)}
     row[bound.metric] = _intervals.fit_interval(bound.metric, row, samples, cell_summary.LEVEL)
     return row
 

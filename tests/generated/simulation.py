@@ -48,7 +48,7 @@ class Output:
         heads = [column.head for column in self.metrics]
         texts = zip(*(column.cells for column in self.metrics), strict=True)
         rows = [dict(zip(heads, row, strict=True)) for row in texts]
-        return read(self.screen, rows, text_tables.explained(self.metrics))
+        return read(self.screen, rows, text_tables.explain_columns(self.metrics))
 
 
 def simulate(file: Path, seed: int, metrics: Sequence[str] = ()) -> Output:
@@ -80,7 +80,7 @@ def _present(
         status = present(replace(outcome, details=True), as_json=False)
     said = outcome.document()
     answer = said["headline"], said["effects"], said["remarks"]
-    metrics = text_tables.of_cells(outcome.summary)
+    metrics = text_tables.make_summary_columns(outcome.summary)
     return Output(screen.getvalue(), *answer, warned, status, outcome.run_dir, graphs, metrics)
 
 

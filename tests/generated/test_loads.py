@@ -116,9 +116,9 @@ def in_answer(read: screen.Screen, cells: Sequence[Cell]) -> Iterator[Printed]:
 def in_comparison(run_dir: Path, cells: Sequence[Cell]) -> Iterator[Printed]:
     if len(cells) > 1:
         found = tasks.compare(*PROTOCOLS, run=str(run_dir), metrics=(), results=run_dir)
-        columns = {each.head: each.cells for each in text_tables.of_differences(found)}
+        columns = {each.head: each.cells for each in text_tables.make_comparison_columns(found)}
         for index, name in enumerate(columns["metric"]):
-            if is_load(name, " ".join(text_tables.not_compared(found))):
+            if is_load(name, " ".join(text_tables.list_comparison_notes(found))):
                 yield from ((name, columns[cell.protocol][index], [cell]) for cell in cells[:2])
 
 

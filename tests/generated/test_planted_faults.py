@@ -97,7 +97,7 @@ FAULTS = {
     ),
     "an option that two protocols set differently is hidden": Fault(
         RIVALS,
-        "analysis.summaries._settings.fixed_line",
+        "analysis.summaries._settings.format_fixed_settings",
         "if stated",
         "if False",
         "table: .*hides that it has",
@@ -154,7 +154,7 @@ FAULTS = {
     ),
     "the wrong runs break a bound": Fault(
         PUSH.replace("= 3", "= 8") + "expect.rounds_to_all = { most = 2 }",
-        "analysis.verdicts.bounds._finding",
+        "analysis.verdicts.bounds._judge_runs",
         "kept.trials - kept.successes",
         "kept.trials",
         "status: '8 of 8 runs broke it'",
@@ -168,15 +168,15 @@ FAULTS = {
     ),
     "a sentence is new": Fault(
         PUSH,
-        "analysis.summaries._answer.sentences",
+        "analysis.summaries._answer.make_sentences",
         "{capitalize(text)}.",
         "{capitalize(text)}, which is optimal.",
         "headline: the sentence is not understood",
     ),
     "a claim is judged outside its assumptions": Fault(
         LINK_DOWN,
-        "analysis.queries.cell_conditions.from_cell",
-        "stored_faults.of_cell(cell)",
+        "analysis.queries.cell_conditions.parse_conditions",
+        "stored_faults.read_cell_faults(cell)",
         "()",
         "claims: refuted with two seeds: C11",
     ),

@@ -201,7 +201,7 @@ def voided_cell() -> str:
     """A cell of which a tenth was voided must not be judged."""
     tables = recorded(*LATENCY)
     runs = tables.runs.assign(voided=tables.runs["run"] % 10 == 0)
-    (arm,) = selection.dissemination([replace(tables, runs=runs)], "push")
+    (arm,) = selection.select_dissemination_arms([replace(tables, runs=runs)], "push")
     return "" if arm.blocks() else "a cell of which 10% were voided is judged"
 
 

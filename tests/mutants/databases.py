@@ -54,7 +54,7 @@ def replicas_of(name: str) -> Callable[[], str]:
 
 def played(name: str, schedule: Schedule) -> Sandbox:
     plugin = registry.load(name)
-    world = Sandbox(plugin, promises.options(plugin, schedule, {}), schedule)
+    world = Sandbox(plugin, promises.make_options(plugin, schedule, {}), schedule)
     world.advance(END_S)
     return world
 

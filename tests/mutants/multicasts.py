@@ -44,7 +44,7 @@ def deliveries_of_pbcast() -> str:
     """How many of 12 nodes get a multicast, against the exact distribution, by a G-test."""
     nodes, rounds, loss = 12, 3, 0.3
     ends = pbcast_ends(nodes, rounds, loss)
-    exact = theory.delivered(nodes, rounds, loss_ratio=loss)
+    exact = theory.delivery_distribution(nodes, rounds, loss_ratio=loss)
     p = estimates.g_test(np.bincount(ends, minlength=nodes + 1)[1:], exact[1:])
     return f"p = {p:.1g}" if p < LEAST_P else ""
 
@@ -123,7 +123,7 @@ MULTICASTS = (
     (
         "RMTP has no designated receivers: all report to the source",
         "C15, RMTP",
-        put(rmtp_tree, "designated", lambda group, source: source),
+        put(rmtp_tree, "find_designated_receiver", lambda group, source: source),
     ),
     (
         "SRM sends its repairs to one node",

@@ -100,7 +100,7 @@ class Sample:
 def problem(name: str) -> str | None:
     """Why this kernel cannot give a backend; None if it can."""
     backend = next(each for each in shaping.BACKENDS if each.name == name)
-    return lab.call(lambda: backend_choice.probed(backend))
+    return lab.call(lambda: backend_choice.probe_backend(backend))
 
 
 def need_backend(name: str) -> None:

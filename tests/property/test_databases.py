@@ -156,7 +156,7 @@ def settled(name: str, schedule: Schedule) -> Sandbox:
     An update may have to wait until all clocks are past its date, which can be ahead.
     """
     plugin = registry.load(name)
-    options = promises.options(plugin, schedule, {})
+    options = promises.make_options(plugin, schedule, {})
     fifo, _ = plugin.protocol.promised(options)  # of each writer, a replica has a prefix
     world = Sandbox(plugin, options, schedule)
     since_s = 2 * CALM_S + sum(abs(step.seconds) for step in schedule.clock_steps)

@@ -145,7 +145,7 @@ def hearers(me: NodeId, peer: int) -> int:
         return 1
     if peer == groups.NEIGHBOURS:
         return len(next(subnet for subnet in SUBNETS if me in subnet)) - 1
-    group = range(NODES) if peer == groups.peer(groups.ALL) else SUBNETS[-3 - peer]
+    group = range(NODES) if peer == groups.encode_group_as_peer(groups.ALL) else SUBNETS[-3 - peer]
     return len(group) - (me in group)
 
 

@@ -27,7 +27,7 @@ MOST = 24
 
 def variants(name: str) -> list[dict[str, Any]]:
     """Those of a protocol, evenly thinned out if there are many."""
-    found = list(promises.variants(registry.load(name), Schedule(nodes=9)))
+    found = list(promises.generate_option_variants(registry.load(name), Schedule(nodes=9)))
     return found[:: -(-len(found) // MOST)] if found else found
 
 
@@ -86,7 +86,7 @@ def test_a_protocol_keeps_its_remaining_promises_under_other_options(
     @settings(max_examples=examples, deadline=None)
     @given(schedule=schedules)
     def check(schedule: Schedule) -> None:
-        assume(promises.fits(plugin, schedule, values))
+        assume(promises.accepts_options(plugin, schedule, values))
         assert promises.broken_promises(plugin, schedule, values) == []
 
     check()

@@ -137,14 +137,14 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
         return json.loads(capfd.readouterr().out)
 
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
-    machines.keep(machines.Machine("lab1", "host"))
+    machines.save_machine(machines.Machine("lab1", "host"))
     simulated = printed("simulate", *small)
     monkeypatch.setattr(dispatch, "fetch", lambda *_: [Path(simulated["run_dir"])])
     documents = [
         *(("list", printed("list", kind)) for kind in KINDS),
         ("check", printed("check", "push", "--schedules", "1")),
         ("check", printed("check", str(ghost))),
-        ("grades", grade_class.document([Grade("mine.py", True, 10, ())])),
+        ("grades", grade_class.make_json_document([Grade("mine.py", True, 10, ())])),
         ("doctor", printed("doctor")),
         ("results", simulated),
         ("results", printed("simulate", *load, "--no-plots", "--results", str(tmp_path / "load"))),
@@ -175,7 +175,9 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
         ("sweep", printed("sweep", *timer, *aside, "--simulate", "--over=nodes=4")),
     ]
     # Programs need hosts, so push stands in for one that is polled.
-    monkeypatch.setattr(program_runs, "programs", lambda _: {"push": {"ask": "?", "ask_s": 0.5}})
+    monkeypatch.setattr(
+        program_runs, "get_programs", lambda _: {"push": {"ask": "?", "ask_s": 0.5}}
+    )
     documents += [
         ("results", printed("simulate", *lossless, *chosen, *aside)),
         ("sweep", printed("sweep", *lossless, *chosen, *aside, "--simulate", f"--over={SWEPT}=1")),

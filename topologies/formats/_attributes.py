@@ -15,7 +15,7 @@ from dataclasses import replace
 from typing import Any
 
 from topologies.graph import GraphError, Impairment, Router, Site
-from topologies.parts.impairments import FIELDS, field_value
+from topologies.parts.impairments import FIELDS, parse_field_value
 
 Attributes = Mapping[str, Any]
 """By their names in lower case."""
@@ -100,7 +100,7 @@ def parse_impairment_fields(edge: Attributes) -> dict[str, Any]:
     fields = {}
     for key, value in edge.items():
         if (name := _ALIASES.get(key, key)) in FIELDS:
-            fields[name] = field_value(name, str(value))
+            fields[name] = parse_field_value(name, str(value))
     for key in _DELAYS:
         if key in edge and "delay_ms" not in fields:
             # A bare number means seconds to Shadow, microseconds to Mininet, and ms to most people.

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping
 
 
-def forwarding_hosts(kinds: Mapping[str, str], links: Iterable[tuple[str, str]]) -> set[str]:
+def find_forwarding_hosts(kinds: Mapping[str, str], links: Iterable[tuple[str, str]]) -> set[str]:
     """Returns the nodes that are marked as routers but connect no two networks. Such a node is on a
     LAN, and its other links lead only to hosts of that LAN."""
     neighbours = defaultdict(list)

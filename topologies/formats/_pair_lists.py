@@ -23,7 +23,7 @@ from topologies.formats import _headings, _limits, networkx_graph
 from topologies.formats._attributes import MBIT, MS, join_few, parse_amount, prefix_errors
 from topologies.formats._headings import Row, is_empty, normalize_cell
 from topologies.graph import MOST_ROUTERS, GraphError, Mesh
-from topologies.parts.impairments import FIELDS, field_value
+from topologies.parts.impairments import FIELDS, parse_field_value
 
 TITLE_ROWS = 20
 """The header is among so many rows."""
@@ -231,7 +231,7 @@ def _build_link_mesh(
 
 def _parse_cell(heading: str, cell: str, column: _Column) -> object:
     if column.units is None:
-        return field_value(column.attribute, cell)
+        return parse_field_value(column.attribute, cell)
     if not cell.strip("0."):  # the same in every unit
         return 0.0
     return round(parse_amount(heading, cell, column.units, column.remedy), 12)

@@ -14,7 +14,7 @@ from topologies.formats import _spellings
 from topologies.formats.wiring import End, Kind, Wire, Wiring
 from topologies.formats.wiring_graph import convert
 from topologies.graph import Graph, GraphError
-from topologies.parts.impairments import of_tclink
+from topologies.parts.impairments import convert_tclink_options
 
 MININETS_LENGTH = 8
 """The prefix length that Mininet gives an address without one."""
@@ -26,10 +26,10 @@ def read(topo: Any, name: str, core: Sequence[str] = "") -> Graph:
 
     Raises GraphError.
     """
-    return convert(wiring_of(topo), name, core).graph
+    return convert(extract_wiring(topo), name, core).graph
 
 
-def wiring_of(topo: Any) -> Wiring:
+def extract_wiring(topo: Any) -> Wiring:
     nodes: dict[str, Kind] = {n: "switch" if topo.isSwitch(n) else "host" for n in topo.nodes()}
     links = [info for *_, info in topo.links(sort=True, withInfo=True)]
     return Wiring(
@@ -50,6 +50,6 @@ def _read_link_end(topo: Any, info: Mapping[str, Any], side: int) -> End:
         address = address and str(_spellings.parse_interface(address, node))
         mac = mac and _spellings.parse_mac(mac, node)
     try:
-        return End(node, of_tclink(options), address, mac)
+        return End(node, convert_tclink_options(options), address, mac)
     except GraphError as error:
         raise GraphError(f"link {info['node1']}-{info['node2']}: {error}") from None

@@ -1,8 +1,8 @@
 """A network of Mininet as plain data, and the part of it that carries packets between hosts.
 
 Mininet allows more than a Graph: parallel links, hosts with several links, loops of switches.
-If the script's routes use such a part, `usable` adds a switch that makes it fit. Otherwise it
-leaves the part out, and names it. `wiring_graph` makes a Graph of the rest.
+If the script's routes use such a part, `extract_usable_network` adds a switch that makes it fit.
+Otherwise it leaves the part out, and names it. `wiring_graph` makes a Graph of the rest.
 """
 
 from __future__ import annotations
@@ -62,13 +62,13 @@ class Wiring:
     """For pairs of hosts, the links that their packets take, as places in `wires`."""
 
 
-def listed(names: Iterable[str]) -> str:
+def abbreviate_distinct_names(names: Iterable[str]) -> str:
     distinct = [*dict.fromkeys(names)]
     more = f" and {len(distinct) - _NAMED} more" if len(distinct) > _NAMED else ""
     return ", ".join(distinct[:_NAMED]) + more
 
 
-def blocked(switches: Sequence[str], links: Sequence[tuple[str, str]]) -> list[int]:
+def find_blocked_links(switches: Sequence[str], links: Sequence[tuple[str, str]]) -> list[int]:
     """Returns the indexes of the links between switches that the spanning tree blocks [IEEE
     802.1D].
 
@@ -96,7 +96,7 @@ def blocked(switches: Sequence[str], links: Sequence[tuple[str, str]]) -> list[i
     return sorted(unused)
 
 
-def usable(wiring: Wiring, spanning_tree: bool = True) -> tuple[Any, list[str]]:
+def extract_usable_network(wiring: Wiring, spanning_tree: bool = True) -> tuple[Any, list[str]]:
     """Returns the connected part of a wiring as a networkx graph, and remarks on the parts left
     out. Raises GraphError.
 
@@ -110,25 +110,27 @@ def usable(wiring: Wiring, spanning_tree: bool = True) -> tuple[Any, list[str]]:
     left: defaultdict[str, list[str]] = defaultdict(list)
     _add_live_links(net, wiring, spanning_tree, left)
     _add_down_links(net, wiring, left)
-    hosts = {*of_kind(net, "host")}
+    hosts = {*list_nodes_of_kind(net, "host")}
     parts = nx.connected_components(net)
     main: set[str] = max(parts, key=lambda part: (len(part & hosts), len(part)), default=set())
     loose = left["nodes without a link to the others ({})"] = [n for n in net if n not in main]
     net.remove_nodes_from(loose)
-    if (number := len(net) - len(of_kind(net, "switch"))) < 2:
+    if (number := len(net) - len(list_nodes_of_kind(net, "switch"))) < 2:
         raise GraphError(f"hosts that are linked: {number}; gossip needs 2 at least, so add more")
     single = net.copy()
     further = _reduce_multihomed_hosts(single, net)
-    meshed = not of_kind(net, "switch", "router") and min(dict(net.degree).values()) > 1
-    if meshed or len(single) == 2 or len(of_kind(single, "host")) < 2:
-        _add_switches(net, of_kind(net, "host", "router"))
+    meshed = not list_nodes_of_kind(net, "switch", "router") and min(dict(net.degree).values()) > 1
+    if meshed or len(single) == 2 or len(list_nodes_of_kind(single, "host")) < 2:
+        _add_switches(net, list_nodes_of_kind(net, "host", "router"))
     else:
         left["further links of hosts ({})"] = further
         left["routers behind these links ({})"] = [
-            name for name in of_kind(net, "router") if name not in single
+            name for name in list_nodes_of_kind(net, "router") if name not in single
         ]
         net = single
-    return net, [words.format(listed(names)) for words, names in left.items() if names]
+    return net, [
+        words.format(abbreviate_distinct_names(names)) for words, names in left.items() if names
+    ]
 
 
 def _add_live_links(
@@ -136,7 +138,10 @@ def _add_live_links(
 ) -> None:
     """Adds the links that are up. Records unused parallel or blocked ones in `left` instead."""
     live = [(place, wire) for place, wire in enumerate(wiring.wires) if wire.up]
-    loops = {live[at][0] for at in blocked(of_kind(net, "switch"), [w.nodes for _, w in live])}
+    loops = {
+        live[at][0]
+        for at in find_blocked_links(list_nodes_of_kind(net, "switch"), [w.nodes for _, w in live])
+    }
     used = {place for path in wiring.paths.values() for place in path}
     joined = {frozenset(wiring.wires[place].nodes) for place in used}
     for place, wire in live:
@@ -164,7 +169,7 @@ def _add_down_links(net: Any, wiring: Wiring, left: defaultdict[str, list[str]])
             net.add_edge(*wire.nodes, wire=Wire(one, other))
 
 
-def of_kind(net: Any, *kinds: Kind) -> list[str]:
+def list_nodes_of_kind(net: Any, *kinds: Kind) -> list[str]:
     return [name for name, kind in net.nodes(data="kind") if kind in kinds]
 
 
@@ -196,9 +201,9 @@ def _reduce_multihomed_hosts(net: Any, ordered: Any) -> list[str]:
     def is_needed(node: str) -> bool:
         return len(find_parts_with_hosts(node)) != 1
 
-    several = [node for node in of_kind(net, "host") if net.degree[node] > 1]
+    several = [node for node in list_nodes_of_kind(net, "host") if net.degree[node] > 1]
     # A script that lets none of its routers forward does not tell routers from hosts.
-    unconfigured = not of_kind(net, "router") and any(map(is_needed, several))
+    unconfigured = not list_nodes_of_kind(net, "router") and any(map(is_needed, several))
     removed, multihomed = [], []
     for node in several:
         if unconfigured or is_needed(node):

@@ -16,10 +16,17 @@ from ipaddress import IPv4Interface
 from itertools import count, groupby, pairwise
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from topologies.formats.wiring import End, Wire, Wiring, listed, of_kind, usable
+from topologies.formats.wiring import (
+    End,
+    Wire,
+    Wiring,
+    abbreviate_distinct_names,
+    extract_usable_network,
+    list_nodes_of_kind,
+)
 from topologies.graph import Graph, Lan, Mesh
 from topologies.parts import _effects, _mesh
-from topologies.parts._core import check_core_names, core_names
+from topologies.parts._core import check_core_names, parse_core_names
 from topologies.parts._next_hops import compute_link_cost
 from topologies.parts._static_paths import StaticPath, aggregate_paths
 from topologies.parts.checks import NAME_LENGTH, check_path
@@ -67,8 +74,8 @@ def convert(
     routers or switches of the core. Without names, the routes decide. `grouping` is "levels" or
     "subnets". `links` and `levels` are those that settings will impair, so their switches become
     routers if necessary. Raises GraphError."""
-    net, left_out = usable(wiring, spanning_tree)
-    walks, named = _trace_walks(net, wiring), core_names(core)
+    net, left_out = extract_usable_network(wiring, spanning_tree)
+    walks, named = _trace_walks(net, wiring), parse_core_names(core)
     layout = _Layout(net, name, named, walks, spanning_tree)
     if not named:
         layout = layout.choose_core()
@@ -76,16 +83,18 @@ def convert(
     graph, unfit = layout.add_static_paths(layout.build_graph(grouping))
     left_out += graph.left_out
     if unfit:
-        left_out.append(f"its routes ({listed(unfit)}: the experiment takes shortest paths)")
+        left_out.append(
+            f"its routes ({abbreviate_distinct_names(unfit)}: the experiment takes shortest paths)"
+        )
     node = layout.map_node_numbers(graph)
     gaps = (
         pair for pair, route in wiring.routes.items() if route is None and node.keys() >= {*pair}
     )
     if cut := [(a, b) for a, b in gaps if graph.path_loss(node[a], node[b]) < 1]:
-        pairs = listed(map(" to ".join, cut))
+        pairs = abbreviate_distinct_names(map(" to ".join, cut))
         left_out.append(f"the lack of a route from {pairs} (the experiment takes the fewest hops)")
     if renamed := [f"{old} is {new}" for old, new in layout.names.items() if old != new]:
-        left_out.append(f"names that do not fit ({listed(renamed)})")
+        left_out.append(f"names that do not fit ({abbreviate_distinct_names(renamed)})")
     try:
         graph = layout.apply_script_addresses(graph)
     except ValueError:  # a GraphError is one, too
@@ -96,7 +105,7 @@ def convert(
 def _trace_walks(net: Any, wiring: Wiring) -> _Walks:
     """Returns the nodes that packets pass between each pair of hosts, following the script's
     routes."""
-    hosts, walks = {*of_kind(net, "host")}, {}
+    hosts, walks = {*list_nodes_of_kind(net, "host")}, {}
     stand_in = {host: f"{host}.sw" for host in hosts if f"{host}.sw" in net}
     middles = [node for node, link in net.nodes(data="parallel") if link]
     middle = {place: node for node, _, place in net.edges(middles, data="place")}
@@ -131,12 +140,12 @@ class _Layout:
         self._cables: dict[frozenset[str], str] = {}
         """The switch that has become the link between two routers."""
         self._taken = {*net, "up"}
-        self._hosts = {host: next(iter(net[host])) for host in of_kind(net, "host")}
-        self._routers = of_kind(net, "router")
+        self._hosts = {host: next(iter(net[host])) for host in list_nodes_of_kind(net, "host")}
+        self._routers = list_nodes_of_kind(net, "router")
         self._backbone = net.copy()
         self._backbone.remove_nodes_from(self._hosts)
         self._lans: list[_Lan] = []
-        for switches in nx.connected_components(net.subgraph(of_kind(net, "switch"))):
+        for switches in nx.connected_components(net.subgraph(list_nodes_of_kind(net, "switch"))):
             self._place_switches(
                 [node for node in self._backbone if node in switches], {*core, *kept}
             )
@@ -185,7 +194,7 @@ class _Layout:
                 switches |= {a, b}
         if levels and core:
             switches |= self._find_lans_for_level(core, max(levels))
-        if not (kept := switches & {*of_kind(self._net, "switch")} - {*self._backbone}):
+        if not (kept := switches & {*list_nodes_of_kind(self._net, "switch")} - {*self._backbone}):
             return self
         layout = _Layout(self._net, self._name, core, self._walks, self._spanning_tree, kept)
         layout._core_is_chosen = self._core_is_chosen
@@ -361,7 +370,7 @@ class _Layout:
         tree = _mesh.build_spanning_tree(Mesh(routers, costs, core=self._choose_roots()))
         graph = self._build_on_tree(sorted(tree, key=lambda router: router.level))
         if grouping == "subnets":
-            return _groups.with_subnets_as_groups(graph)
+            return _groups.assign_subnet_groups(graph)
         return _groups.assign_groups(graph, self._hierarchy, self._build_on_tree)
 
     def _choose_roots(self) -> list[str]:
@@ -501,7 +510,7 @@ def _describe_network(net: Any) -> Iterator[str]:
         if kinds[kind]:
             yield f"{kinds[kind]:,} {kind if kinds[kind] == 1 else several}"
     if parallel := [f"{node} in {link}" for node, link in net.nodes(data="parallel") if link]:
-        yield f"an added switch in each parallel link ({listed(parallel)})"
+        yield f"an added switch in each parallel link ({abbreviate_distinct_names(parallel)})"
     yield from _describe_impairments([wire for *_, wire in net.edges(data="wire")])
 
 

@@ -27,7 +27,7 @@ Grouping = Annotated[
 ]
 
 
-def core_names(value: object) -> tuple[str, ...]:
+def parse_core_names(value: object) -> tuple[str, ...]:
     """Returns the sorted router names in a text, a list or a Mininet node. `+` also joins names,
     because `mn` splits its arguments at commas."""
     listed = value if isinstance(value, list | tuple | set | frozenset) else [value or ""]
@@ -39,10 +39,10 @@ def split_core(text: str) -> tuple[tuple[str, ...], str]:
     """Splits the setting `core` into its router names and its impairment fields."""
     parts = text.split(",")
     fields = [part for part in parts if "=" in part or part.strip().startswith(tuple(FIELDS))]
-    return core_names([part for part in parts if part not in fields]), ",".join(fields)
+    return parse_core_names([part for part in parts if part not in fields]), ",".join(fields)
 
 
-def only_names(value: object) -> bool:
+def has_only_router_names(value: object) -> bool:
     """Returns whether a value of `core` names routers, and sets no impairment."""
     listed = value if isinstance(value, list | tuple) else [value]
     return bool(listed) and all(
@@ -56,7 +56,7 @@ def check_core_names(names: Sequence[str], routers: Collection[str]) -> None:
             raise GraphError(f"core = {name!r}: no such router; {suggest_names(name, routers)}")
 
 
-def with_core(network: Network, names: Sequence[str]) -> Network:
+def apply_core(network: Network, names: Sequence[str]) -> Network:
     """Returns the network with the named routers as its core, or with its default core if there are
     no names. Routes and groups stay."""
     check_core_names(names, network.numbers)
@@ -67,7 +67,7 @@ def with_core(network: Network, names: Sequence[str]) -> Network:
     return replace(network, core_routers=tuple(names), chosen_core=frozenset())
 
 
-def core_proposal(network: Tree) -> str:
+def suggest_core(network: Tree) -> str:
     """Returns a hint for a network without a core, which names its busiest routers under uniform
     gossip."""
     loads, _ = compute_uniform_load(network, 1)

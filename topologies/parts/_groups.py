@@ -31,7 +31,7 @@ def assign_groups(
     consecutive. `lay_out` makes the same network on another spanning tree."""
     groups = hierarchy.groups(network.cores)
     if not groups:
-        return with_subnets_as_groups(network)
+        return assign_subnet_groups(network)
     if None in _find_node_ranges(network, groups):
         if network.has_cycles:
             routers = _build_grouped_spanning_tree(
@@ -49,7 +49,7 @@ def assign_groups(
     return _set_group_ranges(network, [nodes for nodes in ranges if nodes])
 
 
-def with_subnets_as_groups(network: Network) -> Network:
+def assign_subnet_groups(network: Network) -> Network:
     """Returns the network without levels: its only groups are the subnets, and all subnets of one
     router."""
     ranges = _find_node_ranges(network, [frozenset({subnet.router}) for subnet in network.subnets])

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Annotated
 
-from topologies.parts._core import core_proposal
+from topologies.parts._core import suggest_core
 from topologies.parts._precedence import Layer
-from topologies.parts._setting_names import OfAnyLevel, level_number
+from topologies.parts._setting_names import OfAnyLevel, parse_level_number
 from topologies.parts.errors import GraphError
 from topologies.parts.impairments import parse
 from topologies.parts.parameters import Domain
@@ -32,7 +32,7 @@ OfLevel = Annotated[
 ]
 
 
-def routers_by_level(network: Tree) -> list[frozenset[str]]:
+def group_routers_by_level(network: Tree) -> list[frozenset[str]]:
     """Returns the routers by their hops from the core, which comes first. Empty without a core."""
     found, level, seen = [], network.cores, set(network.cores)
     while level:
@@ -48,7 +48,7 @@ def make_level_layers(network: Tree, settings: Mapping[str, str]) -> dict[str, L
     by_link: dict[str, Layer] = {}
     links = _group_links_by_level(network) if settings else {}
     for name, text in settings.items():
-        if (number := level_number(name)) not in links:
+        if (number := parse_level_number(name)) not in links:
             raise GraphError(f"{name}: {_explain_missing_level(network, links)}")
         try:
             layer = Layer(f"`{name}`", parse(text), general=True)
@@ -59,7 +59,7 @@ def make_level_layers(network: Tree, settings: Mapping[str, str]) -> dict[str, L
 
 
 def _group_links_by_level(network: Tree) -> dict[int, list[str]]:
-    levels = routers_by_level(network)
+    levels = group_routers_by_level(network)
     hops = {router: number for number, routers in enumerate(levels) for router in routers}
     links: dict[int, list[str]] = {}
     for link in network.links if hops else ():
@@ -73,7 +73,7 @@ def _explain_missing_level(network: Tree, links: Mapping[int, list[str]]) -> str
     if not network.links:
         return f"{network.name} has no link between two routers; leave the setting out"
     if not network.cores:
-        return f"{network.name} has no core, from which levels count{core_proposal(network)}"
+        return f"{network.name} has no core, from which levels count{suggest_core(network)}"
     first, last = min(links), max(links)
     known = f"level{first}" if first == last else f"one of level{first} to level{last}"
     cores = network.cores

@@ -27,7 +27,7 @@ def takes_list_as_one_value(parameter: Any) -> bool:
     return parameter.kind is tuple and not getattr(parameter, "is_usually_single", False)
 
 
-def as_declared(parameter: object, value: Any) -> Any:
+def convert_to_declared_type(parameter: object, value: Any) -> Any:
     """Returns a checked value as the user's code expects it: with lists where it declares them."""
     return _convert_tuples_to_lists(value, getattr(parameter, "list_levels", 0))
 

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from fractions import Fraction
 from itertools import accumulate, pairwise
 
-from topologies.parts._core import core_names
+from topologies.parts._core import parse_core_names
 from topologies.parts._next_hops import compute_link_cost
 from topologies.parts.elements import (
     LISTED,
@@ -77,7 +77,7 @@ class Mesh:
         names = {router.name for router in self.routers}
         # "AB" is also a sequence of the routers A and B.
         if isinstance(self.core, str) and (self.core in names or not names >= {*self.core}):
-            object.__setattr__(self, "core", core_names(self.core))
+            object.__setattr__(self, "core", parse_core_names(self.core))
 
 
 def _make_site(place: Site | Router | str) -> Site:

@@ -109,7 +109,7 @@ def _list_loss_fields(values: Mapping[str, Any]) -> tuple[str, ...]:
     return ("loss_ratio", *BURSTS[1:]) if values["burst_packets"] else ("loss_ratio",)
 
 
-def layer_of(place: str, impairment: Impairment, added_loss: float = 0.0) -> Layer:
+def make_layer(place: str, impairment: Impairment, added_loss: float = 0.0) -> Layer:
     """Returns a layer with the fields that an impairment sets, after removing `added_loss` from its
     loss.
 
@@ -130,7 +130,7 @@ def make_topology_layer(impairment: Impairment) -> Layer:
     sets all fields, and keeps the added loss away too."""
     if impairment is PERFECT:
         return Layer("the topology", _DEFAULTS, spares=True)
-    return layer_of("the topology", impairment)._replace(
+    return make_layer("the topology", impairment)._replace(
         remark="; a 0 in the topology sets nothing"
     )
 
@@ -188,7 +188,7 @@ def _apply_old_loss_rule(settings: General, adds: bool) -> General:
     experiment's loss unless `adds`."""
     first = Layer(_EXPERIMENT, {"loss_ratio": settings.added_loss}, True)
     impairment, _ = combine(*settings) if adds else combine([first, *settings.layers])
-    return General((layer_of(_EXPERIMENT, impairment),))
+    return General((make_layer(_EXPERIMENT, impairment),))
 
 
 class OfLinks(TypedDict):
@@ -228,4 +228,4 @@ def overlay(common: Impairment, own: Impairment | None) -> Impairment:
     """Returns the `common` impairment, overridden by the fields that one link sets in `own`."""
     if own is None or own is PERFECT or common.perfect:
         return own or common
-    return combine([layer_of("", common), make_topology_layer(own)]).impairment
+    return combine([make_layer("", common), make_topology_layer(own)]).impairment

@@ -26,7 +26,7 @@ def finds_hierarchy() -> bool:
 
 
 @contextmanager
-def as_stored(parameters: Collection[str]) -> Iterator[None]:
+def use_stored_grouping(parameters: Collection[str]) -> Iterator[None]:
     """Makes topologies in this block get the core and groups with which a stored cell ran. A cell
     without the parameter `grouping` is older than the rule that finds them."""
     token = _finds_hierarchy.set("grouping" in parameters)
@@ -41,7 +41,7 @@ def get_current_version() -> int:
 
 
 @contextmanager
-def using(version: int) -> Iterator[None]:
+def use_version(version: int) -> Iterator[None]:
     """Makes topologies that are built in this block follow this version of the impairment rule."""
     token = _version.set(version)
     try:

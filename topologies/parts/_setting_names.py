@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 from agents.options import OptionInfo
 from topologies.parts._impairment_field import collect_declarations
 from topologies.parts.errors import GraphError
-from topologies.parts.impairments import Impairment, field_value
+from topologies.parts.impairments import Impairment, parse_field_value
 
 _LEVEL = re.compile(r"level(0|[1-9][0-9]{0,8})")
 _FIELDS = {name: each.domain for name, each in collect_declarations(Impairment).items()}
@@ -41,7 +41,7 @@ class NamedSetting(OptionInfo):
 _Setting = TypeVar("_Setting", bound=NamedSetting)
 
 
-def level_number(name: str) -> int | None:
+def parse_level_number(name: str) -> int | None:
     """Returns 2 for "level2", and None for a name that is not a level's."""
     return int(match[1]) if (match := _LEVEL.fullmatch(name)) else None
 
@@ -49,13 +49,13 @@ def level_number(name: str) -> int | None:
 def impairs_level(name: str, value: object) -> bool:
     """Returns whether a stored parameter is a level's impairment. A user's own `level1` is none,
     unless its value is written like an impairment."""
-    return level_number(name) is not None and isinstance(value, str) and "=" in value
+    return parse_level_number(name) is not None and isinstance(value, str) and "=" in value
 
 
-def first_free_level(taken: Iterable[str]) -> str:
+def find_first_free_level(taken: Iterable[str]) -> str:
     """Returns the first of "level1", "level2", ... that is not among a topology's own parameters.
     Its own parameters keep their names."""
-    numbers = {*map(level_number, taken)}
+    numbers = {*map(parse_level_number, taken)}
     return f"level{min({*range(1, len(numbers) + 2)} - numbers)}"
 
 
@@ -68,7 +68,7 @@ def add_named_parameters(
     listed_level = next((each for each in known.values() if each.is_level), None)
     for name in sorted(names):
         head, dot, _ = name.partition(".")
-        if listed_level and head not in known and level_number(head) is not None:
+        if listed_level and head not in known and parse_level_number(head) is not None:
             known[head] = replace(listed_level, name=head)
         if dot and head in known and known[head].has_fields:
             for about in _FIELDS.values():
@@ -84,7 +84,7 @@ def set_impairment_fields(name: str, text: str, fields: Mapping[str, Any]) -> st
     for key, value in fields.items():
         written = "none" if value is None else str(value)
         try:
-            checked = field_value(key, written)
+            checked = parse_field_value(key, written)
         except GraphError as error:
             raise GraphError(f"{name}{'.' if key in _FIELDS else ': '}{error}") from None
         if checked is not None and not _FIELDS[key].accepts(checked):

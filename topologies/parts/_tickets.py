@@ -33,21 +33,21 @@ _STEP = 0x9E3779B97F4A7C15
 """From one ticket of a sender to its next: odd, so none repeats, and it changes many bits."""
 
 
-def first_ticket(seed: int, sender: int, restarts: int) -> int:
+def make_first_ticket(seed: int, sender: int, restarts: int) -> int:
     """Returns the ticket of a node's first datagram in a run, or after a restart."""
     return _hash_names("ticket", seed, sender, restarts)
 
 
-def next_ticket(ticket: int) -> int:
+def advance_ticket(ticket: int) -> int:
     return (ticket + _STEP) & _MASK
 
 
-def to_host(node: int) -> str:
+def name_link_to_host(node: int) -> str:
     """Returns the name from which the link into a host derives the seed of its loss."""
     return f"to host {node % HOST_SEEDS}"
 
 
-def loss_seed(name: str) -> int:
+def derive_loss_seed(name: str) -> int:
     """Returns the seed of a link's loss, from a name such as "r1>r0". It is never 0, for which
     older kernels draw a random seed."""
     return _hash_names("loss", name) % (2**31 - 1) + 1
@@ -77,13 +77,13 @@ class HashedLink:
     """One direction of a link with only the `SUPPORTED` fields."""
 
     def __init__(self, port: str, impairment: Impairment, loss_name: str = "") -> None:
-        """`port` is "h3", "h3>" or "r1>r0". `loss_name` replaces it for `loss_seed`."""
+        """`port` is "h3", "h3>" or "r1>r0". `loss_name` replaces it for `derive_loss_seed`."""
         self._impairment = impairment
         self._threshold = compute_loss_threshold(impairment.loss_ratio)
-        self._loss_seed = loss_seed(loss_name or port)
+        self._loss_seed = derive_loss_seed(loss_name or port)
         self.fixed_ns: int | None = round(impairment.delay_ms * NS_A_MS)
         """The delay; None if it differs between datagrams."""
-        if _effects.has(impairment, "reorders"):
+        if _effects.has_effect(impairment, "reorders"):
             self.fixed_ns = None
             self._jitter_seed, self._reorder_seed = (
                 _hash_names("jitter", port),

@@ -63,7 +63,7 @@ def describe_topo(
     return parameters
 
 
-def size_parameter(parameters: Sequence[Parameter]) -> str:
+def find_size_parameter(parameters: Sequence[Parameter]) -> str:
     """Returns the name of the parameter that evidently sets the number of hosts; "" if there is
     none."""
     numbers = [
@@ -81,7 +81,9 @@ def _normalize_name(name: str) -> str:
     return name.removeprefix(PREFIX).replace("_", "").lower()
 
 
-def value_for_size(name: str, nodes: int, start: int, count_hosts: Callable[[int], int]) -> int:
+def find_value_for_size(
+    name: str, nodes: int, start: int, count_hosts: Callable[[int], int]
+) -> int:
     """Returns the value of a Topo's size parameter that gives `nodes` hosts. Raises GraphError.
 
     The parameter may count the hosts of each subnet, or leave out a server. So the search begins

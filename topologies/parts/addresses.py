@@ -31,7 +31,7 @@ class Block:
     parts: list[Block] = field(default_factory=list)
 
     def __post_init__(self) -> None:
-        self.size = power_of_two(self.size + sum(part.size for part in self.parts))
+        self.size = round_up_to_power_of_two(self.size + sum(part.size for part in self.parts))
 
     def leaves(self) -> Iterator[Block]:
         if not self.parts and self.size:
@@ -40,12 +40,12 @@ class Block:
             yield from part.leaves()
 
 
-def power_of_two(number: int) -> int:
+def round_up_to_power_of_two(number: int) -> int:
     """Returns the smallest power of two that is not below a number; 0 for 0."""
     return 1 << (number - 1).bit_length() if number else 0
 
 
-def plan(root: Block, space: IPv4Network, what: str) -> dict[str, IPv4Network]:
+def assign_prefixes(root: Block, space: IPv4Network, what: str) -> dict[str, IPv4Network]:
     """Gives each leaf of a tree of blocks its prefix. Raises GraphError when they don't fit."""
     if root.size > space.num_addresses:
         leaves = list(root.leaves())

@@ -173,6 +173,6 @@ def _shorten_router_name(router: str) -> str:
     return router if len(router) <= 13 else f"{router[:5]}{zlib.crc32(router.encode()):08x}"
 
 
-def link_label(a: str, b: str) -> str:
+def format_link_label(a: str, b: str) -> str:
     """Joins the titles of a link's ends: by a hyphen, or by a dash if they have several words."""
     return f"{a} \N{EN DASH} {b}" if {"-", " "} & {*a, *b} else f"{a}-{b}"

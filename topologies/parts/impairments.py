@@ -161,11 +161,11 @@ def parse(text: str) -> dict[str, Any]:
         name, equals, value = (each.strip() for each in part.partition("="))
         if not equals:
             raise GraphError(f"{part!r}: write name=value, joined by commas")
-        values[name] = field_value(name, value)
+        values[name] = parse_field_value(name, value)
     return values
 
 
-def field_value(name: str, value: str) -> Any:
+def parse_field_value(name: str, value: str) -> Any:
     """Returns the value of one field of an impairment, from its text. Raises GraphError."""
     if name not in FIELDS:
         raise GraphError(f"unknown impairment {name!r}; {suggest_names(name, FIELDS)}")
@@ -196,7 +196,7 @@ _DELAY_WITH_JITTER = re.compile(
 The kernel ignores the correlation."""
 
 
-def of_tclink(options: Mapping[str, Any]) -> Impairment:
+def convert_tclink_options(options: Mapping[str, Any]) -> Impairment:
     """Returns the impairment that the options of Mininet's `TCLink` stand for. Raises GraphError.
 
     `bw=10, delay="5ms", loss=2` are a rate of 10 Mbit/s, a delay of 5 ms and a loss of 0.02. Other
@@ -236,7 +236,7 @@ def _parse_tclink_option(
     return float(match[1]) * units[match[2]]
 
 
-def in_series(parts: Iterable[Impairment]) -> Impairment:
+def combine_in_series(parts: Iterable[Impairment]) -> Impairment:
     """Returns one impairment for several queues that a packet passes one after the other.
 
     Two losses of 0.5 are one of 0.75, delays add up, and the lowest rate and the shortest queue

@@ -7,7 +7,14 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from topologies.parts._precedence import overlay
-from topologies.parts.addresses import HOST_SPACE, LINK_SPACE, NOT_HOSTS, Block, plan, power_of_two
+from topologies.parts.addresses import (
+    HOST_SPACE,
+    LINK_SPACE,
+    NOT_HOSTS,
+    Block,
+    assign_prefixes,
+    round_up_to_power_of_two,
+)
 from topologies.parts.checks import DEEPEST, SUBNET_HOSTS
 from topologies.parts.elements import (
     PERFECT,
@@ -84,7 +91,7 @@ def lay_out(
         for size in sizes_of[router.name]:
             name = f"s{len(planned) + 1}"
             planned.append((name, router.name, size))
-            parts.append(Block(name, power_of_two(size + NOT_HOSTS)))
+            parts.append(Block(name, round_up_to_power_of_two(size + NOT_HOSTS)))
         return Block(parts=[*parts, *map(plan_host_blocks, children[router.name])])
 
     def plan_link_blocks(router: Router) -> Block:
@@ -94,8 +101,8 @@ def lay_out(
         return Block(parts=[*below, *further[router.name]])
 
     core = children[None][0]
-    prefixes = plan(plan_host_blocks(core), HOST_SPACE, "hosts")
-    pairs = plan(plan_link_blocks(core), LINK_SPACE, "router links")
+    prefixes = assign_prefixes(plan_host_blocks(core), HOST_SPACE, "hosts")
+    pairs = assign_prefixes(plan_link_blocks(core), LINK_SPACE, "router links")
     subnets = []
     hosts: list[Host] = []
     for name, router_name, size in planned:

@@ -38,8 +38,10 @@ _PARETO_SHAPE = 3.0
 _PARETO_MEAN = _PARETO_SHAPE / (_PARETO_SHAPE - 1)
 _PARETO_SD = math.sqrt(_PARETO_SHAPE / (_PARETO_SHAPE - 2)) / (_PARETO_SHAPE - 1)
 
-_is_plain = _effects.only(*_effects.LOSS, *_effects.JITTER, "delay_ms", "reorder_ratio")
-_has_fixed_delay = _effects.only(*_effects.LOSS, "delay_ms", "rate_mbit")
+_is_plain = _effects.make_support_test(
+    *_effects.LOSS, *_effects.JITTER, "delay_ms", "reorder_ratio"
+)
+_has_fixed_delay = _effects.make_support_test(*_effects.LOSS, "delay_ms", "rate_mbit")
 
 
 class Copy(NamedTuple):
@@ -163,7 +165,7 @@ class LinkModel:
             )
             if what.jitter_distribution == "normal":
                 return min(max(self._score, -CUT), CUT)
-            return quantile(what.jitter_distribution, share_below(self._score))
+            return quantile(what.jitter_distribution, compute_normal_cdf(self._score))
         if what.jitter_distribution == "uniform":
             return 2 * self._random() - 1
         if what.jitter_distribution == "normal":
@@ -171,7 +173,7 @@ class LinkModel:
         return quantile(what.jitter_distribution, self._random())
 
 
-def share_below(score: float) -> float:
+def compute_normal_cdf(score: float) -> float:
     """Returns the standard normal distribution function: 0.975 for a score of 1.96."""
     return 0.5 * math.erfc(-score / math.sqrt(2))
 
@@ -185,7 +187,7 @@ def quantile(distribution: Distribution, share: float) -> float:
     if distribution == "uniform":
         return 2 * share - 1
     if distribution == "normal":
-        low = share_below(-CUT)
+        low = compute_normal_cdf(-CUT)
         return NormalDist().inv_cdf(min(max(share, low), 1 - low))
     high = (_PARETO_MEAN + CUT * _PARETO_SD) ** -_PARETO_SHAPE
     longest: float = max(1 - share, high) ** (-1 / _PARETO_SHAPE)

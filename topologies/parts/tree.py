@@ -20,7 +20,7 @@ from topologies.parts.elements import (
     Link,
     Router,
     Subnet,
-    link_label,
+    format_link_label,
     suggest_names,
 )
 from topologies.parts.parameters import Lan, Metric
@@ -143,7 +143,7 @@ class Tree:
             for here, links in self._adjacent.items()
             for there, link in links.items()
             for titles in [(self._routers[here].title, self._routers[there].title)]
-            if name in ("-".join(titles), link_label(*titles))
+            if name in ("-".join(titles), format_link_label(*titles))
         ]
         if len(labelled) == 1:
             return labelled[0]

@@ -35,15 +35,15 @@ def select_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
                     **{column: rows["run"].map(_compute_rounds_to_share(one, share))}
                 )
         frames.append(rows)
-    return selection.arms(frames, protocol)
+    return selection.group_into_arms(frames, protocol)
 
 
 def _compute_rounds_to_share(tables: RunTables, share: float) -> pd.Series[float]:
     """For each run, the mean number of rounds in which a multicast reaches this share of the
     nodes; infinite if one never does."""
     nodes = tables.runs.set_index("run")["nodes"]
-    sent = streams.multicasts(tables).set_index(streams.NAME)
-    delays = streams.delays(tables).sort_values("delay")
+    sent = streams.tabulate_multicasts(tables).set_index(streams.NAME)
+    delays = streams.tabulate_delays(tables).sort_values("delay")
     rank = delays.groupby(streams.NAME).cumcount() + 2  # its source has it already
     needed = (share * delays["run"].map(nodes)).map(math.ceil)
     reached = delays[rank == needed].set_index(streams.NAME)["delay"]

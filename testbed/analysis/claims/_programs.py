@@ -60,7 +60,7 @@ def _judge_latency(tables: Sequence[RunTables], program: str) -> list[Finding]:
             assume.CONNECTED,
             assume.NO_QUEUES,
         )
-        growth = rules.log_growth(arm)
+        growth = rules.assess_log_growth(arm)
         # The wait does not excuse missed hosts, so their refutation stands.
         is_incomplete = growth.refutation == _each_size.Reach.from_arm(arm).refutation
         if late := _describe_wait(tables, arm):
@@ -109,11 +109,11 @@ def _judge_reach(claim: Claim, part: str, arm: Arm, words: str) -> Finding:
 def _judge_core_load(tables: Sequence[RunTables], program: str) -> list[Finding]:
     claim, findings = _adapt_claim(uniform_core_load.CLAIM, assume.NO_FAULTS, assume.NO_QUEUES), []
     # Without a period, a rate would only say how fast the multicasts followed one another.
-    has_period = any(program_runs.programs(t).get(program, {}).get("period_s") for t in tables)
+    has_period = any(program_runs.get_programs(t).get(program, {}).get("period_s") for t in tables)
     by_rate = has_period or not any(program_runs._tails(t).any() for t in tables)  # older runs
     metric = "core_packets_per_round" if by_rate else _added_load.METRIC
     unit = "period" if by_rate else "multicast"
-    for whole in selection.spreading(tables, program):
+    for whole in selection.select_spreading_arms(tables, program):
         arm = replace(whole, rows=whole.rows[whole.rows[metric].notna()])
         blocks = list(arm.blocks(least=2))
         if not by_rate:
@@ -144,9 +144,9 @@ def _explain_missing_totals(tables: Sequence[RunTables], arm: Arm) -> Iterator[s
     """Yields a reason for each cell whose total packets a multicast could not be measured."""
     for place, cell, nodes in arm.rows[["directory", "cell", "nodes"]].drop_duplicates().to_numpy():
         runs = tables[place].healthy()
-        if reason := _added_load.reason(tables[place], cell):
-            has_period = bool(cell_conditions.of(tables[place])[cell].rounds_s)
-            why = _added_load.explained(reason, has_period)
+        if reason := _added_load.get_unmeasurable_reason(tables[place], cell):
+            has_period = bool(cell_conditions.read_conditions(tables[place])[cell].rounds_s)
+            why = _added_load.explain_reason(reason, has_period)
             yield f"N={nodes}: the load is not measurable: {why}"
         elif not _costs.is_total(runs[runs["cell"] == cell]).all():
             yield f"N={nodes}: the count of packets was cut short; raise horizon_rounds"
@@ -166,7 +166,7 @@ def _select_arms(tables: Sequence[RunTables], program: str) -> list[Arm]:
     has a period."""
     return [
         replace(arm, rows=arm.rows.assign(rounds_to_all=arm.rows["seconds_to_all"]))
-        for arm in selection.dissemination(tables, program)
+        for arm in selection.select_dissemination_arms(tables, program)
     ]
 
 

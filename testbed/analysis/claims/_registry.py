@@ -18,8 +18,8 @@ from testbed.analysis.verdicts._shared_faults import widen_for_shared_faults
 from testbed.analysis.verdicts._standing import Standing, decide_standing
 from testbed.analysis.verdicts.claim import ALL, Claim
 from testbed.analysis.verdicts.model_samples import ModelSampler
-from testbed.analysis.verdicts.user_protocols import failures, unchecked
-from testbed.analysis.verdicts.user_protocols import protocols as users
+from testbed.analysis.verdicts.user_protocols import list_failure_doubts, list_payload_blocks
+from testbed.analysis.verdicts.user_protocols import list_user_protocols as users
 from testbed.errors import UsageError, suggest_names, warn_plugin_failed
 from testbed.records.tables import RunTables
 
@@ -177,13 +177,13 @@ def _check_targets(
     if claim.parts[target_check.CHECK].choices:
         return target_check.target_findings(claim, tables, stand_in, among)
     protocols = [str(each.conditions["protocol"]) for each in findings if each.runs]
-    return target_check.assess(claim, tables, protocols)
+    return target_check.assess_declared_laws(claim, tables, protocols)
 
 
 def _fill_in_clock(finding: verdict.Finding, tables: Sequence[RunTables]) -> verdict.Finding:
     """Adds the hosts' clock to a finding that lacks it, as one on several arms does."""
     if finding.runs and finding.evidence == "emulated" and not finding.clock:
-        return replace(finding, clock=_host_clock.name_for_runs(tables))
+        return replace(finding, clock=_host_clock.name_run_clocks(tables))
     return finding
 
 
@@ -208,8 +208,8 @@ def _attribute_to_user(
     return [
         replace(
             each,
-            blocks=(*unchecked(judged, each.own), *each.blocks),
-            doubts=(*failures(others, each.own), *each.doubts),
+            blocks=(*list_payload_blocks(judged, each.own), *each.blocks),
+            doubts=(*list_failure_doubts(others, each.own), *each.doubts),
         )
         for each in widen_for_shared_faults(named, judged)
     ]
@@ -230,7 +230,7 @@ def _add_missed_pattern(finding: verdict.Finding, tables: Sequence[RunTables]) -
             patterns = _missed_hosts.describe_by_cell(each)
             by_size |= {sizes[cell]: patterns[cell] for cell in sizes if cell in patterns}
     sentences = (
-        _missed_hosts.as_sentence(by_size[nodes], f" with {nodes:,} hosts")
+        _missed_hosts.describe_pattern(by_size[nodes], f" with {nodes:,} hosts")
         for nodes in sorted(by_size)[:2]
     )
     return replace(finding, missed_pattern="; ".join(sentences))
@@ -306,7 +306,7 @@ def _drop_one_size_reach(findings: Sequence[verdict.Finding]) -> list[verdict.Fi
 
 def programs(tables: Sequence[RunTables]) -> list[str]:
     """Returns the programs that were nodes in these runs."""
-    return sorted({name for each in tables for name in program_runs.programs(each)})
+    return sorted({name for each in tables for name in program_runs.get_programs(each)})
 
 
 def of_programs(tables: Sequence[RunTables]) -> list[verdict.Finding]:

@@ -63,7 +63,9 @@ def assess_final_contents(
         return pd.Series(results, index=runs.index, dtype=bool)
 
     unit = "share of runs that end with all that was written"
-    judged = proportions.findings(claim, part, arms, ends_with_right_data, predicted=1.0, unit=unit)
+    judged = proportions.assess_share(
+        claim, part, arms, ends_with_right_data, predicted=1.0, unit=unit
+    )
     return judged if known else [claim.finding(part, arm, blocks=(UNKNOWN,)) for arm in arms[:1]]
 
 
@@ -76,7 +78,7 @@ def compute_checksum(items: Iterable[tuple[bytes, bytes]]) -> int:
 
 
 def _get_all_and_latest_states(tables: RunTables) -> tuple[pd.DataFrame, pd.DataFrame]:
-    return replica_agreement.states(tables), replica_agreement.latest(tables)
+    return replica_agreement.tabulate_states(tables), replica_agreement.find_final_states(tables)
 
 
 def _find_manifest_cell(tables: RunTables, index: int) -> Mapping[str, Any]:

@@ -18,7 +18,7 @@ from testbed.analysis.stats._growth import Growth
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import _each_size, rules, selection
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts._size_series import list_size_blocks
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm
@@ -110,7 +110,9 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     streams = [f[f["kind"] == "stream"] for f in frames]
     arms, outside = {}, []
     for name in (GOSSIP, *OTHERS):
-        arms[name], unfit = CLAIM.split(selection.arms(streams, stand_in.get(name, name)))
+        arms[name], unfit = CLAIM.split(
+            selection.group_into_arms(streams, stand_in.get(name, name))
+        )
         outside += unfit if name in (GOSSIP, SENDER) else []
     if not (arms[GOSSIP] and arms[SENDER]):
         because = "no streams of push and of a central sender"
@@ -134,7 +136,7 @@ def _list_blocks(arm: Arm) -> tuple[str, ...]:
 
 
 def _estimate_load_growth(arm: Arm) -> Growth:
-    return Growth({n: rules.mean_of(arm, "busiest_node", n) for n in arm.sizes})
+    return Growth({n: rules.estimate_column_mean(arm, "busiest_node", n) for n in arm.sizes})
 
 
 def assess_load(part: str, arm: Arm, rows: Sequence[Mapping[str, Any]] = ()) -> Finding:
@@ -161,8 +163,11 @@ def _make_load_curve(part: str, arm: Arm) -> Curve:
     def evaluate_law(nodes: int) -> float:
         return max(math.log(nodes - 1), 1.0) if part == LOAD else nodes - 1
 
-    means, first = {n: rules.mean_of(arm, "busiest_node", n) for n in arm.sizes}, arm.sizes[0]
-    return curve(
+    means, first = (
+        {n: rules.estimate_column_mean(arm, "busiest_node", n) for n in arm.sizes},
+        arm.sizes[0],
+    )
+    return make_curve(
         "datagrams of the busiest host for a multicast",
         means,
         f"growth like {'ln N' if part == LOAD else 'N'} from the first point",

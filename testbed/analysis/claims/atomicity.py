@@ -18,10 +18,10 @@ from agents.parts.retention import round_limit
 from testbed.analysis.stats.estimates import Interval, Proportion
 from testbed.analysis.verdicts import _each_size, rules, target_check
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.model_samples import ModelSampler, make_conditions
+from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
 
@@ -61,7 +61,7 @@ CLAIM = Claim(
             reason="the same share in synchronous rounds, with ten thousand runs of 64 nodes. No "
             "number of runs can show 100%. With a third of the rounds it would be 0.87",
         ),
-        target_check.CHECK: target_check.part(push=target_check.UNIFORM),
+        target_check.CHECK: target_check.make_check_part(push=target_check.UNIFORM),
     },
     refuted_if="at some size, fewer than 95% of the runs reach every node; 100% receipt: fewer "
     "than 99.9%",
@@ -79,7 +79,7 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    arms = dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL))
+    arms = select_dissemination_arms(tables, stand_in.get(PROTOCOL, PROTOCOL))
     findings = CLAIM.each([arm for arm in arms if arm.conditions["retention"] == "rounds"], assess)
     because = "no runs of push that stops after some rounds"
     return findings or CLAIM.not_run(WHOLE, because=because)
@@ -94,7 +94,7 @@ def model(engines: ModelSampler) -> list[Finding]:
         findings.append(
             CLAIM.modelled(
                 ALL,
-                conditions(fan_out=FAN_OUT, retention="rounds", c=C, sizes=[nodes]),
+                make_conditions(fan_out=FAN_OUT, retention="rounds", c=C, sizes=[nodes]),
                 whole,
                 predicted=1.0,
                 unit="share of runs that reach every node",
@@ -108,5 +108,5 @@ def assess(arm: Arm) -> Finding:
     """Returns the finding on the share of an arm's runs that reach every node."""
     reach = _each_size.Reach.from_arm(arm)
     y = "share of the runs that reach all hosts"
-    curves = (curve(y, reach.shares, "predicted", lambda _: 1),)
+    curves = (make_curve(y, reach.shares, "predicted", lambda _: 1),)
     return CLAIM.finding(WHOLE, arm, blocks=arm.blocks(), curves=curves, **reach.report())

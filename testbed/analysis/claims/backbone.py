@@ -23,7 +23,7 @@ from testbed.analysis.verdicts import _load_samples, _predicted_load, rules, tar
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts._size_series import list_size_blocks
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.selection import Arm, saturated
+from testbed.analysis.verdicts.selection import Arm, select_saturated_arms
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
 from topologies.graph import Graph
@@ -76,7 +76,7 @@ CLAIM = Claim(
             margin=Interval(-0.1, 0.1),
             reason="the same exponent. log N has 0.27 over 12..192 nodes",
         ),
-        target_check.CHECK: target_check.part(
+        target_check.CHECK: target_check.make_check_part(
             push=target_check.UNIFORM, topology_aware=target_check.NESTED
         ),
     },
@@ -109,7 +109,7 @@ def expected_load(graph: Graph, choice: str, fan_out: int) -> dict[tuple[str, st
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     findings = []
     for choice, protocol in PROTOCOLS.items():
-        arms = saturated(tables, stand_in.get(protocol, protocol))
+        arms = select_saturated_arms(tables, stand_in.get(protocol, protocol))
         counted = [arm for arm in arms if not tables[arm.rows["directory"].iloc[0]].links.empty]
         also = [_predicted_load.INDEPENDENT_TARGETS] if choice == AWARE else []
         arms, outside = CLAIM.split(counted, also=also)
@@ -128,9 +128,9 @@ def _collect_link_counts(arm: Arm, choice: str, tables: Sequence[RunTables]) -> 
     frames = []
     for directory in arm.rows["directory"].unique():
         cells = set(arm.rows.loc[arm.rows["directory"] == directory, "cell"])
-        for load in loads.by_cell(tables[directory], "link"):
+        for load in loads.read_cell_loads(tables[directory], "link"):
             if load.cell in cells:
-                graph = cell_conditions.of(tables[directory])[load.cell].graph
+                graph = cell_conditions.read_conditions(tables[directory])[load.cell].graph
                 known = expected_load(graph, choice, int(arm.conditions["fan_out"] or 1))
                 rows = load.table.iloc[load.rows.ravel()]
                 samples = _load_samples.annotate_batches(tables[directory])[_load_samples.COLUMNS]
@@ -214,5 +214,5 @@ def _assess_busiest_link_growth(arm: Arm, choice: str, counts: pd.DataFrame) -> 
         measured=estimates.exponent(arm.sizes, [*measured.values()]),
         unit="exponent of packets per round in N",
         notes=(", ".join(f"N={n}: {each.value:.1f}" for n, each in measured.items()),),
-        details=rules.by_size(measured),
+        details=rules.tabulate_by_size(measured),
     )

@@ -74,7 +74,7 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     protocol = stand_in.get(PROTOCOL, PROTOCOL)
-    arms, outside = CLAIM.split(proportions.with_fault(tables, protocol, "partition"))
+    arms, outside = CLAIM.split(proportions.select_arms_with_fault(tables, protocol, "partition"))
 
     def differ_while_parted(runs: pd.DataFrame) -> pd.Series[bool]:
         return runs["states_while_parted"] > 1
@@ -89,19 +89,19 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     findings = [
         finding
         for part, happened in asked.items()
-        for finding in proportions.findings(
+        for finding in proportions.assess_share(
             *(CLAIM, part, arms, happened), predicted=1.0, unit="share of runs"
         )
     ]
     if arms:
         findings += _replica_contents.assess_final_contents(
-            CLAIM, BOOKED, tables, arms, calendars, _compute_booking_checksum
+            CLAIM, BOOKED, tables, arms, list_valid_checksums, _compute_booking_checksum
         )
     because = f"no run of {protocol} with a partition"
     return findings + outside or CLAIM.not_run(*CLAIM.parts, because=because)
 
 
-def calendars(writes: _replica_contents.Writes) -> Iterable[int]:
+def list_valid_checksums(writes: _replica_contents.Writes) -> Iterable[int]:
     """Returns the checksums of all calendars in which each hour is booked by another server. All
     servers name the same hours."""
     hours = _parse_hours(next(iter(writes.values())))

@@ -19,7 +19,7 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import _each_size, rules, selection
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts._size_series import list_size_blocks
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm
@@ -50,8 +50,8 @@ def _has_one_bottleneck(cell: Conditions) -> bool:
     others = [host.receive for host in graph.hosts]
     others += [impairment for link in graph.links for impairment in (link.up, link.down)]
     uplinks = {host.send for host in graph.hosts}
-    steady = not _effects.any_has(cell.impairments, "reorders")
-    return steady and len(uplinks) == 1 and not _effects.any_has(others, "throttles")
+    steady = not _effects.any_has_effect(cell.impairments, "reorders")
+    return steady and len(uplinks) == 1 and not _effects.any_has_effect(others, "throttles")
 
 
 _HEADERS = 80
@@ -142,7 +142,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         rows = rows.assign(link_mbit=rows["cell"].map(_get_uplink_rates(one)))
         streams.append(rows[rows["kind"] == "stream"])
     protocol = stand_in.get(PROTOCOL, PROTOCOL)
-    findings = CLAIM.each(selection.arms(streams, protocol), assess)
+    findings = CLAIM.each(selection.group_into_arms(streams, protocol), assess)
     because = f"no stream of {protocol}"
     return findings or CLAIM.not_run(*CLAIM.parts, because=because)
 
@@ -152,7 +152,7 @@ def _get_uplink_rates(tables: RunTables) -> dict[int, float]:
     no limit, or if hosts left it out."""
     return {
         index: math.inf if cell.skips_idle_time else cell.graph.hosts[0].send.rate_mbit or math.inf
-        for index, cell in cell_conditions.of(tables).items()
+        for index, cell in cell_conditions.read_conditions(tables).items()
     }
 
 
@@ -179,7 +179,7 @@ def _assess_source_packets(arm: Arm, part: str, column: str, words: str) -> Find
     measured, unit = rules.pooled_ratio([*ratios.values()]), f"{words} a multicast, over N-1"
     finding = _make_ratio_finding(arm, part, measured, unit, means, each_size=ratios)
     y = "packets at the source for a multicast"
-    packets = curve(y, means, "predicted: N-1", lambda n: n - 1, name=words, log="xy")
+    packets = make_curve(y, means, "predicted: N-1", lambda n: n - 1, name=words, log="xy")
     return replace(finding, curves=(packets,))
 
 

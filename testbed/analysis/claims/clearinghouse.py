@@ -129,11 +129,15 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     protocol = stand_in.get(PROTOCOL, PROTOCOL)
-    arms = proportions.arms(tables, protocol)
+    arms = proportions.select_arms(tables, protocol)
     backed, mailed, deleted, kept = list[Arm](), list[Arm](), list[Arm](), list[Arm]()
     for arm in arms:
         if arm.has_fault("partition"):
-            (kept if remembered(proportions.cell_of(tables, arm)) else deleted).append(arm)
+            (
+                kept
+                if keeps_death_certificate(proportions.find_manifest_cell(tables, arm))
+                else deleted
+            ).append(arm)
         elif arm.options.get("spread") != "none" and not arm.meets(assume.NO_LOSS_ON_LINKS):
             if arm.options.get("anti_entropy") != "none":
                 backed.append(arm)
@@ -172,14 +176,14 @@ def _assess_wrong_replicas(part: str, arms: Sequence[Arm], metric: str) -> list[
         return runs[metric] > 0
 
     unit = "share of runs that end with a wrong replica"
-    return proportions.findings(
+    return proportions.assess_share(
         CLAIM, part, arms, has_wrong_replica, predicted=predict({})[part], unit=unit
     )
 
 
 def _assess_long_distance_link(tables: Sequence[RunTables], protocol: str) -> list[Finding]:
-    fit, findings = CLAIM.split(comparing(tables, protocol), LINK)
-    for arms in selection.alike(fit, but=("distance_power",)):
+    fit, findings = CLAIM.split(select_anti_entropy_arms(tables, protocol), LINK)
+    for arms in selection.group_comparable_arms(fit, but=("distance_power",)):
         powers = {distance_power(arm): arm for arm in arms}
         if not {0.0, 2.0} <= powers.keys():
             continue
@@ -193,14 +197,14 @@ def _assess_long_distance_link(tables: Sequence[RunTables], protocol: str) -> li
     return findings
 
 
-def comparing(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+def select_anti_entropy_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     """Arms in which nodes compare replicas and nothing else spreads updates, with a row for each
     batch."""
     having = selection.tables_with_protocol(tables, protocol)
     frames = [selection.arm_rows(metrics.per_batch(t), t, i) for i, t in having]
     return [
         arm
-        for arm in selection.arms(frames, protocol)
+        for arm in selection.group_into_arms(frames, protocol)
         if arm.options.get("spread") == "none" and not arm.conditions["faults"]
     ]
 
@@ -228,7 +232,7 @@ def _make_ratio_finding(part: str, arm: Arm, measured: Estimate, unit: str, *not
     )
 
 
-def remembered(cell: Mapping[str, Any]) -> bool:
+def keeps_death_certificate(cell: Mapping[str, Any]) -> bool:
     """Whether a death certificate is left when the last node returns."""
     options, run = cell["options"], cell["run"]
     deleted_s = (run["messages"] - 1) * run["interval_s"]

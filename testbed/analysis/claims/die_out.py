@@ -25,11 +25,11 @@ from testbed.analysis.stats.estimates import Estimate, Interval, Proportion
 from testbed.analysis.theory.branching import crash_extinction, infect_and_die_extinction
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import selection, target_check
-from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts._predicted_load import HAS_FAN_OUT
 from testbed.analysis.verdicts.claim import ALL, Claim, Part
-from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.model_samples import ModelSampler, make_conditions
+from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.analysis.verdicts.verdict import Curve, Finding
 from testbed.experiment.faults import Fault
 from testbed.records.tables import RunTables
@@ -162,7 +162,7 @@ CLAIM = Claim(
             source=HARRIS,
             experiments=("infect_and_die",),
         ),
-        target_check.CHECK: target_check.part(push=target_check.UNIFORM),
+        target_check.CHECK: target_check.make_check_part(push=target_check.UNIFORM),
     },
     refuted_if="the interval of the share that dies out, or of its fall with m, lies outside the "
     "margin",
@@ -202,11 +202,13 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    arms = dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL))
-    return with_missing_parts(assess(arms, lambda arm, infected: died_after(tables, arm, infected)))
+    arms = select_dissemination_arms(tables, stand_in.get(PROTOCOL, PROTOCOL))
+    return add_missing_parts(
+        assess(arms, lambda arm, infected: count_died_out_after(tables, arm, infected))
+    )
 
 
-def with_missing_parts(findings: list[Finding]) -> list[Finding]:
+def add_missing_parts(findings: list[Finding]) -> list[Finding]:
     """Returns the findings, and a "not run" finding for each part on hosts that has none."""
     on_hosts = {SELDOM, ESTABLISHED, STOPPING_HOSTS, CRASHING_HOSTS, DECAY_HOSTS}
     missing = on_hosts - {f.part for f in findings}
@@ -249,7 +251,7 @@ def assess(arms: Sequence[Arm], after: Callable[[Arm, int], Proportion]) -> list
     return [*_assess_loss_alone(never), *findings, *cut_off]
 
 
-def died_out(arm: Arm) -> Proportion:
+def count_died_out(arm: Arm) -> Proportion:
     reach = arm.healthy["reach"]
     return Proportion(int((reach < SMALL).sum()), len(reach))
 
@@ -270,7 +272,7 @@ def _assess_loss_alone(arms: Sequence[Arm]) -> list[Finding]:
     """Returns findings on how often loss alone leaves out a node, pooled over fan-outs and sizes.
     Hosts and simulation are separate."""
     findings = []
-    for group in selection.alike(arms, but=("fan_out",)):
+    for group in selection.group_comparable_arms(arms, but=("fan_out",)):
         share = _count_by_size(group, 1)
         blocks = tuple(dict.fromkeys(text for arm in group for text in arm.blocks()))
         finding = _make_share_finding(
@@ -319,7 +321,7 @@ def _assess_decay_in_runs(arm: Arm, shares: Mapping[int, Proportion]) -> Finding
     )
 
 
-def died_after(tables: Sequence[RunTables], arm: Arm, infected: int) -> Proportion:
+def count_died_out_after(tables: Sequence[RunTables], arm: Arm, infected: int) -> Proportion:
     """Returns the runs that died out, among those in which the source itself reached this number of
     nodes."""
     died = trials = 0
@@ -337,15 +339,15 @@ def model(engines: ModelSampler) -> list[Finding]:
     unit = "share of runs that die out"
     stopping = {"retention": "infect_and_die", "replacement": False}
     cases: tuple[tuple[str, dict[str, Any], dict[str, Any]], ...] = (
-        (NEVER, conditions(loss_ratio=LOSS), {"loss_ratio": LOSS}),
+        (NEVER, make_conditions(loss_ratio=LOSS), {"loss_ratio": LOSS}),
         (
             STOPPING,
-            conditions(fan_out=4, loss_ratio=LOSS) | stopping,
+            make_conditions(fan_out=4, loss_ratio=LOSS) | stopping,
             {"fan_out": 4, "loss_ratio": LOSS, "own_rounds": 1, "replacement": False},
         ),
         (
             CRASHING,
-            conditions(fan_out=2, crash_ratio=CRASH, replacement=False),
+            make_conditions(fan_out=2, crash_ratio=CRASH, replacement=False),
             {"fan_out": 2, "crash_ratio": CRASH, "replacement": False},
         ),
     )
@@ -382,7 +384,7 @@ def _assess_decay_in_model(engines: ModelSampler) -> Finding:
         )
         for m in starts
     ]
-    stated = conditions(
+    stated = make_conditions(
         fan_out=fan_out, loss_ratio=LOSS, retention="infect_and_die", sizes=[NODES]
     ) | {"replacement": False}
     shares = [_count_died_out_in_model(outcome) for outcome in outcomes]
@@ -403,7 +405,7 @@ def _assess_decay_in_model(engines: ModelSampler) -> Finding:
 
 
 def _make_decay_curve(shares: Mapping[int, Proportion], log_q0: float) -> Curve:
-    return curve(
+    return make_curve(
         "share of the epidemics that die out",
         shares,
         f"predicted: {math.exp(log_q0):.3f}^m",

@@ -22,9 +22,9 @@ from testbed.analysis.theory.push_chain import push_chain
 from testbed.analysis.theory.push_pull_chain import push_pull_chain
 from testbed.analysis.verdicts import _size_series, rules, target_check
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
 
@@ -84,7 +84,7 @@ CLAIM = Claim(
             "time. Push-pull that does not answer calls which bring a multicast would need 1.4 "
             "times as long",
         ),
-        target_check.CHECK: target_check.part(
+        target_check.CHECK: target_check.make_check_part(
             push=target_check.UNIFORM, pull=target_check.UNIFORM, push_pull=target_check.UNIFORM
         ),
     },
@@ -128,7 +128,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     findings, several = [], []
     for form in CHAINS:
         protocol = stand_in.get(form, form)
-        findings += CLAIM.each(dissemination(tables, protocol), partial(assess, form))
+        findings += CLAIM.each(select_dissemination_arms(tables, protocol), partial(assess, form))
         arms = _concurrent_multicasts.select_arms(tables, protocol)
         several += CLAIM.each(
             arms, partial(_compare_with_exact_chain, _concurrent_multicasts.PART, form)
@@ -143,7 +143,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 def _report_missing_forms(tables: Sequence[RunTables]) -> list[Finding]:
     """Returns a skipped finding if only some of push, pull and push-pull ran, because the claim's
     title says "in every form"."""
-    arms = {form: dissemination(tables, form) for form in CHAINS}
+    arms = {form: select_dissemination_arms(tables, form) for form in CHAINS}
     absent = [form for form in CHAINS if not arms[form]]
     ran = next((arm for form in CHAINS for arm in arms[form]), None)
     if not (absent and ran):
@@ -155,7 +155,9 @@ def _report_missing_forms(tables: Sequence[RunTables]) -> list[Finding]:
 def assess(form: str, arm: Arm) -> list[Finding]:
     """The findings on one form of gossip: push, pull or push_pull."""
     predicted = predict({"protocol": form, "sizes": arm.sizes})
-    grown = rules.log_growth(arm, HALF, subject=f"{arm.protocol}'s time to half of the hosts")
+    grown = rules.assess_log_growth(
+        arm, HALF, subject=f"{arm.protocol}'s time to half of the hosts"
+    )
     times = {n: arm.values(HALF, n) for n in arm.sizes}
     findings = [
         CLAIM.finding(
@@ -181,14 +183,14 @@ def assess(form: str, arm: Arm) -> list[Finding]:
 
 def _compare_with_exact_chain(part: str, form: str, arm: Arm) -> Finding:
     """Returns the finding on the mean rounds to half of the nodes, divided by the exact chain's."""
-    means = {n: rules.mean_of(arm, HALF, n) for n in arm.sizes}
+    means = {n: rules.estimate_column_mean(arm, HALF, n) for n in arm.sizes}
     ratios = {
         f"N={n}": each.scaled(1 / _compute_exact_rounds_to_half(form, n))
         for n, each in means.items()
     }
     unit = "mean rounds to half, over the exact chain's"
     y = "rounds to half of the hosts"
-    rounds = curve(
+    rounds = make_curve(
         y,
         means,
         "predicted: exact mean",
@@ -202,7 +204,7 @@ def _compare_with_exact_chain(part: str, form: str, arm: Arm) -> Finding:
 
 def _assess_rounds_per_doubling(arm: Arm, predicted: float) -> Finding:
     """Returns the finding on how many rounds each doubling of the group adds to the mean time."""
-    means = [rules.mean_of(arm, HALF, n) for n in arm.sizes]
+    means = [rules.estimate_column_mean(arm, HALF, n) for n in arm.sizes]
     unfinished = ("a run ended before it reached half of the nodes",)
     return CLAIM.finding(
         FASTEST,

@@ -21,7 +21,7 @@ from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import target_check
 from testbed.analysis.verdicts._predicted_load import HAS_FAN_OUT
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
 
@@ -68,7 +68,7 @@ CLAIM = Claim(
             "symmetric",
             plot="infection_curve",
         ),
-        target_check.CHECK: target_check.part(push=target_check.UNIFORM),
+        target_check.CHECK: target_check.make_check_part(push=target_check.UNIFORM),
     },
     refuted_if="the interval of the ratio lies outside 10%",
     evidence=("emulated", "simulated"),
@@ -85,7 +85,7 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    arms = dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL))
+    arms = select_dissemination_arms(tables, stand_in.get(PROTOCOL, PROTOCOL))
     findings = CLAIM.each([arm for arm in arms if max(arm.sizes) >= FROM], assess)
     because = f"no runs of push in free timing, with {FROM} nodes or more"
     return findings or CLAIM.not_run(RISE, FALL, because=because)

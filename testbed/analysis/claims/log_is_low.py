@@ -13,9 +13,9 @@ from typing import Any
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Interval
 from testbed.analysis.theory.asymptotics import push_rounds_bounds
-from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
+from testbed.analysis.verdicts.model_samples import ModelSampler, make_conditions
 from testbed.analysis.verdicts.verdict import Finding
 
 FIGURES, ADDRESSES = "figures", "rounds: IPv4"
@@ -74,19 +74,19 @@ def model(engines: ModelSampler, table: Mapping[int, float] = TABLE) -> list[Fin
     sizes = dict.fromkeys(2**power for power in range(8, 33, 8))
     means, y = sizes | {IPV4: estimates.mean(rounds)}, "rounds until all hosts have the multicast"
     curves = (
-        curve(
+        make_curve(
             y,
             means,
             "predicted: about log2 N + ln N",
             _compute_midpoint_of_bounds,
             name="push, b = 1",
         ),
-        curve(y, sizes, "the lecture's figure: log2 N", math.log2),
+        make_curve(y, sizes, "the lecture's figure: log2 N", math.log2),
     )
     return [
         CLAIM.modelled(
             ADDRESSES,
-            conditions(sizes=[IPV4]),
+            make_conditions(sizes=[IPV4]),
             estimates.mean(rounds),
             predicted=Interval(*push_rounds_bounds(IPV4)),
             unit="rounds to all of 2^32 nodes",

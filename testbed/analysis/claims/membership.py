@@ -139,9 +139,9 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     names = [stand_in.get(name, name) for name in (PROBING, DIGESTING)]
     with_deaths = [
-        arm for name in names for arm in proportions.arms(tables, name) if _has_deaths(arm)
+        arm for name in names for arm in proportions.select_arms(tables, name) if _has_deaths(arm)
     ]
-    findings = proportions.findings(
+    findings = proportions.assess_share(
         *(CLAIM, KNOWN, with_deaths, _is_death_known_to_all),
         predicted=1.0,
         unit="share of the runs in which all members know of the death",
@@ -151,20 +151,24 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     ]
     for part, name in zip((CONSTANT, LINEAR), names, strict=True):
         findings += [
-            _assess_load_growth(part, arm) for arm in loads(tables, name) if len(arm.sizes) > 1
+            _assess_load_growth(part, arm)
+            for arm in select_load_arms(tables, name)
+            if len(arm.sizes) > 1
         ]
     missing = [part for part in CLAIM.parts if part not in {finding.part for finding in findings}]
     because = "no runs of several sizes in which a member dies; `testbed run membership` makes them"
     return [*findings, *CLAIM.not_run(*missing, because=because)]
 
 
-def loads(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+def select_load_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     """Returns a protocol's arms in which a member is killed, with a row for each count of the core
     router."""
     frames = [selection.arm_rows(metrics.per_batch(t), t, i) for i, t in enumerate(tables)]
     return [
         arm
-        for arm in selection.arms([f[f[LOAD].notna()] for f in frames if LOAD in f], protocol)
+        for arm in selection.group_into_arms(
+            [f[f[LOAD].notna()] for f in frames if LOAD in f], protocol
+        )
         if arm.has_fault("kill")
     ]
 

@@ -26,7 +26,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory import srm_star
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, selection, srm_arms
-from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts._each_size import report_deliveries
 from testbed.analysis.verdicts._size_series import list_size_blocks
 from testbed.analysis.verdicts.claim import Claim, Part
@@ -198,7 +198,7 @@ CLAIM = Claim(
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
     """The exact exponents over `sizes`; the rest are ratios to their formulas."""
     sizes = conditions["sizes"]
-    exact = [Estimate(srm_star.requests(n, C2), 1e-9) for n in sizes]
+    exact = [Estimate(srm_star.expected_requests(n, C2), 1e-9) for n in sizes]
     others = estimates.exponent(sizes, [Estimate(n - 1.0, 1e-9) for n in sizes]).value
     ratios = dict.fromkeys(
         (CONSTANT, SIZED, PROVOKED, HEARD, SPOKEN, SOURCE, REPAIRS, ARRIVES), 1.0
@@ -210,22 +210,28 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     srm, rmtp = (stand_in.get(name, name) for name in (srm_losses.PROTOCOL, rmtp_statuses.PROTOCOL))
     tree = stand_in.get("tree", "tree")
     findings = [
-        assess_sizes(arm) for arm in srm_arms.lost_by_all(tables, srm) if srm_arms.plain(arm)
+        assess_requests(arm)
+        for arm in srm_arms.select_shared_loss_arms(tables, srm)
+        if srm_arms.has_standard_mechanisms(arm)
     ]
     if not findings:
         missing = "no run of srm, nothing switched off, in which all lost a packet"
         findings += CLAIM.not_run(SIZED, because=missing)
-    chance = [arm for arm in srm_arms.on_lossy_links(tables, srm) if srm_arms.plain(arm)]
+    chance = [
+        arm
+        for arm in srm_arms.select_lossy_link_arms(tables, srm)
+        if srm_arms.has_standard_mechanisms(arm)
+    ]
     missing = "no run of srm in which each receiver loses packets by itself"
     for part, assess in (
-        (PROVOKED, assess_provoked),
-        (HEARD, assess_heard),
-        (SPOKEN, assess_spoken),
+        (PROVOKED, assess_requested_share),
+        (HEARD, assess_listeners),
+        (SPOKEN, assess_control_messages),
     ):
         findings += CLAIM.each(chance, assess, part) or CLAIM.not_run(part, because=missing)
     frames = [selection.arm_rows(metrics.per_run(t), t, i) for i, t in enumerate(tables)]
     reports = [f[f["status_per_message"].notna()] for f in frames]
-    for arm in selection.arms(reports, rmtp):
+    for arm in selection.group_into_arms(reports, rmtp):
         findings += CLAIM.each(
             [arm], partial(assess_growth, RMTP, column="status_per_message"), RMTP
         )
@@ -236,7 +242,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     trees = CLAIM.each(
         [
             arm
-            for arm in selection.arms(streams, tree)
+            for arm in selection.group_into_arms(streams, tree)
             if arm.options.get("repair") == "ack" and not arm.conditions["loss_ratio"]
         ],
         partial(assess_growth, TREE, column="control_per_message"),
@@ -246,25 +252,29 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     findings += trees or CLAIM.not_run(TREE, because=because)
     lossy = [f[f["loss_ratio"] > 0.0] for f in streams]
     repaired = [
-        assess_arrives(arm) for name in (srm, rmtp, tree) for arm in selection.arms(lossy, name)
+        assess_deliveries(arm)
+        for name in (srm, rmtp, tree)
+        for arm in selection.group_into_arms(lossy, name)
     ]
     because = "no stream of srm, rmtp or tree with losses"
     return findings + (repaired or CLAIM.not_run(ARRIVES, because=because))
 
 
-def assess_sizes(arm: Arm) -> Finding:
+def assess_requests(arm: Arm) -> Finding:
     """Returns the finding on the requests for a packet that all receivers lost, divided by the
     formula's, at each size."""
     c2 = float(arm.options["c2"])
-    formula = {n: srm_star.requests(n, c2) for n in arm.sizes}
+    formula = {n: srm_star.expected_requests(n, c2) for n in arm.sizes}
     unit = "first requests over 1 + (G-1)/C2 - C2^-(G-1)"
     return _assess_ratio_at_each_size(SIZED, arm, "requests", formula, unit)
 
 
-def assess_provoked(arm: Arm) -> Finding:
+def assess_requested_share(arm: Arm) -> Finding:
     """Returns the finding on the share of the multicasts that some node requests, divided by the
     probability that some node lost a multicast."""
-    formula = {n: srm_star.provoked(n, float(arm.conditions["loss_ratio"])) for n in arm.sizes}
+    formula = {
+        n: srm_star.request_probability(n, float(arm.conditions["loss_ratio"])) for n in arm.sizes
+    }
     heard = {n: arm.values("heard", n) for n in arm.sizes}
     words = ", ".join(f"N={n}: {each.mean():.1f}" for n, each in heard.items() if len(each))
     return _assess_ratio_at_each_size(
@@ -277,7 +287,7 @@ def assess_provoked(arm: Arm) -> Finding:
     )
 
 
-def assess_heard(arm: Arm) -> Finding:
+def assess_listeners(arm: Arm) -> Finding:
     """Returns the finding on how many members receive a request or a repair, divided by the number
     that a multicast reaches."""
     sent = replace(arm, rows=arm.rows.dropna(subset="listeners"))
@@ -288,7 +298,7 @@ def assess_heard(arm: Arm) -> Finding:
     )
 
 
-def assess_spoken(arm: Arm) -> Finding:
+def assess_control_messages(arm: Arm) -> Finding:
     """Returns the finding on the requests and repairs that arrive for a multicast, divided by those
     of the independent reference."""
     loss_ratio = float(arm.conditions["loss_ratio"])
@@ -330,7 +340,7 @@ def assess_repairs(arm: Arm) -> Finding:
     return CLAIM.finding(REPAIRS, arm, predicted=1.0, measured=estimates.mean(shares), unit=unit)
 
 
-def assess_arrives(arm: Arm) -> Finding:
+def assess_deliveries(arm: Arm) -> Finding:
     """Returns the finding on whether repairs bring every multicast to every member."""
     if blocks := arm.blocks(LEAST[ARRIVES]):
         return CLAIM.finding(ARRIVES, arm, blocks=blocks)
@@ -389,12 +399,12 @@ def model(engines: ModelSampler) -> list[Finding]:
     runs = engines.runs(RUNS)
     stated = {"protocol": "srm", "topology": "star", "c2": C2, "sizes": list(SIZES)}
     predicted = predict(stated)
-    ratios = [mean.scaled(1 / srm_star.requests(n, C2)) for n, mean in sent.items()]
-    requests = curve(
+    ratios = [mean.scaled(1 / srm_star.expected_requests(n, C2)) for n, mean in sent.items()]
+    requests = make_curve(
         "SRM's requests for a packet that all lost",
         sent,
         "predicted: about 1 + (N-1)/C2",
-        lambda n: srm_star.requests(n, C2),
+        lambda n: srm_star.expected_requests(n, C2),
         log="xy",
     )
     return [

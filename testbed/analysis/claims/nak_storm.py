@@ -22,7 +22,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory import srm_star
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, srm_arms
-from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm
@@ -138,10 +138,13 @@ CLAIM = Claim(
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
     """Returns 1 for the parts that are ratios to their formulas, and for `RUN_BACKOFF` the share of
     the requests that backoff leaves."""
-    return {**dict.fromkeys(CLAIM.parts, 1.0), RUN_BACKOFF: relieved(max(conditions["sizes"]))}
+    return {
+        **dict.fromkeys(CLAIM.parts, 1.0),
+        RUN_BACKOFF: predict_backoff_ratio(max(conditions["sizes"])),
+    }
 
 
-def relieved(group: int, until: float = 60.0) -> float:
+def predict_backoff_ratio(group: int, until: float = 60.0) -> float:
     """Returns the number of requests with backoff over that without, from the second backoff until
     the repair.
 
@@ -151,33 +154,41 @@ def relieved(group: int, until: float = 60.0) -> float:
     length, at = 4.0, srm_losses.LATE
     fewer, i = 0.0, 2
     while at < until:
-        fewer += srm_star.requests(group, C2 * 2.0**i) * min(1.0, (until - at) / (length * 2**i))
+        fewer += srm_star.expected_requests(group, C2 * 2.0**i) * min(
+            1.0, (until - at) / (length * 2**i)
+        )
         at += length * 2**i
         i += 1
-    return fewer / (srm_star.requests(group, C2) * (until - srm_losses.LATE) / length)
+    return fewer / (srm_star.expected_requests(group, C2) * (until - srm_losses.LATE) / length)
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    arms = srm_arms.lost_by_all(tables, stand_in.get(srm_losses.PROTOCOL, srm_losses.PROTOCOL))
+    arms = srm_arms.select_shared_loss_arms(
+        tables, stand_in.get(srm_losses.PROTOCOL, srm_losses.PROTOCOL)
+    )
     arms, outside = CLAIM.split(arms)
-    soon = [arm for arm in arms if not srm_arms.slow(arm)]
-    late = [arm for arm in arms if srm_arms.slow(arm)]
-    findings = [assess_storm(arm) for arm in soon if srm_arms.plain(arm, but="randomness")]
-    findings += [assess_spread(arm) for arm in soon if srm_arms.plain(arm)]
-    findings += [assess_delay(arm) for arm in soon if srm_arms.plain(arm)]
+    soon = [arm for arm in arms if not srm_arms.has_late_repairs(arm)]
+    late = [arm for arm in arms if srm_arms.has_late_repairs(arm)]
+    findings = [
+        assess_storm(arm) for arm in soon if srm_arms.has_standard_mechanisms(arm, but="randomness")
+    ]
+    findings += [assess_spread(arm) for arm in soon if srm_arms.has_standard_mechanisms(arm)]
+    findings += [assess_delay(arm) for arm in soon if srm_arms.has_standard_mechanisms(arm)]
     findings += [
         assess_pair(RUN_SUPPRESSION, arm, other)
         for arm in soon
-        if srm_arms.plain(arm)
+        if srm_arms.has_standard_mechanisms(arm)
         for other in soon
-        if srm_arms.plain(other, but="suppression") and alike(arm, other, "suppression")
+        if srm_arms.has_standard_mechanisms(other, but="suppression")
+        and differ_only_in_switch(arm, other, "suppression")
     ]
     findings += [
         assess_pair(RUN_BACKOFF, arm, other)
         for arm in late
-        if srm_arms.plain(arm)
+        if srm_arms.has_standard_mechanisms(arm)
         for other in late
-        if srm_arms.plain(other, but="backoff") and alike(arm, other, "backoff")
+        if srm_arms.has_standard_mechanisms(other, but="backoff")
+        and differ_only_in_switch(arm, other, "backoff")
     ]
     judged = {finding.part for finding in findings}
     wanted = (RUN_STORM, RUN_SPREAD, RUN_DELAY, RUN_SUPPRESSION, RUN_BACKOFF)
@@ -189,7 +200,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     ]
 
 
-def alike(arm: Arm, other: Arm, but: str) -> bool:
+def differ_only_in_switch(arm: Arm, other: Arm, but: str) -> bool:
     """Whether two arms differ only in this switch, and perhaps in their sizes."""
     options, theirs = ({**each.options, but: None} for each in (arm, other))
     return options == theirs and replace(arm, options=options).matches(
@@ -210,7 +221,7 @@ def assess_spread(arm: Arm) -> Finding:
     """Returns the finding on whether random timers lower the peak of the requests to 1 +
     (G-1)/C2."""
     ratios = {
-        n: estimates.mean(arm.values("peak", n)).scaled(1 / srm_star.requests(n, C2))
+        n: estimates.mean(arm.values("peak", n)).scaled(1 / srm_star.expected_requests(n, C2))
         for n in _list_judgeable_sizes(arm)
     }
     return _make_ratio_finding(
@@ -236,7 +247,7 @@ def assess_pair(part: str, arm: Arm, other: Arm) -> Finding:
     for n in set(_list_judgeable_sizes(arm)) & set(_list_judgeable_sizes(other)):
         if part == RUN_SUPPRESSION:
             above, below = other.values("requests", n), arm.values("requests", n)
-            formula = srm_star.requests(n, C2) / (n - 1)
+            formula = srm_star.expected_requests(n, C2) / (n - 1)
         else:
             above, below = arm.values("late", n), other.values("late", n)
             formula = 1.0
@@ -287,16 +298,18 @@ def model(engines: ModelSampler) -> list[Finding]:
         i: estimates.mean(engines.star(RUNS, group=GROUP, c2=C2, backoff=i).peak) for i in BACKOFFS
     }
     together = engines.star(RUNS, group=GROUP, c2=0.0, suppression=False).peak
-    formula = [srm_star.requests(GROUP, C2 * 2.0**i) for i in BACKOFFS]
+    formula = [srm_star.expected_requests(GROUP, C2 * 2.0**i) for i in BACKOFFS]
     ratios = [p.scaled(1 / f) for p, f in zip(peaks.values(), formula, strict=True)]
     above = [Estimate(p.value - 1, p.se, p.df) for p in peaks.values()]
     fall = estimates.slope([i * math.log(2) for i in BACKOFFS], [estimates.log(p) for p in above])
     alone = estimates.mean(engines.star(RUNS, group=GROUP, c2=C2, suppression=False).sent)
     suppressed = estimates.mean(engines.star(RUNS, group=GROUP, c2=C2).sent)
-    cut = estimates.ratio(alone, suppressed).scaled(srm_star.requests(GROUP, C2) / receivers)
+    cut = estimates.ratio(alone, suppressed).scaled(
+        srm_star.expected_requests(GROUP, C2) / receivers
+    )
     stated = {"protocol": "srm", "topology": "star", "c2": C2, "sizes": [GROUP]}
     words = ", ".join(f"i={i}: {p.value:.1f}" for i, p in peaks.items())
-    by_backoff = curve(
+    by_backoff = make_curve(
         f"peak of the requests of {receivers:,} receivers",
         peaks,
         "predicted: 1 + (N-1)/(C2 2^i)",

@@ -19,7 +19,7 @@ from testbed.analysis.stats.estimates import Interval
 from testbed.analysis.theory.target_laws import NESTED
 from testbed.analysis.verdicts import _predicted_load, _three_levels, selection, target_check
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.rules import CORE_BY_SIZE
 from testbed.analysis.verdicts.selection import Arm
@@ -79,7 +79,7 @@ CLAIM = Claim(
             "of branches of the core. One branch more or less of 8 would change it by 12%",
             experiments=("nested_subnets", _three_levels.LOAD),
         ),
-        target_check.CHECK: target_check.part(topology_aware=target_check.NESTED),
+        target_check.CHECK: target_check.make_check_part(topology_aware=target_check.NESTED),
     },
     refuted_if="at some size the interval of packets per round lies outside 10% of m b",
     evidence=("emulated", "simulated"),
@@ -100,7 +100,7 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    arms = selection.saturated(tables, stand_in.get(PROTOCOL, PROTOCOL))
+    arms = selection.select_saturated_arms(tables, stand_in.get(PROTOCOL, PROTOCOL))
     because = "no saturated run of topology_aware"
     return CLAIM.each(arms, _assess_with_branch_count) or CLAIM.not_run(LOAD, because=because)
 
@@ -114,7 +114,7 @@ def assess(arm: Arm) -> Finding:
     at every size (intersection-union)."""
     branches, margin = int(arm.rows["branches"].iloc[0]), CLAIM.parts[LOAD].margin
     sent = dict.fromkeys(arm.sizes, branches * float(arm.conditions["fan_out"]))
-    expected = _predicted_load.core_by_size(arm, NESTED) if arm.cells else sent
+    expected = _predicted_load.predict_core_load_by_size(arm, NESTED) if arm.cells else sent
     if blocks := _predicted_load.list_blocks(arm, expected):
         return CLAIM.finding(LOAD, arm, blocks=blocks)
     lossy = not all(math.isclose(expected[n], sent[n]) for n in sent)
@@ -131,6 +131,6 @@ def assess(arm: Arm) -> Finding:
         p_support=max(load.p_within(*margin) for load in loads.values()),
         p_refute=min(1.0, len(loads) * min(load.p_outside(*margin) for load in loads.values())),
         notes=(", ".join(f"N={n}: {load.value:.2f}" for n, load in loads.items()),),
-        curves=(curve(CORE_BY_SIZE, counted, f"predicted: {formula}", expected.__getitem__),),
+        curves=(make_curve(CORE_BY_SIZE, counted, f"predicted: {formula}", expected.__getitem__),),
         summary=CLAIM.parts[LOAD].summary * lossy,  # `says` would be without the loss
     )

@@ -91,7 +91,7 @@ CLAIM = Claim(
             "more if fewer nodes may be missing",
             plot="half_the_nodes_die",
         ),
-        target_check.CHECK: target_check.part(push=target_check.UNIFORM),
+        target_check.CHECK: target_check.make_check_part(push=target_check.UNIFORM),
     },
     refuted_if="reach: at some size, fewer than 95% of the runs reach all survivors; other "
     "parts: the interval lies outside the margin",
@@ -124,13 +124,19 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     findings = [
         finding
         for arm in failed
-        for finding in assess(arm, unharmed(arm, arms, loss_ratio=0.5), unharmed(arm, arms))
+        for finding in assess(
+            arm,
+            find_arm_without_failures(arm, arms, loss_ratio=0.5),
+            find_arm_without_failures(arm, arms),
+        )
     ]
     because = "no run of push with half of the nodes killed before the start"
     return findings + outside or CLAIM.not_run(HALVED, RELIABILITY, because=because)
 
 
-def unharmed(failed: Arm, arms: Sequence[Arm], loss_ratio: float = 0.0) -> Arm | None:
+def find_arm_without_failures(
+    failed: Arm, arms: Sequence[Arm], loss_ratio: float = 0.0
+) -> Arm | None:
     """Returns the arm with the same conditions in which no node fails, and this share of the
     packets is lost."""
     return _fault_tolerance.find_counterpart(failed, arms, faults="", loss_ratio=loss_ratio)

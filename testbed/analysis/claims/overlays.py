@@ -120,7 +120,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
             _get_final_delivery_ratio,
             "share of the survivors that get the last multicasts",
         ),
-        (TREE, PLUMTREE, copies, "copies of a multicast that a node gets"),
+        (TREE, PLUMTREE, count_copies_per_delivery, "copies of a multicast that a node gets"),
         (
             ARRIVES,
             PLUMTREE,
@@ -130,12 +130,12 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     ):
         arms = [
             arm
-            for arm in proportions.arms(tables, stand_in.get(protocol, protocol))
-            if deaths(arm) is not None
+            for arm in proportions.select_arms(tables, stand_in.get(protocol, protocol))
+            if get_killed_share(arm) is not None
         ]
         arms, outside = CLAIM.split(arms, part)
         findings += outside
-        for group in selection.alike(arms, but=("kill nodes",)):
+        for group in selection.group_comparable_arms(arms, but=("kill nodes",)):
             arm = _merge_arms(group)
             if len(arm.healthy) > 1:
                 findings.append(
@@ -154,7 +154,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     findings += CLAIM.not_run(*missing, because=because)
     for part, (protocol, loss) in UNDER_LOSS.items():
         findings += _assess_deliveries_under_loss(
-            part, proportions.arms(tables, stand_in.get(protocol, protocol)), loss
+            part, proportions.select_arms(tables, stand_in.get(protocol, protocol)), loss
         )
     return findings
 
@@ -175,7 +175,7 @@ def _assess_deliveries_under_loss(part: str, arms: Sequence[Arm], loss: float) -
     return findings or CLAIM.not_run(part, because=f"no streams with {loss:.0%} loss and no faults")
 
 
-def deaths(arm: Arm) -> float | None:
+def get_killed_share(arm: Arm) -> float | None:
     """Returns the share of the nodes that die before the first multicast of a stream, or None if no
     such fault was planned."""
     if len(arm.faults) != 1 or arm.rows["kind"].iloc[0] != "stream":
@@ -185,7 +185,7 @@ def deaths(arm: Arm) -> float | None:
     return fault.nodes if early and isinstance(fault.nodes, float) else None
 
 
-def copies(runs: pd.DataFrame) -> pd.Series[float]:
+def count_copies_per_delivery(runs: pd.DataFrame) -> pd.Series[float]:
     """For each run, the copies of a multicast's payload that reach a node, among the nodes that get
     it."""
     delivered = runs["delivery_ratio"] * (runs["survivors"] - 1)
@@ -198,7 +198,7 @@ def _get_final_delivery_ratio(runs: pd.DataFrame) -> pd.Series[float]:
 
 def _merge_arms(arms: Sequence[Arm]) -> Arm:
     """Joins the runs with all shares of dead nodes in one arm."""
-    killed = [deaths(arm) for arm in arms]
+    killed = [get_killed_share(arm) for arm in arms]
     conditions = {**arms[0].conditions, "faults": f"kill {', '.join(map(str, killed))} at_round 0"}
     rows = pd.concat([arm.rows for arm in arms], ignore_index=True)
     return replace(arms[0], rows=rows, conditions=conditions)
@@ -206,5 +206,5 @@ def _merge_arms(arms: Sequence[Arm]) -> Arm:
 
 def _describe_means(arms: Sequence[Arm], measure: Measure) -> str:
     """Returns a note with the measure's mean for each share of dead nodes."""
-    means = {deaths(arm): measure(arm.healthy).mean() for arm in arms if len(arm.healthy)}
+    means = {get_killed_share(arm): measure(arm.healthy).mean() for arm in arms if len(arm.healthy)}
     return ", ".join(f"{share:.0%} dead: {mean:.3f}" for share, mean in means.items())

@@ -116,7 +116,7 @@ CLAIM = Claim(
             source="Fountoulakis, Huber & Panagiotou, INFOCOM 2010, for synchronous rounds",
             plot="half_the_packets_die",
         ),
-        target_check.CHECK: target_check.part(push=target_check.UNIFORM),
+        target_check.CHECK: target_check.make_check_part(push=target_check.UNIFORM),
     },
     refuted_if="form: as for C1; other parts: the interval of the factor lies outside the margin",
     evidence=("emulated", "simulated"),
@@ -155,7 +155,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     quick = all(each.manifest.get("experiment", {}).get("variant") == "quick" for each in tables)
     findings = [
         finding
-        for alike in selection.alike(arms, but=("fan_out", "loss_ratio", "network"))
+        for alike in selection.group_comparable_arms(arms, but=("fan_out", "loss_ratio", "network"))
         for finding in _add_achieved_loss(assess(alike, quick=quick), tables, alike)
     ]
     because = "no runs of push that spread for ever, with and without 50% loss on every path"
@@ -209,8 +209,10 @@ def assess(arms: Sequence[Arm], *, quick: bool = False) -> list[Finding]:
 def _assess_time_growth(lossy: Arm) -> Finding:
     if not lossy.meets(*assume.LOSS_RATIO_ONLY):
         return CLAIM.finding(FORM, lossy, **_predicted_time.report_time_growth(lossy, UNIFORM))
-    predicted = predict({**_fault_tolerance.uniform_choice(lossy), "sizes": lossy.sizes})[FORM]
-    return CLAIM.finding(FORM, lossy, **rules.log_growth(lossy).report(predicted))
+    predicted = predict(
+        {**_fault_tolerance.make_reference_conditions(lossy), "sizes": lossy.sizes}
+    )[FORM]
+    return CLAIM.finding(FORM, lossy, **rules.assess_log_growth(lossy).report(predicted))
 
 
 def _add_achieved_loss(
@@ -285,12 +287,12 @@ def expected_rounds_until(
 def rounds_until(left: float, arm: Arm, nodes: int) -> Estimate:
     """Returns the measured rounds until `left` nodes are missing on average."""
     return infection_curves.time_until(
-        infection_curves.missing(arm.curves(nodes), PERIODS), PERIODS, left
+        infection_curves.count_missing(arm.curves(nodes), PERIODS), PERIODS, left
     )
 
 
 def _estimate_sends(arm: Arm, nodes: int) -> Estimate:
-    return rules.mean_of(arm, "sends_to_last_infection", nodes)
+    return rules.estimate_column_mean(arm, "sends_to_last_infection", nodes)
 
 
 def _estimate_time_ratio_to_theory(arm: Arm, nodes: int) -> Estimate:

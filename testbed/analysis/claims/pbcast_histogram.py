@@ -26,7 +26,7 @@ from testbed.analysis.stats.estimates import Interval, Proportion
 from testbed.analysis.theory import pbcast
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import bimodal, rules, selection
-from testbed.analysis.verdicts.bimodal import PROTOCOL, Floats, Histogram, histograms
+from testbed.analysis.verdicts.bimodal import PROTOCOL, Floats, Histogram, make_histograms
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, arm_rows
 from testbed.analysis.verdicts.verdict import ALPHA, Finding
@@ -101,8 +101,8 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
     """Returns the exact share of the multicasts that reach neither almost none nor almost all, at
     the largest size and as a mean over `ROUNDS`. The check's prediction is a ratio of 1."""
     shares = [
-        between(
-            pbcast.delivered(
+        sum_between_modes(
+            pbcast.delivery_distribution(
                 conditions["sizes"][-1],
                 rounds,
                 fan_out=conditions["fan_out"],
@@ -115,7 +115,7 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
     return {BETWEEN: float(np.mean(shares)), DISTRIBUTION: 1.0}
 
 
-def between(by_number: Floats) -> float:
+def sum_between_modes(by_number: Floats) -> float:
     """Returns the sum of a histogram's entries from the share `FEW` to `MOST` of the nodes."""
     numbers = np.arange(len(by_number))
     nodes = len(by_number) - 1
@@ -127,12 +127,14 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     protocol = stand_in.get(PROTOCOL, PROTOCOL)
     for evidence in dict.fromkeys(one.evidence for one in tables):
         alike = [one for one in tables if one.evidence == evidence]
-        _, outside = CLAIM.split(selection.dissemination(alike, protocol))
+        _, outside = CLAIM.split(selection.select_dissemination_arms(alike, protocol))
         selected = [
             (one, each)
             for one in alike
-            for each in histograms(one, protocol)
-            if assume.hold(CLAIM.requires, [cell_conditions.of(one)[each.cell["index"]]])
+            for each in make_histograms(one, protocol)
+            if assume.hold(
+                CLAIM.requires, [cell_conditions.read_conditions(one)[each.cell["index"]]]
+            )
         ]
         findings += outside
         if selected:
@@ -160,7 +162,9 @@ def _assess_histograms(
     if blocks:
         return [CLAIM.finding(part, blocks=tuple(blocks), **frame) for part in CLAIM.parts]
     total = sum(cell.multicasts for cell in cells)
-    share = Proportion(sum(round(between(cell.counts.astype(float))) for cell in cells), total)
+    share = Proportion(
+        sum(round(sum_between_modes(cell.counts.astype(float))) for cell in cells), total
+    )
     means = rules.pooled_ratio([_estimate_mean_ratio(cell) for cell in cells])
     worst = min(cells, key=lambda cell: cell.p)
     p_differ = min(1.0, len(cells) * worst.p)
@@ -170,7 +174,8 @@ def _assess_histograms(
         CLAIM.finding(
             BETWEEN,
             **frame,
-            predicted=sum(cell.multicasts * between(cell.exact) for cell in cells) / total,
+            predicted=sum(cell.multicasts * sum_between_modes(cell.exact) for cell in cells)
+            / total,
             measured=share,
             unit=f"share of the multicasts that reach {FEW:.0%} to {MOST:.0%} of the nodes",
             doubts=(f"{DISTRIBUTION}: {fails}",) if p_differ <= ALPHA else (),

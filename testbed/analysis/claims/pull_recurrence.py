@@ -20,11 +20,11 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import infection_curves, target_check
-from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts._predicted_load import HAS_FAN_OUT
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
-from testbed.analysis.verdicts.selection import LEAST_RUNS, Arm, dissemination
+from testbed.analysis.verdicts.selection import LEAST_RUNS, Arm, select_dissemination_arms
 from testbed.analysis.verdicts.verdict import Curve, Finding
 from testbed.records.tables import RunTables
 
@@ -64,7 +64,7 @@ CLAIM = Claim(
             "model of rounds. An exponent of 2k would be 1.33 and 1.5. Asking one node more would "
             "change it by at least a quarter, and missing answers by half",
         ),
-        target_check.CHECK: target_check.part(pull=target_check.UNIFORM),
+        target_check.CHECK: target_check.make_check_part(pull=target_check.UNIFORM),
     },
     refuted_if="the interval of the exponent lies outside its margin",
     evidence=("emulated", "simulated"),
@@ -86,7 +86,9 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    findings = CLAIM.each(dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL)), assess)
+    findings = CLAIM.each(
+        select_dissemination_arms(tables, stand_in.get(PROTOCOL, PROTOCOL)), assess
+    )
     because = "no runs of pull in synchronous rounds"
     return findings or CLAIM.not_run(RECURRENCE, because=because)
 
@@ -127,7 +129,7 @@ def _make_recurrence_curve(steps: pd.DataFrame, k: int) -> Curve:
     nodes = int(steps["nodes"].max())
     shares = steps.loc[steps["nodes"] == nodes, ["before", "after"]] / nodes
     groups = [rows for _, rows in shares.groupby(shares["before"].round(1)) if len(rows) > 2]
-    return curve(
+    return make_curve(
         f"uninfected share of {nodes:,} hosts after a round",
         {rows["before"].mean(): estimates.mean(rows["after"]) for rows in groups},
         f"predicted: p^{k + 1}",
@@ -141,7 +143,7 @@ def _make_recurrence_curve(steps: pd.DataFrame, k: int) -> Curve:
 def _tabulate_rounds(arm: Arm, nodes: int) -> pd.DataFrame:
     """Returns a row for each round: its run, the number of uninfected nodes `before` and `after`
     it, and the `chance` that an uninfected node asks another uninfected one."""
-    left = infection_curves.missing(arm.curves(nodes), BETWEEN)
+    left = infection_curves.count_missing(arm.curves(nodes), BETWEEN)
     run, at = np.nonzero(left[:, :-1] >= LEAST)
     before, after = left[run, at], left[run, at + 1]
     chance = (before - 1) / (nodes - 1)

@@ -21,14 +21,14 @@ from testbed.analysis.claims.unsynchronised import LARGEST
 from testbed.analysis.stats import estimates, growth_fit
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory.chain import mean
-from testbed.analysis.theory.pull_chain import answered, pull_chain
+from testbed.analysis.theory.pull_chain import pull_chain, pull_success_probability
 from testbed.analysis.theory.push_chain import push_chain
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, target_check
-from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.model_samples import ModelSampler, make_conditions
+from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.analysis.verdicts.verdict import Curve, Finding
 from testbed.records.tables import RunTables
 
@@ -83,7 +83,9 @@ CLAIM = Claim(
             "share e' = 3/4 of the nodes is left",
             source="Doerr & Kostrygin, ICALP 2017: with losses the second half takes O(log N)",
         ),
-        target_check.CHECK: target_check.part(pull=target_check.UNIFORM, push=target_check.UNIFORM),
+        target_check.CHECK: target_check.make_check_part(
+            pull=target_check.UNIFORM, push=target_check.UNIFORM
+        ),
     },
     refuted_if="the interval of the slope or of the ratio lies outside its margin; form: log N "
     "fits better than log log N",
@@ -109,7 +111,9 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    pulls, pushes = (dissemination(tables, stand_in.get(name, name)) for name in PROTOCOLS)
+    pulls, pushes = (
+        select_dissemination_arms(tables, stand_in.get(name, name)) for name in PROTOCOLS
+    )
     pulls, outside = CLAIM.split(pulls)
     findings = [
         assess(pull, push) for pull in pulls for push in pushes if _are_comparable(pull, push)
@@ -172,7 +176,7 @@ def assess(pull: Arm, push: Arm) -> Finding:
 
 
 def _make_second_half_curve(arm: Arm, sizes: Sequence[int], *, push: bool) -> Curve:
-    return curve(
+    return make_curve(
         _ROUNDS,
         {n: _estimate_second_half(arm, n) for n in sizes},
         "predicted: exact mean",
@@ -199,7 +203,7 @@ def model(engines: ModelSampler) -> list[Finding]:
 def _assess_log_log_growth(engines: ModelSampler) -> Finding:
     tails = {n: _sample_second_half(engines, RUNS, n, "pull") for n in SIZES}
     lead = _compute_log_log_aic_lead(tails)
-    stated = conditions("pull", sizes=list(SIZES))
+    stated = make_conditions("pull", sizes=list(SIZES))
     doubt = "these runs do not tell log log N from log N"
     return CLAIM.modelled(
         FORM,
@@ -210,7 +214,9 @@ def _assess_log_log_growth(engines: ModelSampler) -> Finding:
         runs=engines.runs(RUNS) * len(SIZES),
         doubts=() if lead > rules.DELTA_AIC else (doubt,),
         notes=(f"log log N beats log N by dAIC {lead:.0f}", _describe_means(tails)),
-        curves=(curve(_ROUNDS, tails, "log2 ln N: predicts the slope", _log_log, name="pull"),),
+        curves=(
+            make_curve(_ROUNDS, tails, "log2 ln N: predicts the slope", _log_log, name="pull"),
+        ),
     )
 
 
@@ -220,10 +226,10 @@ def _log_log(nodes: int) -> float:
 
 def _assess_growth_under_loss(engines: ModelSampler) -> Finding:
     tails = {n: _sample_second_half(engines, LOSSY_RUNS, n, "pull", LOSS) for n in SIZES}
-    floor = -1 / math.log2(1 - answered(LOSS, 2))
+    floor = -1 / math.log2(1 - pull_success_probability(LOSS, 2))
     return CLAIM.modelled(
         LOSSY,
-        conditions("pull", loss_ratio=LOSS, legs=2, sizes=list(SIZES)),
+        make_conditions("pull", loss_ratio=LOSS, legs=2, sizes=list(SIZES)),
         _fit_slope(tails, math.log2).scaled(1 / floor),
         predicted=1.0,
         unit=f"rounds per doubling of N, over {floor:.2f}",
@@ -245,7 +251,7 @@ def _fit_slope(tails: Mapping[int, Estimate], of: Any) -> Estimate:
 
 
 def _compute_log_log_aic_lead(tails: Mapping[int, Estimate]) -> float:
-    laws = growth_fit.fit(list(tails), list(tails.values()))
+    laws = growth_fit.fit_laws(list(tails), list(tails.values()))
     return float(np.clip(laws["log N"].aic - laws["log log N"].aic, -9999, 9999))
 
 

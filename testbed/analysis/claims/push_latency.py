@@ -34,7 +34,7 @@ from testbed.analysis.verdicts import (
 )
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
+from testbed.analysis.verdicts.model_samples import ModelSampler, make_conditions
 from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import ALPHA, Finding
 from testbed.records.tables import RunTables
@@ -98,7 +98,7 @@ CLAIM = Claim(
             plot="dissemination_time",
             check=True,
         ),
-        target_check.CHECK: target_check.part(push=target_check.UNIFORM),
+        target_check.CHECK: target_check.make_check_part(push=target_check.UNIFORM),
     },
     refuted_if="at some size, fewer than 95% of the runs reach every node, or the exponent of T "
     "in N exceeds 0.5, at the family's level",
@@ -139,8 +139,10 @@ def reference_time(nodes: int, conditions: Mapping[str, Any]) -> Estimate:
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     protocol = stand_in.get(PROTOCOL, PROTOCOL)
     arms = _larger_sizes.select_series(CLAIM, FORM, tables, protocol)
-    if protocol in user_protocols.protocols(tables):
-        findings = CLAIM.each(arms, lambda arm: growth_of(user_protocols.like_push(arm)))
+    if protocol in user_protocols.list_user_protocols(tables):
+        findings = CLAIM.each(
+            arms, lambda arm: assess_time_growth(user_protocols.fill_push_defaults(arm))
+        )
     else:
         findings = CLAIM.each(arms, assess) or CLAIM.not_run(FORM, because=f"no run of {protocol}")
     return findings + _one_size.judge_reach(CLAIM, FORM, arms)
@@ -157,7 +159,7 @@ def model(engines: ModelSampler) -> list[Finding]:
     return [
         CLAIM.modelled(
             LARGE,
-            conditions(sizes=list(SIZES)),
+            make_conditions(sizes=list(SIZES)),
             estimates.slope([math.log(n) for n in SIZES], list(times.values())).scaled(1 / PER_LN),
             predicted=1.0,
             unit="rounds per ln N, over 1/ln 2 + 1",
@@ -171,7 +173,7 @@ def model(engines: ModelSampler) -> list[Finding]:
 
 def assess(arm: Arm) -> list[Finding]:
     """The findings on one arm: the claim, and its two checks."""
-    form = growth_of(arm)
+    form = assess_time_growth(arm)
     blocks = form.blocks or arm.blocks()
     checks = [_check_sends(arm, blocks), _check_time(arm, blocks)]
     failed = tuple(
@@ -183,12 +185,12 @@ def assess(arm: Arm) -> list[Finding]:
     return [form, *(check for check in checks if check)]
 
 
-def growth_of(arm: Arm) -> Finding:
+def assess_time_growth(arm: Arm) -> Finding:
     """Returns the finding on whether an arm's time grows like log N."""
     return CLAIM.finding(FORM, arm, **_predicted_time.report_time_growth(arm, target_laws.UNIFORM))
 
 
-def exponent_of(arm: Arm) -> float:
+def predict_exponent(arm: Arm) -> float:
     """Returns the predicted exponent of an arm's time in N; nan for one size, or on a network that
     the reference does not model."""
     if len(arm.sizes) < 2 or not arm.meets(*_predicted_time.MODELLED):
@@ -208,7 +210,7 @@ def _check_sends(arm: Arm, blocks: tuple[str, ...]) -> Finding | None:
         arm,
         SENDS,
         "sends to the last infection, over (N-1) H_(N-1) / q",
-        rules.against_oracle(
+        rules.compute_oracle_ratios(
             arm,
             "sends_to_last_infection",
             lambda nodes: Estimate(coupon_collector.mean_sends(nodes, loss), 0.0),
@@ -221,7 +223,7 @@ def _check_time(arm: Arm, blocks: tuple[str, ...]) -> Finding | None:
     """Compares the times with the reference, which only models `free` timing."""
     if arm.conditions["timing"] != "free":
         return None
-    ratios = rules.against_oracle(
+    ratios = rules.compute_oracle_ratios(
         arm,
         "rounds_to_all",
         lambda nodes: _predicted_time.reference_time(arm, nodes, target_laws.UNIFORM),

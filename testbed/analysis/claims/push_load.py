@@ -22,10 +22,10 @@ from testbed.analysis.claims import push_latency
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, target_check
-from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts._predicted_load import HAS_FAN_OUT
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
 
@@ -70,7 +70,7 @@ CLAIM = Claim(
             margin=Interval(-math.inf, 1.0 + 1e-9),
             reason="the same for nodes that stop after c ln n of their own rounds",
         ),
-        target_check.CHECK: target_check.part(push=target_check.UNIFORM),
+        target_check.CHECK: target_check.make_check_part(push=target_check.UNIFORM),
     },
     refuted_if="some host sends more than b messages in a round on average; enough: as for C1",
     evidence=("emulated", "simulated"),
@@ -97,23 +97,26 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     findings = []
-    for arm in dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL)):
+    for arm in select_dissemination_arms(tables, stand_in.get(PROTOCOL, PROTOCOL)):
         if arm.conditions["retention"] == "rounds":
             findings.append(assess(ALTOGETHER, arm, float(arm.options["c"])))
         else:
-            findings += [*CLAIM.each([arm], assess_enough, ENOUGH), assess(WITHIN, arm, 1.0)]
+            findings += [
+                *CLAIM.each([arm], assess_busiest_host_growth, ENOUGH),
+                assess(WITHIN, arm, 1.0),
+            ]
     missing = [part for part in COLUMNS if part not in {each.part for each in findings}]
     return findings + CLAIM.not_run(*missing, because="no such runs of push")
 
 
-def assess_enough(arm: Arm) -> Finding:
+def assess_busiest_host_growth(arm: Arm) -> Finding:
     """Returns the finding on how the busiest host's messages until the last infection grow with
     N."""
     rows = arm.rows
     sent = rows["most_sends"].where(np.isfinite(rows["rounds_to_all"]), math.inf)
     finished = replace(arm, rows=rows.assign(most_sends=sent))
-    grown = rules.log_growth(finished, "most_sends", subject="the busiest host's load")
-    predicted = push_latency.exponent_of(arm)
+    grown = rules.assess_log_growth(finished, "most_sends", subject="the busiest host's load")
+    predicted = push_latency.predict_exponent(arm)
     unit = "exponent of the most messages of a host in N"
     return CLAIM.finding(ENOUGH, arm, **grown.report(predicted, unit))
 
@@ -125,7 +128,7 @@ def assess(part: str, arm: Arm, c: float) -> Finding:
     sent = {n: float(arm.values(COLUMNS[part], n).max(initial=0.0)) for n in arm.sizes}
     allowed = {n: int(arm.conditions["fan_out"]) * round_limit(c, n) for n in arm.sizes}
     worst = max(sent, key=lambda n: sent[n] / allowed[n])
-    busiest = curve(
+    busiest = make_curve(
         f"most messages of any host {'in the first ln N rounds' if part == WITHIN else 'in all'}",
         {n: Estimate(most, 0.0) for n, most in sent.items() if most},
         f"bound: b ceil(c ln n) with c = {c:g}",

@@ -22,10 +22,10 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion
 from testbed.analysis.verdicts import _each_size, rules, target_check
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.model_samples import ModelSampler, make_conditions
+from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
 
@@ -79,7 +79,7 @@ CLAIM = Claim(
             reason="the ratio of `constant`, for each of eight multicasts that spread at the same "
             "time",
         ),
-        target_check.CHECK: target_check.part(push_pull=target_check.UNIFORM),
+        target_check.CHECK: target_check.make_check_part(push_pull=target_check.UNIFORM),
     },
     refuted_if="the interval of the slope or of a ratio lies outside its margin; transmissions: "
     "or fewer than 95% of the runs reach every node",
@@ -103,7 +103,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     protocol = stand_in.get(PROTOCOL, PROTOCOL)
     findings = []
     for part, arms in (
-        (CONSTANT, dissemination(tables, protocol)),
+        (CONSTANT, select_dissemination_arms(tables, protocol)),
         (_concurrent_multicasts.PART, _concurrent_multicasts.select_arms(tables, protocol)),
     ):
         judged = CLAIM.each(arms, partial(assess, part=part), part)
@@ -115,9 +115,9 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 def assess(arm: Arm, part: str = CONSTANT) -> Finding:
     """Returns the finding on the mean time, divided by log3 N + log2 ln N."""
     times = {n: rules.mean_time(arm, n) for n in arm.sizes if n >= FROM}
-    ratios = {f"N={n}": time.scaled(1 / formula(n)) for n, time in times.items()}
+    ratios = {f"N={n}": time.scaled(1 / predict_rounds(n)) for n, time in times.items()}
     unit = "mean T over log3 N + log2 ln N"
-    rounds = curve(rules.ROUNDS_BY_SIZE, times, _FORMULA, formula)
+    rounds = make_curve(rules.ROUNDS_BY_SIZE, times, _FORMULA, predict_rounds)
     return CLAIM.compared(
         part, [arm], ratios, predicted=1.0, unit=unit, curves=(rounds,) if part == CONSTANT else ()
     )
@@ -127,7 +127,7 @@ def model(engines: ModelSampler) -> list[Finding]:
     return [_assess_growth_in_model(engines), _assess_transmissions(engines)]
 
 
-def formula(nodes: int) -> float:
+def predict_rounds(nodes: int) -> float:
     """Returns the predicted rounds until all nodes are infected: log3 N + log2 ln N."""
     return math.log(nodes, 3) + math.log2(math.log(nodes))
 
@@ -141,13 +141,13 @@ def _assess_growth_in_model(engines: ModelSampler) -> Finding:
     words = ", ".join(f"N=2^{round(math.log2(n))}: {t.value:.2f}" for n, t in times.items())
     return CLAIM.modelled(
         FORM,
-        conditions("push_pull", sizes=list(SIZES)),
+        make_conditions("push_pull", sizes=list(SIZES)),
         estimates.slope([math.log(n, 3) for n in SIZES], beyond),
         predicted=1.0,
         unit="rounds less log2 ln N, per log3 N",
         runs=engines.runs(RUNS) * len(SIZES),
         notes=(words,),
-        curves=(curve(rules.ROUNDS_BY_SIZE, times, _FORMULA, formula),),
+        curves=(make_curve(rules.ROUNDS_BY_SIZE, times, _FORMULA, predict_rounds),),
     )
 
 
@@ -167,7 +167,7 @@ def _assess_transmissions(engines: ModelSampler) -> Finding:
     )
     finding = CLAIM.modelled(
         SENDS,
-        conditions("push_pull", termination="median_counter", sizes=list(MEDIAN_SIZES)),
+        make_conditions("push_pull", termination="median_counter", sizes=list(MEDIAN_SIZES)),
         growth,
         predicted=Interval(-math.inf, 1.0),
         unit="exponent of the transmissions a node over ln ln N",

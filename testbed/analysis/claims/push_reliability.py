@@ -19,10 +19,10 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import infection_curves, rules, target_check
-from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts._predicted_load import HAS_FAN_OUT
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.analysis.verdicts.verdict import Curve, Finding
 from testbed.records.tables import RunTables
 
@@ -76,7 +76,7 @@ CLAIM = Claim(
             source="Frieze & Grimmett, Discrete Appl. Math. 10, 1985, for the rounds that it takes",
             experiments=("in_step",),
         ),
-        target_check.CHECK: target_check.part(push=target_check.UNIFORM),
+        target_check.CHECK: target_check.make_check_part(push=target_check.UNIFORM),
     },
     refuted_if="form: in each round ln(missing nodes) falls by a number that differs from b by "
     "more than 25%; constants: the interval of the exponent lies outside its margin",
@@ -139,7 +139,7 @@ def _predict_last_round(nodes: int, fan_out: int) -> int:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    arms, outside = CLAIM.split(dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL)))
+    arms, outside = CLAIM.split(select_dissemination_arms(tables, stand_in.get(PROTOCOL, PROTOCOL)))
     free, synchronous = (
         [arm for arm in arms if arm.meets(timing) and max(arm.sizes) >= FROM]
         for timing in (assume.FREE_TIMING, assume.SYNC_TIMING)
@@ -161,7 +161,7 @@ def assess(arm: Arm) -> list[Finding]:
     falls, exponents = {}, {}
     for n in sizes:
         before, at = _compute_probe_times(n, fan_out).tolist()
-        left = infection_curves.missing(arm.curves(n), np.array([before, at]))
+        left = infection_curves.count_missing(arm.curves(n), np.array([before, at]))
         falls[n] = estimates.log_contrast(left, [1.0, -1.0]).scaled(1 / (fan_out * (at - before)))
         exponents[n] = _estimate_exponent(left[:, 1], n, fan_out * at)
     return [
@@ -180,7 +180,7 @@ def assess_synchronous(arm: Arm) -> Finding:
     exponents = {}
     for n in [n for n in arm.sizes if n >= FROM]:
         at = _predict_last_round(n, fan_out)
-        left = infection_curves.missing(
+        left = infection_curves.count_missing(
             arm.curves(n), np.array([at + 0.5])
         )  # a host may be late by a tenth
         exponents[n] = _estimate_exponent(left[:, 0], n, fan_out * at).scaled(1 / constant)
@@ -228,13 +228,13 @@ def _make_missing_curve(arm: Arm, nodes: int, synchronous: bool) -> Curve:
     fan_out, n = int(arm.conditions["fan_out"]), nodes - 1
     exponent = _synchronous_exponent(fan_out) if synchronous else 2
     times = np.arange(0, (exponent * math.log(n) + 2) / fan_out, 1 if synchronous else 1 / fan_out)
-    left = infection_curves.missing(arm.curves(nodes), times + 0.5 * synchronous)
+    left = infection_curves.count_missing(arm.curves(nodes), times + 0.5 * synchronous)
 
     def predict_missing(time: float) -> float:
         power = exponent - fan_out * time / math.log(n)
         return n**power if power <= 1 else math.nan
 
-    return curve(
+    return make_curve(
         f"hosts of {nodes:,} without the multicast",
         {t: estimates.mean(each) for t, each in zip(times, left.T, strict=True)},
         f"predicted: n^({exponent:.3g} - cb) after c ln n rounds",

@@ -101,12 +101,12 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    arms = proportions.arms(tables, stand_in.get(GOSSIP, GOSSIP))
+    arms = proportions.select_arms(tables, stand_in.get(GOSSIP, GOSSIP))
     gossip, outside = CLAIM.split(arms, also=(assume.at_least("nodes", 100),))
     high = _filter_by_options(gossip, p=HIGH, copies=0)
     findings = [
         *_assess_almost_all_reached(ALMOST, high),
-        *proportions.findings(
+        *proportions.assess_share(
             *(CLAIM, HUMPS, _filter_by_options(gossip, p=MIDDLE, copies=0), _is_between_humps),
             predicted=0.0,
             unit=f"share of the runs that reach {FEW:.0%} to {MOST:.0%} of the nodes",
@@ -117,7 +117,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
             sign=-1,
         ),
     ]
-    arms = proportions.arms(tables, stand_in.get(SLEEPING, SLEEPING))
+    arms = proportions.select_arms(tables, stand_in.get(SLEEPING, SLEEPING))
     sleeping, cut_off = CLAIM.split(arms, also=(assume.watched(seconds=20),))
     findings += _assess_mean_difference(
         *(
@@ -145,7 +145,7 @@ def _filter_by_options(arms: Sequence[Arm], **options: float) -> list[Arm]:
 
 
 def _assess_almost_all_reached(part: str, arms: Sequence[Arm]) -> list[Finding]:
-    return proportions.findings(
+    return proportions.assess_share(
         *(CLAIM, part, arms, lambda runs: runs["reach"] >= NEARLY),
         predicted=1.0,
         unit=f"share of the runs that reach {NEARLY:.0%} of the nodes",
@@ -167,8 +167,8 @@ def _assess_mean_difference(
     """Returns findings on a column's mean in `ones` minus its mean in the comparable `others`. A
     `sign` of -1 reverses the difference."""
     findings = []
-    for group in proportions.by_conditions(ones):
-        alike = [a for a in others if len(proportions.by_conditions([group[0], a])) == 1]
+    for group in proportions.group_by_conditions(ones):
+        alike = [a for a in others if len(proportions.group_by_conditions([group[0], a])) == 1]
         samples = [
             pd.concat([arm.healthy[column] for arm in arms]) for arms in (group, alike) if arms
         ]
@@ -183,7 +183,7 @@ def _assess_mean_difference(
                     predicted=predict({})[part],
                     measured=difference,
                     unit=unit,
-                    **proportions.pooled([*group, *alike]),
+                    **proportions.pool_arm_fields([*group, *alike]),
                 )
             )
     return findings

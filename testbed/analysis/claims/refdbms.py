@@ -96,13 +96,13 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    killed = proportions.with_fault(tables, stand_in.get(PROTOCOL, PROTOCOL), "kill")
+    killed = proportions.select_arms_with_fault(tables, stand_in.get(PROTOCOL, PROTOCOL), "kill")
     arms, outside = CLAIM.split([arm for arm in killed if len(arm.healthy) > 1])
 
     def have_one_order(runs: pd.DataFrame) -> pd.Series[bool]:
         return runs["different_orders"] == 1
 
-    findings = proportions.findings(
+    findings = proportions.assess_share(
         *(CLAIM, ORDER, arms, have_one_order),
         predicted=1.0,
         unit="share of runs in which all replicas apply one order",
@@ -121,7 +121,9 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         )
     for arm in arms:
         part = GROWS if arm.healthy["faulty"].map(len).all() else PURGED
-        kept = estimates.mean(arm.healthy["log_length"]).scaled(1 / since_failure(tables, arm))
+        kept = estimates.mean(arm.healthy["log_length"]).scaled(
+            1 / count_updates_since_failure(tables, arm)
+        )
         unit = "updates in a log at the end, over those since the failure"
         expected, blocks = predict({})[part], arm.blocks()
         findings.append(
@@ -137,7 +139,7 @@ def _parse_item(id: MessageId, payload: bytes) -> tuple[bytes, bytes]:
     return key, value or b""
 
 
-def since_failure(tables: Sequence[RunTables], arm: Arm) -> int:
+def count_updates_since_failure(tables: Sequence[RunTables], arm: Arm) -> int:
     """Returns the number of updates in a run after its first fault."""
     cell = arm.cells[0]
     run, at_s = cell.run, cell.faults[0].at_s or 0.0

@@ -19,14 +19,14 @@ from typing import Any
 
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
-from testbed.analysis.theory.demers_1987 import SITES, rows
+from testbed.analysis.theory.demers_1987 import SITES, get_table_rows
 from testbed.analysis.theory.rumor import feedback_coin_residue, push_coin_residue
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, selection, target_check
-from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts.claim import Choice, Claim, Part
-from testbed.analysis.verdicts.model_samples import ModelSampler, conditions
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.model_samples import ModelSampler, make_conditions
+from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.analysis.verdicts.verdict import Curve, Finding
 from testbed.records.tables import RunTables
 from testbed.simulator.rounds.rumor import RumorOutcome
@@ -97,7 +97,7 @@ CLAIM = Claim(
             margin=Interval(0.95, 1.05),
             reason="-ln s over m. Hundreds of runs have an error of 1%",
         ),
-        target_check.CHECK: target_check.part(rumor=Choice("uniform", steady=False)),
+        target_check.CHECK: target_check.make_check_part(rumor=Choice("uniform", steady=False)),
     },
     refuted_if="the interval of the ratio (geometric mean over k) lies outside its margin",
     evidence=("emulated", "simulated"),
@@ -127,9 +127,9 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     """Judges the parts for free timing, from runs on hosts of push with feedback and coin."""
-    every = dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL))
+    every = select_dissemination_arms(tables, stand_in.get(PROTOCOL, PROTOCOL))
     fit, findings = CLAIM.split([arm for arm in every if _has_claimed_options(arm)])
-    for alike in selection.alike(fit, but=("k_counter",)):
+    for alike in selection.group_comparable_arms(fit, but=("k_counter",)):
         arms = {int(arm.options["k_counter"]): arm for arm in alike}
         if set(arms) == set(PATIENCE):
             for size in sorted(set.intersection(*({*arm.sizes} for arm in arms.values()))):
@@ -208,7 +208,7 @@ def _has_claimed_options(arm: Arm) -> bool:
 def model(engines: ModelSampler) -> list[Finding]:
     coin = {k: engines.rumor(RUNS, nodes=SITES, k=k, coin=True) for k in PATIENCE}
     counter = {k: engines.rumor(RUNS, nodes=SITES, k=k) for k in PATIENCE}
-    published = {row.k: row.residue for row in rows(1)}
+    published = {row.k: row.residue for row in get_table_rows(1)}
     residue = {k: estimates.mean(outcome.residue) for k, outcome in coin.items()}
     limit = {k: push_coin_residue(k, SITES) for k in PATIENCE}
     exponent = [_estimate_exponent_ratio(residue[k], k) for k in PATIENCE]
@@ -223,7 +223,7 @@ def model(engines: ModelSampler) -> list[Finding]:
     return [
         CLAIM.modelled(
             part,
-            conditions("rumor", retention=retention, k=list(PATIENCE), sizes=[SITES]),
+            make_conditions("rumor", retention=retention, k=list(PATIENCE), sizes=[SITES]),
             rules.pooled_ratio(ratios),
             predicted=predict({})[part],
             unit=unit,
@@ -237,7 +237,9 @@ def model(engines: ModelSampler) -> list[Finding]:
 
 def _make_residue_curve(residue: Mapping[int, Estimate], theory: Callable[[int], float]) -> Curve:
     x = "k (a host stops with probability 1/k)"
-    return curve("share of the hosts that are missed", residue, "predicted", theory, x=x, log="y")
+    return make_curve(
+        "share of the hosts that are missed", residue, "predicted", theory, x=x, log="y"
+    )
 
 
 def _estimate_exponent_ratio(residue: Estimate, k: int) -> Estimate:

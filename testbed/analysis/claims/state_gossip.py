@@ -101,7 +101,7 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    flipped = proportions.with_fault(tables, stand_in.get(PROTOCOL, PROTOCOL), "flip")
+    flipped = proportions.select_arms_with_fault(tables, stand_in.get(PROTOCOL, PROTOCOL), "flip")
     arms, outside = CLAIM.split(flipped)
     bare = [arm for arm in arms if arm.options["checksum"] == "off"]
     checked = [arm for arm in arms if arm.options["checksum"] != "off"]
@@ -113,13 +113,13 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         return runs["misled"] > 0
 
     findings = [
-        *proportions.findings(
+        *proportions.assess_share(
             *(CLAIM, MISLED, bare, are_all_misled),
             predicted=1.0,
             unit="share of runs in which all servers are misled",
         ),
         *_assess_traffic_after_flip([arm for arm in bare if (arm.faults[0].bit or 0) < NAME_BITS]),
-        *proportions.findings(
+        *proportions.assess_share(
             *(CLAIM, CHECKED, checked, is_any_misled),
             predicted=0.0,
             unit="share of runs in which any server is misled",

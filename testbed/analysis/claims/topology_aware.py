@@ -52,7 +52,12 @@ from testbed.analysis.verdicts import (
 )
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.selection import Arm, dissemination, saturated, spreading
+from testbed.analysis.verdicts.selection import (
+    Arm,
+    select_dissemination_arms,
+    select_saturated_arms,
+    select_spreading_arms,
+)
 from testbed.analysis.verdicts.verdict import ALPHA, Finding
 from testbed.records.tables import RunTables
 
@@ -169,7 +174,7 @@ CLAIM = Claim(
             plot="dissemination_time",
             experiments=("latency",),
         ),
-        target_check.CHECK: target_check.part(topology_aware=target_check.NESTED),
+        target_check.CHECK: target_check.make_check_part(topology_aware=target_check.NESTED),
     },
     refuted_if="load, form: the interval of the exponent lies above its bound; "
     "load, constant: the interval of packets a round lies outside 5% of 2b for all sizes "
@@ -223,17 +228,17 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     aware, uniform = (stand_in.get(name, name) for name in (PROTOCOL, UNIFORM))
     usual = _larger_sizes.drop_larger_sizes(tables)
     spread, baselines = (
-        _size_series.join_size_series(dissemination(usual, p)) for p in (aware, uniform)
+        _size_series.join_size_series(select_dissemination_arms(usual, p)) for p in (aware, uniform)
     )
-    full = _size_series.join_size_series(saturated(usual, aware))
+    full = _size_series.join_size_series(select_saturated_arms(usual, aware))
     own_load = (
         _constant_load.find_highest_constant_load(full)
-        if aware in user_protocols.protocols(usual)
+        if aware in user_protocols.list_user_protocols(usual)
         else 0.0
     )
 
     def compare_with_baseline(arm: Arm) -> Finding:
-        stated = user_protocols.like_push(arm)
+        stated = user_protocols.fill_push_defaults(arm)
         return assess_slowdown(arm, next((b for b in baselines if b.matches(stated)), None))
 
     def assess_load_while_spreading(arm: Arm) -> Finding:
@@ -242,12 +247,14 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         ):
             return assess_spreading(arm, own_load)
         counted = (
-            c for t in (usual, tables) for c in _size_series.join_size_series(spreading(t, aware))
+            c
+            for t in (usual, tables)
+            for c in _size_series.join_size_series(select_spreading_arms(t, aware))
         )
         same = next((c for c in counted if c.cells == arm.cells), None)
         return _assess_spreading_from_counters(arm, same, own_load)
 
-    load_growth = partial(_constant_load.assess, CLAIM, _GROWTH)
+    load_growth = partial(_constant_load.assess_constant_load, CLAIM, _GROWTH)
     loads = [*CLAIM.each(full, load_growth, _GROWTH), *CLAIM.each(full, assess_load, LOAD)]
     times = [
         *CLAIM.each(
@@ -274,7 +281,7 @@ def _scale_margin(margin: Interval, predicted: float) -> Interval:
 def assess_load(arm: Arm) -> Finding:
     """Returns the finding on whether the core's packets a round are near their prediction, pooled
     and at every size (intersection-union)."""
-    expected = _predicted_load.core_by_size(arm, target_laws.NESTED)
+    expected = _predicted_load.predict_core_load_by_size(arm, target_laws.NESTED)
     blocks = _predicted_load.list_blocks(arm, expected)
     if _size_series.is_registered_series(arm):
         blocks += _size_series.list_size_blocks(arm, rules.LEAST_SPAN)
@@ -310,7 +317,7 @@ def assess_load(arm: Arm) -> Finding:
         p_refute=min(1.0, len(tests) * min(load.p_outside(*within) for load, within in tests)),
         further_test="within 20% of the prediction at every size",
         notes=tuple(notes),
-        details=rules.by_size(loads),
+        details=rules.tabulate_by_size(loads),
     )
 
 
@@ -363,7 +370,7 @@ def _assess_spreading_from_counters(arm: Arm, counted: Arm | None, own_load: flo
     if counted is None or counted.sizes != arm.sizes:
         return CLAIM.finding(SPREADING, arm, skipped="the core's load is missing at some size")
     loads = {n: counted.core_load(n) for n in arm.sizes}
-    predicted = _predicted_load.core_by_size(arm, target_laws.NESTED)
+    predicted = _predicted_load.predict_core_load_by_size(arm, target_laws.NESTED)
     has_fan_out = arm.meets(_predicted_load.HAS_FAN_OUT)
     return _compare_with_saturation(
         arm, loads, {n: own_load or predicted[n] * has_fan_out for n in loads}

@@ -27,7 +27,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory import k_ary_tree
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import selection
-from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts._size_series import list_size_blocks
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
@@ -123,7 +123,10 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     protocol = stand_in.get(PROTOCOL, PROTOCOL)
     findings = CLAIM.each(
-        selection.arms([_tabulate_tree_runs(t, i) for i, t in enumerate(tables)], protocol), assess
+        selection.group_into_arms(
+            [_tabulate_tree_runs(t, i) for i, t in enumerate(tables)], protocol
+        ),
+        assess,
     )
     because = f"no stream of {protocol} as a K-ary tree in which a node is killed"
     return findings or CLAIM.not_run(*RUNS, because=because)
@@ -132,7 +135,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 def _tabulate_tree_runs(tables: RunTables, place: int) -> pd.DataFrame:
     runs = selection.arm_rows(metrics.per_run(tables), tables, place)
     runs = runs[runs["kind"] == "stream"]
-    return runs.merge(cut_off_nodes.trees(tables), on="run")
+    return runs.merge(cut_off_nodes.tabulate_tree_cuts(tables), on="run")
 
 
 def assess(arm: Arm) -> list[Finding]:
@@ -143,7 +146,7 @@ def assess(arm: Arm) -> list[Finding]:
         blocks += ("nothing was sent between the kill and the first repair of the tree",)
     if blocks:
         return [CLAIM.finding(part, arm, blocks=blocks) for part in RUNS]
-    hops = rows["most_hops"] - [k_ary_tree.bound(n, k) for n in rows["nodes"]]
+    hops = rows["most_hops"] - [k_ary_tree.depth_bound(n, k) for n in rows["nodes"]]
     return [
         _assess_worst_run(arm, DEPTH_RUNS, hops, "hops beyond ceil(log_K N)", "most_hops"),
         _assess_worst_run(
@@ -159,12 +162,14 @@ def _assess_worst_run(
     measured = Estimate(float(excess.max()), 0.0)
     sizes = arm.healthy.groupby("nodes")[column].max()
     worst = {n: Estimate(float(most), 0.0) for n, most in sizes.items()}
-    bound = partial(k_ary_tree.bound, arity=int(arm.options["k"]))
+    bound = partial(k_ary_tree.depth_bound, arity=int(arm.options["k"]))
     below = arm.healthy.groupby("nodes")["below"].max()
     name = f"repair = {arm.options.get('repair')}"
     curves = {
-        DEPTH_RUNS: curve("most hops of a copy", worst, "bound: ceil(log_K N)", bound, name=name),
-        CUT_RUNS: curve(
+        DEPTH_RUNS: make_curve(
+            "most hops of a copy", worst, "bound: ceil(log_K N)", bound, name=name
+        ),
+        CUT_RUNS: make_curve(
             "hosts cut off", worst, "predicted: the subtree", lambda n: below[n], name=name
         ),
     }
@@ -211,7 +216,7 @@ def _simulate_multicast(nodes: int, k: int, dead: Sequence[int] = ()) -> _Spread
 
 def model(engines: ModelSampler) -> list[Finding]:
     trees = {(n, k): _simulate_multicast(n, k) for k in ARITIES for n in SIZES}
-    deep = sum(tree.depth > k_ary_tree.bound(n, k) for (n, k), tree in trees.items())
+    deep = sum(tree.depth > k_ary_tree.depth_bound(n, k) for (n, k), tree in trees.items())
     broad = sum(tree.most_copies > k for (_, k), tree in trees.items())
     shares = [
         _simulate_multicast(size, k, dead=[1]).missed * k / (size - 1)

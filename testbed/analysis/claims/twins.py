@@ -38,7 +38,7 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import rules
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.selection import LEAST_RUNS, Arm, dissemination
+from testbed.analysis.verdicts.selection import LEAST_RUNS, Arm, select_dissemination_arms
 from testbed.analysis.verdicts.verdict import ALPHA, Finding, Verdict
 from testbed.records.tables import RunTables
 
@@ -210,7 +210,9 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
 def _judge_distributions(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     pairs = {
-        protocol: pairs_of(dissemination(tables, stand_in.get(protocol, protocol)))
+        protocol: pair_with_twins(
+            select_dissemination_arms(tables, stand_in.get(protocol, protocol))
+        )
         for protocol, _ in _COMPARED
     }
     cells = {
@@ -228,12 +230,12 @@ def _judge_distributions(tables: Sequence[RunTables], stand_in: Mapping[str, str
         for (protocol, name), statistic in _COMPARED.items()
     ]
     return findings + [
-        _assess_replays(part, dissemination(tables, stand_in.get(protocol, protocol)))
+        _assess_replays(part, select_dissemination_arms(tables, stand_in.get(protocol, protocol)))
         for protocol, part in _REPLAY_PARTS.items()
     ]
 
 
-def pairs_of(arms: Sequence[Arm]) -> list[tuple[Arm, Arm]]:
+def pair_with_twins(arms: Sequence[Arm]) -> list[tuple[Arm, Arm]]:
     """Each arm on hosts, with its simulated twin."""
     twins = [arm for arm in arms if arm.conditions["evidence"] == SIMULATED]
     return [
@@ -264,16 +266,16 @@ def _compare_cells(statistic: Statistic, pairs: Sequence[tuple[Arm, Arm]]) -> li
                         emulated=float(mine.mean()),
                         simulated=float(other.mean()),
                         ratio=estimates.ratio(estimates.mean(mine), estimates.mean(other)),
-                        p=same(mine, other, statistic.power),
+                        p=compare_stretched_distributions(mine, other, statistic.power),
                     )
                 )
     return found
 
 
-def same(mine: Floats, other: Floats, power: int = 1) -> float:
+def compare_stretched_distributions(mine: Floats, other: Floats, power: int = 1) -> float:
     """Returns the p-value of the hypothesis that two samples have one distribution, apart from a
     stretch of the time. It is the largest one over all of `STRETCH`."""
-    return max(estimates.same_distribution(mine, other * (1 + s) ** power) for s in STRETCH)
+    return max(estimates.compare_distributions(mine, other * (1 + s) ** power) for s in STRETCH)
 
 
 def _keep_finite(values: Floats) -> Floats:

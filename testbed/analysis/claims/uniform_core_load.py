@@ -23,7 +23,7 @@ from testbed.analysis.theory.target_laws import UNIFORM
 from testbed.analysis.theory.uniform_crossings import uniform_exponent
 from testbed.analysis.verdicts import _predicted_load, _size_series, rules, target_check
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.selection import Arm, saturated
+from testbed.analysis.verdicts.selection import Arm, select_saturated_arms
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
 
@@ -70,7 +70,7 @@ CLAIM = Claim(
             "that at the small sizes",
             plot="core_load",
         ),
-        target_check.CHECK: target_check.part(push=target_check.UNIFORM),
+        target_check.CHECK: target_check.make_check_part(push=target_check.UNIFORM),
     },
     refuted_if="form: the interval of the exponent lies outside 0.9..1.1; constant: the interval "
     "of the ratio to the formula, pooled over the sizes or at one size, lies outside 0.97..1.03",
@@ -96,7 +96,9 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    arms = _size_series.join_size_series(saturated(tables, stand_in.get(PROTOCOL, PROTOCOL)))
+    arms = _size_series.join_size_series(
+        select_saturated_arms(tables, stand_in.get(PROTOCOL, PROTOCOL))
+    )
     findings = CLAIM.each(arms, assess)
     return findings or CLAIM.not_run(FORM, CONSTANT, because="no saturated run of push")
 
@@ -104,7 +106,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 def assess(arm: Arm) -> list[Finding]:
     """Returns the findings on the growth of an arm's core load, and on its ratio to the
     prediction."""
-    formula = _predicted_load.core_by_size(arm, UNIFORM)
+    formula = _predicted_load.predict_core_load_by_size(arm, UNIFORM)
     if blocks := _predicted_load.list_blocks(arm, formula):
         return [CLAIM.finding(part, arm, blocks=blocks) for part in (FORM, CONSTANT)]
     growth = _predicted_load.measured_growth(arm)
@@ -125,7 +127,7 @@ def assess(arm: Arm) -> list[Finding]:
         },
         unit=f"packets per round over {_describe_formula(arm)}",
         notes=(", ".join(each),),
-        details=rules.by_size(growth.means),
+        details=rules.tabulate_by_size(growth.means),
     )
     return [form, constant]
 
@@ -157,14 +159,14 @@ def _assess_growth(arm: Arm, growth: Growth) -> Finding:
         unit=unit,
         doubts=(_predicted_load.NOT_LINEAR,) if misfit else (),
         notes=(", ".join(f"N={n}: {load.value:.1f}" for n, load in growth.means.items()),),
-        details=rules.by_size(growth.means),
+        details=rules.tabulate_by_size(growth.means),
     )
 
 
 def _describe_formula(arm: Arm) -> str:
     if not arm.meets(*_predicted_load.LECTURES_NETWORK):
         return "the prediction from routes and losses"
-    lossy = any(reaching_core(arm, nodes) < 1 for nodes in arm.sizes)
+    lossy = any(share_reaching_core(arm, nodes) < 1 for nodes in arm.sizes)
     return f"b N^2 / (2 (N-1)){', less the loss before the core' if lossy else ''}"
 
 
@@ -174,10 +176,10 @@ def load(arm: Arm, nodes: int) -> Estimate:
 
 
 def expected_load(arm: Arm, nodes: int) -> float:
-    return _predicted_load.core_by_size(arm, UNIFORM)[nodes]
+    return _predicted_load.predict_core_load_by_size(arm, UNIFORM)[nodes]
 
 
-def reaching_core(arm: Arm, nodes: int) -> float:
+def share_reaching_core(arm: Arm, nodes: int) -> float:
     """Returns the share of the packets between the two subnets that is not lost before the core.
     Both subnets send equally many."""
     return fmean(arm.cell(nodes).reaching_core) if arm.cells else 1.0

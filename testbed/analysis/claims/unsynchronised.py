@@ -17,10 +17,10 @@ from testbed.analysis.stats.estimates import Interval
 from testbed.analysis.theory.coupon_collector import mean_sends
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, target_check
-from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts._predicted_load import HAS_FAN_OUT
 from testbed.analysis.verdicts.claim import Claim, Part
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.analysis.verdicts.verdict import Curve, Finding
 from testbed.records.tables import RunTables
 
@@ -72,7 +72,7 @@ CLAIM = Claim(
             reason="messages until the last infection, over (N-1) H_(N-1), the coupon "
             "collector's count, which does not depend on the timing",
         ),
-        target_check.CHECK: target_check.part(push=target_check.UNIFORM),
+        target_check.CHECK: target_check.make_check_part(push=target_check.UNIFORM),
     },
     refuted_if="form: as for C1; other parts: the interval of the ratio lies outside its margin",
     evidence=("emulated", "simulated"),
@@ -108,7 +108,9 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
-    findings = CLAIM.each(dissemination(tables, stand_in.get(PROTOCOL, PROTOCOL)), assess)
+    findings = CLAIM.each(
+        select_dissemination_arms(tables, stand_in.get(PROTOCOL, PROTOCOL)), assess
+    )
     because = "no runs of push in free timing that spread for ever"
     return findings or CLAIM.not_run(FORM, PERIODS, MESSAGES, because=because)
 
@@ -124,7 +126,9 @@ def assess(arm: Arm) -> list[Finding]:
         if n <= LARGEST
     }
     sends = {
-        f"N={n}": rules.mean_of(arm, "sends_to_last_infection", n).scaled(1 / mean_sends(n))
+        f"N={n}": rules.estimate_column_mean(arm, "sends_to_last_infection", n).scaled(
+            1 / mean_sends(n)
+        )
         for n in arm.sizes
     }
     shown = {
@@ -132,7 +136,7 @@ def assess(arm: Arm) -> list[Finding]:
         MESSAGES: ("messages to the last infection, over (N-1) H_(N-1)", sends),
     }
     return [
-        CLAIM.finding(FORM, arm, **rules.log_growth(arm).report(predicted[FORM])),
+        CLAIM.finding(FORM, arm, **rules.assess_log_growth(arm).report(predicted[FORM])),
         *(
             CLAIM.compared(
                 part,
@@ -153,6 +157,8 @@ def _make_time_curves(arm: Arm) -> tuple[Curve, ...]:
 
     y, times = rules.ROUNDS_BY_SIZE, {n: rules.mean_time(arm, n) for n in arm.sizes if n <= LARGEST}
     return (
-        curve(y, times, "predicted", make_predictor("free"), name="unsynchronised"),
-        curve(y, dict.fromkeys(times), "predicted for synchronous rounds", make_predictor("sync")),
+        make_curve(y, times, "predicted", make_predictor("free"), name="unsynchronised"),
+        make_curve(
+            y, dict.fromkeys(times), "predicted for synchronous rounds", make_predictor("sync")
+        ),
     )

@@ -90,14 +90,18 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     findings = [
         finding
         for name in (inn, asking)
-        for finding in proportions.findings(
-            *(CLAIM, COMPLETE, [arm for arm in proportions.arms(tables, name) if len(arm.healthy)]),
+        for finding in proportions.assess_share(
+            *(
+                CLAIM,
+                COMPLETE,
+                [arm for arm in proportions.select_arms(tables, name) if len(arm.healthy)],
+            ),
             _is_fully_delivered,
             predicted=1.0,
             unit="share of the runs in which all articles arrive everywhere",
         )
     ]
-    pairs = product(loads(tables, asking), loads(tables, blind))
+    pairs = product(select_load_arms(tables, asking), select_load_arms(tables, blind))
     for one, other in (pair for pair in pairs if pair[0].matches(pair[1])):
         sizes = [nodes for nodes in one.sizes if nodes > 2 and nodes in other.sizes]
         ratios = {
@@ -115,13 +119,13 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return [*findings, *CLAIM.not_run(*missing, because=because)]
 
 
-def loads(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+def select_load_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     """Returns the arms of a program, with a row for each count of the core router."""
     frames = [
         selection.arm_rows(metrics.per_batch(t), t, i)
         for i, t in selection.tables_with_protocol(tables, protocol)
     ]
-    return selection.arms([f[f[LOAD].notna()] for f in frames if LOAD in f], protocol)
+    return selection.group_into_arms([f[f[LOAD].notna()] for f in frames if LOAD in f], protocol)
 
 
 def _is_fully_delivered(runs: pd.DataFrame) -> pd.Series[bool]:

@@ -45,6 +45,6 @@ def router_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
 
 def _sum_router_loads(tables: RunTables, name: str) -> pd.Series[float]:
     values = np.full(len(tables.batches), np.nan)
-    for load in loads.by_cell(tables, "router"):
+    for load in loads.read_cell_loads(tables, "router"):
         values[load.batches] = MEASURES[name](load).sum(axis=1)
     return pd.Series(values, tables.batches.index)

@@ -74,4 +74,6 @@ def between_groups_mbit_per_second(tables: RunTables) -> pd.Series[float]:
 )
 def between_groups_bytes_per_second(tables: RunTables) -> pd.Series[float]:
     """Bytes that leave their top-level group in a second of a stream, with their IP headers."""
-    return (between_groups_mbit_per_second.compute(tables) / 8e-6).where(streams.of_streams(tables))
+    return (between_groups_mbit_per_second.compute(tables) / 8e-6).where(
+        streams.is_stream_batch(tables)
+    )

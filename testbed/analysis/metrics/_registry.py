@@ -87,7 +87,7 @@ def per_batch(tables: RunTables) -> pd.DataFrame:
 
 def _add_metric_columns(tables: RunTables, frame: pd.DataFrame, level: str) -> pd.DataFrame:
     """Returns the frame with a column for each metric of its `level`, "run" or "batch"."""
-    columns = _computed.result(
+    columns = _computed.memoize_result(
         tables, f"metrics of {level}", lambda: _compute_metrics(tables, frame, level)
     )
     # In one block: 65 single columns would make each selection of rows slow.
@@ -99,7 +99,11 @@ def _compute_metrics(tables: RunTables, frame: pd.DataFrame, level: str) -> dict
     and a warning names it."""
     columns: dict[str, Any] = {}
     meets_needs = cache(lambda needs: len(frame) > 0 and needs(tables))
-    is_program = program_runs.runs(tables) if level == "run" else program_runs.batches(tables)
+    is_program = (
+        program_runs.is_program_run(tables)
+        if level == "run"
+        else program_runs.is_program_batch(tables)
+    )
     has_programs = is_program.any()
     run_numbers = pd.Index(frame["run"]) if level == "run" else None
     for name, metric in _METRICS.items():

@@ -26,7 +26,13 @@ from testbed.analysis.queries import (
     streams,
 )
 from testbed.analysis.queries._link_use import IP_AND_UDP_BYTES
-from testbed.analysis.queries.by_run import count_per_run, events_of, of_run, pair, recorded
+from testbed.analysis.queries.by_run import (
+    count_per_run,
+    get_run_column,
+    has_recorded_events,
+    pack_run_and_host,
+    select_event_columns,
+)
 from testbed.experiment.programs.note_names import SENT_BYTES
 from testbed.records.tables import RunTables
 
@@ -110,7 +116,9 @@ def rounds_to_reach(tables: RunTables) -> pd.Series[float]:
     seconds = _arrivals.compute_seconds_to_reach(
         tables, _read_percent_of_hosts("rounds_to_reach", tables)
     )
-    return program_runs.in_periods(tables, (seconds / of_run(tables, "round_s")).round(6))
+    return program_runs.mask_runs_without_period(
+        tables, (seconds / get_run_column(tables, "round_s")).round(6)
+    )
 
 
 @metric(unit="seconds", needs=_arrivals.has_sources, head="mean ms to arrival", shown_as="ms")
@@ -164,20 +172,24 @@ def sent_bytes_per_second(tables: RunTables) -> pd.Series[float]:
 
     Lost packets count, but no backlog. For a program, the host's interface counts all packets.
     """
-    counted = notes.mean(tables, SENT_BYTES) * of_run(tables, "nodes")
+    counted = notes.average_notes(tables, SENT_BYTES) * get_run_column(tables, "nodes")
     traced = _tcp_counts.count_link_bytes(tables, _tcp_notes.SENT, _count_carried_bytes(tables))
-    total = counted.where(program_runs.runs(tables), traced.where(recorded(tables)))
+    total = counted.where(
+        program_runs.is_program_run(tables), traced.where(has_recorded_events(tables))
+    )
     return (total / membership.sum_host_seconds(tables)["all"]).where(
-        of_run(tables, "kind") == "stream"
+        get_run_column(tables, "kind") == "stream"
     )
 
 
 def _count_carried_bytes(tables: RunTables) -> pd.Series[float]:
-    return _sum_event_bytes(tables, "send") - outcomes.by_run(tables)["backlog_bytes"].fillna(0)
+    return _sum_event_bytes(tables, "send") - outcomes.tabulate_outcomes(tables)[
+        "backlog_bytes"
+    ].fillna(0)
 
 
 def _sum_event_bytes(tables: RunTables, event: str) -> pd.Series[float]:
-    run, time_ns, size = events_of(tables, event, "run", "time_ns", "bytes")
+    run, time_ns, size = select_event_columns(tables, event, "run", "time_ns", "bytes")
     size = size + IP_AND_UDP_BYTES * _arrivals.count_packets(size)
     return count_per_run(tables, run[time_ns >= 0], size[time_ns >= 0])
 
@@ -186,8 +198,8 @@ def _average_per_node_and_multicast(
     tables: RunTables, direction: str, datagrams: pd.Series[float]
 ) -> pd.Series[float]:
     total = _tcp_counts.count_link_bytes(tables, direction, datagrams)
-    each = total / of_run(tables, "nodes") / _arrivals.count_multicasts(tables)
-    return each.where(recorded(tables))
+    each = total / get_run_column(tables, "nodes") / _arrivals.count_multicasts(tables)
+    return each.where(has_recorded_events(tables))
 
 
 @metric(
@@ -204,14 +216,14 @@ def duplicate_share(tables: RunTables) -> pd.Series[float]:
 
     A flood over a mesh of degree D has about (D - 2) / (D - 1).
     """
-    run, kind = events_of(tables, "duplicate", "run", "type")
+    run, kind = select_event_columns(tables, "duplicate", "run", "type")
     spare = count_per_run(tables, run[streams.carry_data(tables, kind)])
     if notes.has_notes(tables):  # of datagrams with several multicasts
-        spare += notes.total(tables, DUPLICATES)
+        spare += notes.sum_notes(tables, DUPLICATES)
     got = tables.deliveries
     useful = count_per_run(tables, got["run"].to_numpy()[got["host"] != got["origin"]])
     return (spare / (spare + useful)).where(
-        recorded(tables) & _arrivals.count_multicasts(tables).notna()
+        has_recorded_events(tables) & _arrivals.count_multicasts(tables).notna()
     )
 
 
@@ -222,11 +234,13 @@ def forwarded_at_once(tables: RunTables) -> pd.Series[float]:
     Nodes that send no data do not count. Above a half, the protocol does not wait for rounds, and
     tables and headlines give its times in milliseconds.
     """
-    run, host, time_ns, kind = events_of(tables, "send", "run", "host", "time_ns", "type")
+    run, host, time_ns, kind = select_event_columns(
+        tables, "send", "run", "host", "time_ns", "type"
+    )
     data = streams.carry_data(tables, kind) & (time_ns >= 0)
     got = tables.deliveries
-    sent_ns = pd.Series(time_ns[data]).groupby(pair(run[data], host[data])).min()
-    got_ns = got["time_ns"].groupby(pair(got["run"], got["host"])).min()
+    sent_ns = pd.Series(time_ns[data]).groupby(pack_run_and_host(run[data], host[data])).min()
+    got_ns = got["time_ns"].groupby(pack_run_and_host(got["run"], got["host"])).min()
     runs = sent_ns.index.to_numpy() >> 32
     at_once = count_per_run(tables, runs, sent_ns == got_ns.reindex(sent_ns.index))
     return (at_once / count_per_run(tables, runs)).where(_arrivals.count_multicasts(tables).notna())

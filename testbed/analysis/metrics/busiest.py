@@ -72,6 +72,6 @@ def _list_busiest_loads(
     tables: RunTables, kind: loads.Kind, column: str = "rates"
 ) -> pd.Series[float]:
     values = np.full(len(tables.batches), np.nan)
-    for rates in loads.busiest(tables, kind)[column]:
+    for rates in loads.find_busiest(tables, kind)[column]:
         values[[*rates]] = [*rates.values()]
     return pd.Series(values, tables.batches.index)

@@ -24,9 +24,9 @@ from testbed.analysis.queries import (
     spread,
     streams,
 )
-from testbed.analysis.queries.by_run import of_run
-from testbed.analysis.queries.program_runs import idle
-from testbed.analysis.queries.spread import last_infection_ns, periods_to
+from testbed.analysis.queries.by_run import get_run_column
+from testbed.analysis.queries.program_runs import is_idle_batch
+from testbed.analysis.queries.spread import compute_rounds_to_reach, find_last_infection_ns
 from testbed.records.tables import RunTables
 
 
@@ -53,7 +53,11 @@ def _divide_by_rounds(tables: RunTables, column: str) -> pd.Series[float]:
         batches["rounds"] * batches["runs"], _single_runs.compute_min_rounds(tables)
     )
     rates: pd.Series[float] = batches[column] / rounds
-    return rates.where(~streams.of_streams(tables) & ~idle(tables) & outcomes.measured(tables))
+    return rates.where(
+        ~streams.is_stream_batch(tables)
+        & ~is_idle_batch(tables)
+        & outcomes.is_in_rate_window(tables)
+    )
 
 
 @metric(unit="bytes per period and multicast", of="batch")
@@ -105,7 +109,7 @@ def core_peak_mbit_per_second(tables: RunTables) -> pd.Series[float]:
     A run's last round counts as a whole one, so a run of only a round or two can have a higher
     mean. Missing without a core, over TCP, and for protocols that send to groups.
     """
-    return 8e-6 * _core_counts.compute_peak_bytes(tables) / of_run(tables, "round_s")
+    return 8e-6 * _core_counts.compute_peak_bytes(tables) / get_run_column(tables, "round_s")
 
 
 @metric(
@@ -121,7 +125,7 @@ def idle_core_packets_per_round(tables: RunTables) -> pd.Series[float]:
     Programs talk to each other all the time. Missing for protocols, which are silent then.
     """
     packets: pd.Series[float] = tables.batches["core_packets"] / tables.batches["rounds"]
-    return packets.where(idle(tables))
+    return packets.where(is_idle_batch(tables))
 
 
 @metric(
@@ -141,14 +145,16 @@ def added_core_packets(tables: RunTables) -> pd.Series[float]:
     measurable beside the idle traffic, and for streams and saturated runs.
     """
     batches = tables.batches
-    packets = np.where(program_runs.batches(tables), np.nan, batches["core_packets"].astype(float))
+    packets = np.where(
+        program_runs.is_program_batch(tables), np.nan, batches["core_packets"].astype(float)
+    )
     for cell_load in _added_load.measure_at_core(tables).values():
         packets[cell_load.rows] = cell_load.packets[:, 0]
     added: pd.Series[float] = pd.Series(packets, batches.index) / batches["runs"]
     is_dissemination = batches["cell"].isin(
         tables.runs["cell"][tables.runs["kind"] == "dissemination"]
     )
-    return added.where(is_dissemination & outcomes.with_multicasts(tables))
+    return added.where(is_dissemination & outcomes.has_multicasts_by_batch(tables))
 
 
 @metric(
@@ -165,7 +171,9 @@ def core_packets_per_message(tables: RunTables) -> pd.Series[float]:
     The sum of `core_data_per_message` and `core_control_per_message`.
     """
     cells = tables.runs.drop_duplicates("cell").set_index("cell")
-    planned = tables.batches["cell"].map(streams.should_send(cells)) * tables.batches["runs"]
+    planned = (
+        tables.batches["cell"].map(streams.count_planned_multicasts(cells)) * tables.batches["runs"]
+    )
     counted = core_packets_per_multicast.compute(tables).notna()
     return (tables.batches["core_packets"] / planned).where(counted)
 
@@ -188,9 +196,11 @@ def core_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
     """
     if not streams.has_streams(tables):
         return pd.Series(np.nan, index=tables.batches.index)
-    multicasts = outcomes.multicasts_by_batch(tables)
+    multicasts = outcomes.count_multicasts_by_batch(tables)
     packets: pd.Series[float] = tables.batches["core_packets"] / multicasts
-    return packets.where(streams.of_streams(tables) & ~idle(tables) & (multicasts > 0))
+    return packets.where(
+        streams.is_stream_batch(tables) & ~is_idle_batch(tables) & (multicasts > 0)
+    )
 
 
 @metric(
@@ -210,8 +220,12 @@ def core_bytes_per_message(tables: RunTables) -> pd.Series[float]:
     if "core_bytes" not in batches:
         return pd.Series(np.nan, index=batches.index)
     cells = tables.runs.drop_duplicates("cell").set_index("cell")
-    sent = batches["cell"].map(streams.should_send(cells)) * batches["runs"]
-    counted = streams.of_streams(tables) & ~idle(tables) & outcomes.with_multicasts(tables)
+    sent = batches["cell"].map(streams.count_planned_multicasts(cells)) * batches["runs"]
+    counted = (
+        streams.is_stream_batch(tables)
+        & ~is_idle_batch(tables)
+        & outcomes.has_multicasts_by_batch(tables)
+    )
     return (batches["core_bytes"] / sent).where(counted)
 
 
@@ -234,7 +248,7 @@ def core_bytes_per_node(tables: RunTables) -> pd.Series[float]:
     cells = tables.runs.drop_duplicates("cell").set_index("cell")
     seconds = batches["rounds"] * batches["runs"] * batches["cell"].map(cells["round_s"])
     rates: pd.Series[float] = batches["core_bytes"] / seconds / batches["cell"].map(cells["nodes"])
-    return rates.where(streams.of_streams(tables) & ~idle(tables) & (seconds > 0))
+    return rates.where(streams.is_stream_batch(tables) & ~is_idle_batch(tables) & (seconds > 0))
 
 
 @metric(
@@ -259,7 +273,9 @@ def core_data_per_message(tables: RunTables) -> pd.Series[float]:
     The counters are read in the silence before and after the stream. Multicasts that a source
     failed to send also count. Missing for a batch that is not a stream.
     """
-    return streams.core_per_message(tables, data=True).where(outcomes.with_multicasts(tables))
+    return streams.count_core_per_multicast(tables, data=True).where(
+        outcomes.has_multicasts_by_batch(tables)
+    )
 
 
 @metric(unit="packets per multicast", of="batch", traced=True, needs=streams.has_streams, cost=True)
@@ -268,7 +284,9 @@ def core_control_per_message(tables: RunTables) -> pd.Series[float]:
 
     Counted like `core_data_per_message`.
     """
-    return streams.core_per_message(tables, data=False).where(outcomes.with_multicasts(tables))
+    return streams.count_core_per_multicast(tables, data=False).where(
+        outcomes.has_multicasts_by_batch(tables)
+    )
 
 
 @metric(
@@ -288,21 +306,21 @@ def core_crossings_per_round(tables: RunTables) -> pd.Series[float]:
     subnets were not recorded, and in a network with cycles or without a core. A run that is shorter
     than a round counts as one round.
     """
-    last = last_infection_ns(tables)
+    last = find_last_infection_ns(tables)
     if tables.hosts.empty:
         return last * np.nan
     counts = _core_counts.count_crossings(tables)["to_last"]
-    periods = periods_to(tables, 1.0)
+    periods = compute_rounds_to_reach(tables, 1.0)
     periods = periods.clip(lower=1.0).where(periods > 0)
     rates: pd.Series[float] = counts.where(np.isfinite(last)) / periods
     cells = tables.manifest.get("experiment", {}).get("cells", ())
     meshes = [cell["index"] for cell in cells if not _has_single_core(cell)]
-    has_no_rates = outcomes.by_run(tables)["window_rounds"] == 0
-    return rates.mask(has_no_rates | of_run(tables, "cell").isin(meshes))
+    has_no_rates = outcomes.tabulate_outcomes(tables)["window_rounds"] == 0
+    return rates.mask(has_no_rates | get_run_column(tables, "cell").isin(meshes))
 
 
 def _has_single_core(cell: Mapping[str, Any]) -> bool:
     if cell.get("topology", "two_subnets") == "two_subnets":  # most cells: no need to build them
         return True
-    graph = networks.graph(cell)
+    graph = networks.rebuild_graph(cell)
     return bool(graph.cores) and graph.follows_tree

@@ -18,12 +18,12 @@ from agents.parts.retention import round_limit
 from testbed.analysis.metrics import metric
 from testbed.analysis.queries import _arrivals, _costs, notes, program_runs, streams
 from testbed.analysis.queries.by_run import (
-    by_row,
     count_per_run,
-    events_of,
+    get_run_column,
+    has_recorded_events,
+    look_up_runs,
     max_per_host,
-    of_run,
-    recorded,
+    select_event_columns,
 )
 from testbed.records.tables import RunTables
 
@@ -43,7 +43,7 @@ def traffic(tables: RunTables) -> pd.Series[float]:
 
     Messages sent while a protocol warms up do not count. Missing if no event was recorded.
     """
-    run, time_ns = events_of(tables, "send", "run", "time_ns")
+    run, time_ns = select_event_columns(tables, "send", "run", "time_ns")
     return _count_per_node(tables, run[time_ns >= 0])
 
 
@@ -60,9 +60,9 @@ def traffic_to_last(tables: RunTables) -> pd.Series[float]:
 
     It compares a protocol that stops by itself with one that does not.
     """
-    run, time_ns = events_of(tables, "send", "run", "time_ns")
+    run, time_ns = select_event_columns(tables, "send", "run", "time_ns")
     last_ns = _costs.find_last_delivery_ns(tables)
-    sent = _count_per_node(tables, run[(time_ns >= 0) & (time_ns <= by_row(last_ns, run))])
+    sent = _count_per_node(tables, run[(time_ns >= 0) & (time_ns <= look_up_runs(last_ns, run))])
     return sent.where(last_ns.notna())
 
 
@@ -78,7 +78,7 @@ def updates(tables: RunTables) -> pd.Series[float]:
 
     This is m of [Demers et al. 1987, 1.4]. Missing if no event was recorded.
     """
-    run, time_ns, kind = events_of(tables, "send", "run", "time_ns", "type")
+    run, time_ns, kind = select_event_columns(tables, "send", "run", "time_ns", "type")
     data = _count_per_node(tables, run[(time_ns >= 0) & streams.carry_data(tables, kind)])
     return data if "data_types" in tables.manifest else data * float("nan")
 
@@ -89,8 +89,10 @@ def most_sends(tables: RunTables) -> pd.Series[float]:
 
     Missing if no event was recorded.
     """
-    run, time_ns, host = events_of(tables, "send", "run", "time_ns", "host")
-    return max_per_host(tables, run[time_ns >= 0], host[time_ns >= 0]).where(recorded(tables))
+    run, time_ns, host = select_event_columns(tables, "send", "run", "time_ns", "host")
+    return max_per_host(tables, run[time_ns >= 0], host[time_ns >= 0]).where(
+        has_recorded_events(tables)
+    )
 
 
 @metric(unit="messages", traced=True, kind="peak")
@@ -100,22 +102,24 @@ def most_early_sends(tables: RunTables) -> pd.Series[float]:
     That is the lecture's c ln n with c = 1. Missing if no event was recorded.
     """
     rounds = [round_limit(1.0, nodes) for nodes in tables.runs["nodes"]]
-    until_ns = of_run(tables, "round_s") * rounds * 1e9
-    run, time_ns, host = events_of(tables, "send", "run", "time_ns", "host")
-    early = (time_ns >= 0) & (time_ns <= by_row(until_ns, run))
-    return max_per_host(tables, run[early], host[early]).where(recorded(tables))
+    until_ns = get_run_column(tables, "round_s") * rounds * 1e9
+    run, time_ns, host = select_event_columns(tables, "send", "run", "time_ns", "host")
+    early = (time_ns >= 0) & (time_ns <= look_up_runs(until_ns, run))
+    return max_per_host(tables, run[early], host[early]).where(has_recorded_events(tables))
 
 
 def _count_per_node(tables: RunTables, run: NDArray[Any]) -> pd.Series[float]:
     """Returns the mean number of sends of a node in each run. `run` has the run number of each
     send."""
-    return (count_per_run(tables, run) / of_run(tables, "nodes")).where(recorded(tables))
+    return (count_per_run(tables, run) / get_run_column(tables, "nodes")).where(
+        has_recorded_events(tables)
+    )
 
 
 @metric(unit="bytes", traced=True)
 def data_bytes(tables: RunTables) -> pd.Series[float]:
     """Mean size of a message with data, with the IP and UDP headers of all its packets."""
-    run, size, kind = events_of(tables, "send", "run", "bytes", "type")
+    run, size, kind = select_event_columns(tables, "send", "run", "bytes", "type")
     data = streams.carry_data(tables, kind)
     total = count_per_run(
         tables, run[data], size[data] + HEADERS * _arrivals.count_packets(size[data])
@@ -132,7 +136,7 @@ def data_bytes(tables: RunTables) -> pd.Series[float]:
 )
 def data_per_message(tables: RunTables) -> pd.Series[float]:
     """Datagrams with data that all nodes together send, repairs included."""
-    return streams.per_message(tables, "send", data=True)
+    return streams.count_per_multicast(tables, "send", data=True)
 
 
 @metric(
@@ -144,7 +148,7 @@ def data_per_message(tables: RunTables) -> pd.Series[float]:
 )
 def control_per_message(tables: RunTables) -> pd.Series[float]:
     """Datagrams without data that all nodes together send."""
-    return streams.per_message(tables, "send", data=False)
+    return streams.count_per_multicast(tables, "send", data=False)
 
 
 @metric(
@@ -157,13 +161,13 @@ def control_per_message(tables: RunTables) -> pd.Series[float]:
 )
 def source_data_per_message(tables: RunTables) -> pd.Series[float]:
     """Datagrams with data that the sources send."""
-    return streams.per_message(tables, "send", data=True, by_sources=True)
+    return streams.count_per_multicast(tables, "send", data=True, by_sources=True)
 
 
 @metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams, cost=True)
 def source_control_per_message(tables: RunTables) -> pd.Series[float]:
     """Datagrams without data that the sources send."""
-    return streams.per_message(tables, "send", data=False, by_sources=True)
+    return streams.count_per_multicast(tables, "send", data=False, by_sources=True)
 
 
 @metric(
@@ -179,7 +183,7 @@ def source_heard_control_per_message(tables: RunTables) -> pd.Series[float]:
 
     It grows with the group if every member acknowledges to the sender: ACK implosion.
     """
-    return streams.control_heard(tables, by_sources=True)
+    return streams.count_control_received(tables, by_sources=True)
 
 
 @metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams, cost=True)
@@ -189,7 +193,7 @@ def control_heard_per_member(tables: RunTables) -> pd.Series[float]:
     A datagram for a group costs its sender one datagram, and every member one as well [Birman et
     al., TOCS 17(2), 1999, of SRM]. Missing also if every node multicasts.
     """
-    return streams.control_heard_per_member(tables)
+    return streams.count_control_per_member(tables)
 
 
 @metric(
@@ -205,7 +209,7 @@ def duplicates_per_message(tables: RunTables) -> pd.Series[float]:
     several multicasts, the protocol notes how many it knew (`agents.parts.buffer`). Missing for a
     program, unless it reports a delivery twice.
     """
-    sent = streams.multicasts(tables).groupby("run").size()
-    bundled = (notes.total(tables, DUPLICATES) / sent).reindex(tables.runs["run"]).fillna(0.0)
-    duplicates = streams.per_message(tables, "duplicate", data=True) + bundled
-    return duplicates.where((duplicates > 0) | ~program_runs.runs(tables))
+    sent = streams.tabulate_multicasts(tables).groupby("run").size()
+    bundled = (notes.sum_notes(tables, DUPLICATES) / sent).reindex(tables.runs["run"]).fillna(0.0)
+    duplicates = streams.count_per_multicast(tables, "duplicate", data=True) + bundled
+    return duplicates.where((duplicates > 0) | ~program_runs.is_program_run(tables))

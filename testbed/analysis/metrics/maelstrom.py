@@ -18,9 +18,9 @@ import pandas as pd
 
 from testbed.analysis.metrics import metric
 from testbed.analysis.queries import cell_conditions, notes, program_runs, streams
-from testbed.analysis.queries.by_run import count_per_run, of_run
+from testbed.analysis.queries.by_run import count_per_run, get_run_column
 from testbed.analysis.queries.cell_conditions import Conditions
-from testbed.analysis.queries.spread import of_correct
+from testbed.analysis.queries.spread import select_correct_nodes
 from testbed.experiment.programs.note_names import ACKNOWLEDGED, FORGOTTEN, TRANSIT
 from testbed.records.tables import RunTables, cached_frame
 from topologies.parts import _effects
@@ -36,11 +36,13 @@ def _is_requested(tables: RunTables) -> bool:
     """Returns whether there are streams, with a Maelstrom node or with a bound on these metrics."""
     bounds = tables.manifest.get("experiment", {}).get("expect", ())
     named = any(bound["metric"] in _NAMES for bound in bounds)
-    return streams.has_streams(tables) and (named or bool(program_runs.of_maelstrom(tables)))
+    return streams.has_streams(tables) and (named or bool(program_runs.list_maelstrom_runs(tables)))
 
 
 def _mask_unless_requested(tables: RunTables, values: pd.Series[float]) -> pd.Series[float]:
-    return values.where(values.index.isin(streams.streams(tables)["run"]) & _is_requested(tables))
+    return values.where(
+        values.index.isin(streams.select_streams(tables)["run"]) & _is_requested(tables)
+    )
 
 
 @metric(
@@ -112,7 +114,7 @@ def max_stable_lateness(tables: RunTables) -> pd.Series[float]:
 )
 def msgs_per_op(tables: RunTables) -> pd.Series[float]:
     """Maelstrom's messages between servers for each operation. Half of the operations are reads."""
-    return _mask_unless_requested(tables, streams.exchanged(tables) / 2)
+    return _mask_unless_requested(tables, streams.count_exchanged_messages(tables) / 2)
 
 
 @metric(unit="1 or 0", needs=_is_requested, better="more", kind="run_share")
@@ -121,13 +123,15 @@ def maelstrom_valid(tables: RunTables) -> pd.Series[float]:
 
     A Maelstrom node must not forget a value, and must acknowledge at least one broadcast.
     """
-    sent = count_per_run(tables, streams.multicasts(tables)["run"])
+    sent = count_per_run(tables, streams.tabulate_multicasts(tables)["run"])
     whole = (
         count_per_run(tables, _tabulate_stale_times(tables).drop_duplicates(streams.NAME)["run"])
         == sent
     )
-    replied = (notes.total(tables, ACKNOWLEDGED) > 0) & (notes.total(tables, FORGOTTEN) <= 0)
-    valid = whole & (replied | ~sent.index.isin(program_runs.of_maelstrom(tables)))
+    replied = (notes.sum_notes(tables, ACKNOWLEDGED) > 0) & (
+        notes.sum_notes(tables, FORGOTTEN) <= 0
+    )
+    valid = whole & (replied | ~sent.index.isin(program_runs.list_maelstrom_runs(tables)))
     return _mask_unless_requested(tables, valid.astype(float))
 
 
@@ -137,15 +141,17 @@ def _tabulate_stale_times(tables: RunTables) -> pd.DataFrame:
     sequence and stale_s. Only multicasts that reached all correct nodes count."""
     events = tables.events[tables.events["event"].isin(["multicast", "deliver"])]
     # For Maelstrom nodes, `value` is the time until a broadcast was known, or the lag of a read.
-    shift_ns = events["value"].where(events["run"].isin(program_runs.of_maelstrom(tables)), 0)
+    shift_ns = events["value"].where(
+        events["run"].isin(program_runs.list_maelstrom_runs(tables)), 0
+    )
     sends = events["event"] == "multicast"
     events = events.assign(at_s=(events["time_ns"] + shift_ns.where(sends, -shift_ns)) / 1e9)
     known = events[sends].groupby(streams.NAME)["at_s"].min().rename("known_s").reset_index()
     arrivals = events[~sends].groupby([*streams.NAME, "host"])["at_s"].min().reset_index()
-    arrivals = of_correct(tables, arrivals).merge(known, on=streams.NAME)
+    arrivals = select_correct_nodes(tables, arrivals).merge(known, on=streams.NAME)
     reached = arrivals.groupby(streams.NAME)["host"].transform("size")
     arrivals = arrivals[
-        reached >= arrivals["run"].map(streams.streams(tables).set_index("run").survivors)
+        reached >= arrivals["run"].map(streams.select_streams(tables).set_index("run").survivors)
     ]
     return arrivals[streams.NAME].assign(stale_s=arrivals["at_s"] - arrivals["known_s"])
 
@@ -159,7 +165,9 @@ def _subtract_lateness(tables: RunTables, *, worst: bool) -> pd.DataFrame:
     ticks = tables.events[tables.events["event"] == "tick"]
     timers_s = (ticks.groupby("run")["value"].mean() / 1e9).to_dict()
     for run, timed in notes.named(tables.events, TRANSIT).groupby("run"):
-        cell = cell_conditions.of(tables)[int(of_run(tables, "cell").to_dict()[run])]
+        cell = cell_conditions.read_conditions(tables)[
+            int(get_run_column(tables, "cell").to_dict()[run])
+        ]
         # Only the messages on the longest paths have a known delay.
         late_s = timed["value"] - cell.longest_delay_ms / 1e3
         rows = stable[stable["run"] == run]
@@ -174,10 +182,10 @@ def _subtract_lateness(tables: RunTables, *, worst: bool) -> pd.DataFrame:
 
 
 def _has_fixed_delays(tables: RunTables, cell: Conditions) -> bool:
-    wires = program_runs.programs(tables).get(cell.protocol, {}).get("wires")
+    wires = program_runs.get_programs(tables).get(cell.protocol, {}).get("wires")
     return not (
         cell.has_queues
-        or _effects.any_has(cell.impairments, "reorders")
+        or _effects.any_has_effect(cell.impairments, "reorders")
         or any(fault.kind in _HOLDING for fault in cell.faults)
         or (wires == "tcp" and (cell.loses_packets or cell.faults))
     )
@@ -208,8 +216,8 @@ def _compute_stable_latency(
 ) -> pd.Series[float]:
     """Returns, by run, the time t at which the combined probabilities of a latency of at most t are
     1/2."""
-    runs = streams.streams(tables).set_index("run")
-    sources = streams.should_send(runs) / runs["messages"]
+    runs = streams.select_streams(tables).set_index("run")
+    sources = streams.count_planned_multicasts(runs) / runs["messages"]
     reads_per_s = (sources / runs["nodes"] / runs["interval_s"].clip(lower=1e-9)).to_dict()
     latencies = {}
     for run, rows in stable.groupby("run"):

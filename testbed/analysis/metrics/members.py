@@ -22,7 +22,7 @@ def seconds_to_conviction(tables: RunTables) -> pd.Series[float]:
     dead already needs no time. This is the mean over the deaths of a run. It is infinite if a node
     has not reported one when the run ends; see `noticed`.
     """
-    return membership.seconds_until_all_say(tables, FAILED)
+    return membership.compute_seconds_until_all_report(tables, FAILED)
 
 
 @metric(
@@ -37,7 +37,7 @@ def noticed(tables: RunTables) -> pd.Series[float]:
 
     A report counts only until the node is back. A later one is among the `false_convictions`.
     """
-    return membership.notices(tables)["share"]
+    return membership.summarize_detections(tables)["share"]
 
 
 @metric(
@@ -51,7 +51,7 @@ def seconds_to_first_notice(tables: RunTables) -> pd.Series[float]:
 
     It is 0 if a node takes it for dead already. This is the mean over the reported deaths of a run.
     """
-    return membership.notices(tables)["first_s"]
+    return membership.summarize_detections(tables)["first_s"]
 
 
 @metric(
@@ -67,7 +67,7 @@ def seconds_to_last_notice(tables: RunTables) -> pd.Series[float]:
     It equals `seconds_to_conviction` if all nodes reported it. This is the mean over the deaths of
     a run.
     """
-    return membership.notices(tables)["seconds"]
+    return membership.summarize_detections(tables)["seconds"]
 
 
 @metric(
@@ -81,7 +81,7 @@ def seconds_to_goodbye(tables: RunTables) -> pd.Series[float]:
 
     This is the mean over the goodbyes of a run. It is infinite if a node never reports one.
     """
-    return membership.seconds_until_all_say(tables, LEFT)
+    return membership.compute_seconds_until_all_report(tables, LEFT)
 
 
 @metric(unit="seconds", needs=membership.has_reporters, shown_in={"members": 40})
@@ -92,7 +92,7 @@ def seconds_to_return(tables: RunTables) -> pd.Series[float]:
 
     This is the mean over the restarts of a run. It is infinite if a node never reports one.
     """
-    return membership.seconds_until_all_say(tables, JOINED)
+    return membership.compute_seconds_until_all_report(tables, JOINED)
 
 
 @metric(
@@ -105,7 +105,7 @@ def seconds_to_return(tables: RunTables) -> pd.Series[float]:
 )
 def false_convictions(tables: RunTables) -> pd.Series[float]:
     """How often a correct node reports a failure of a node that runs, or that has said goodbye."""
-    return membership.false_convictions(tables)
+    return membership.count_false_convictions(tables)
 
 
 @metric(
@@ -125,7 +125,7 @@ def false_conviction_rate(tables: RunTables) -> pd.Series[float]:
     A paused node does not run, and it is no mistake to take it for dead.
     """
     hours = membership.sum_host_seconds(tables)["correct"] / 3600
-    return membership.false_convictions(tables, from_ns=0) / hours
+    return membership.count_false_convictions(tables, from_ns=0) / hours
 
 
 @metric(
@@ -167,7 +167,7 @@ def pause_noticed(tables: RunTables) -> pd.Series[float]:
 
     It is missing under the fault `slow`, whose pauses are short turns.
     """
-    return membership.notices(tables, pauses=True)["share"]
+    return membership.summarize_detections(tables, pauses=True)["share"]
 
 
 @metric(
@@ -182,4 +182,4 @@ def seconds_to_pause_notice(tables: RunTables) -> pd.Series[float]:
 
     This is the mean over the reported pauses of a run.
     """
-    return membership.notices(tables, pauses=True)["seconds"]
+    return membership.summarize_detections(tables, pauses=True)["seconds"]

@@ -19,19 +19,19 @@ def hosts_reached(tables: RunTables) -> pd.Series[float]:
     A node that has forgotten a single multicast in a restart must get it again. In a stream, each
     delivery counts for good.
     """
-    return outcomes.by_run(tables)["reached"]
+    return outcomes.tabulate_outcomes(tables)["reached"]
 
 
 @metric(unit="nodes", better="less")
 def hosts_missed(tables: RunTables) -> pd.Series[float]:
     """Correct nodes that lack a multicast at the end, and are not cut off."""
-    return outcomes.by_run(tables)["missed"]
+    return outcomes.tabulate_outcomes(tables)["missed"]
 
 
 @metric(unit="nodes")
 def hosts_dead(tables: RunTables) -> pd.Series[float]:
     """Nodes that are killed, have left, are paused or drop payloads at the end."""
-    return outcomes.by_run(tables)["dead"]
+    return outcomes.tabulate_outcomes(tables)["dead"]
 
 
 @metric(unit="nodes", axis_unit="per run")
@@ -40,25 +40,25 @@ def hosts_cut_off(tables: RunTables) -> pd.Series[float]:
 
     In a stream, only those that lack a multicast.
     """
-    return outcomes.by_run(tables)["cut_off"]
+    return outcomes.tabulate_outcomes(tables)["cut_off"]
 
 
 @metric(unit="nodes")
 def hosts_paused(tables: RunTables) -> pd.Series[float]:
     """Nodes among `hosts_dead` that are only paused."""
-    return outcomes.by_run(tables)["paused"]
+    return outcomes.tabulate_outcomes(tables)["paused"]
 
 
 @metric(unit="nodes")
 def hosts_dropping(tables: RunTables) -> pd.Series[float]:
     """Nodes among `hosts_dead` that run, but pass no payloads on."""
-    return outcomes.by_run(tables)["dropping"]
+    return outcomes.tabulate_outcomes(tables)["dropping"]
 
 
 @metric(unit="multicasts")
 def multicasts_sent(tables: RunTables) -> pd.Series[float]:
     """Multicasts that were really sent. A dead source sends none."""
-    return outcomes.by_run(tables)["multicasts"]
+    return outcomes.tabulate_outcomes(tables)["multicasts"]
 
 
 @metric(unit="ratio of runs", better="less", kind="run_share")
@@ -67,19 +67,19 @@ def censored(tables: RunTables) -> pd.Series[float]:
 
     Its infinite times then mean more than `run_rounds`.
     """
-    return outcomes.by_run(tables)["censored"]
+    return outcomes.tabulate_outcomes(tables)["censored"]
 
 
 @metric(unit="ratio of runs", better="less", kind="run_share")
 def died_out(tables: RunTables) -> pd.Series[float]:
     """1 if nodes were missed and nothing spread any more, else 0."""
-    return outcomes.by_run(tables)["died_out"]
+    return outcomes.tabulate_outcomes(tables)["died_out"]
 
 
 @metric(unit="periods")
 def run_rounds(tables: RunTables) -> pd.Series[float]:
     """Length of the run from its first multicast."""
-    return outcomes.by_run(tables)["rounds"]
+    return outcomes.tabulate_outcomes(tables)["rounds"]
 
 
 @metric(unit="periods")
@@ -91,16 +91,16 @@ def window_rounds(tables: RunTables) -> pd.Series[float]:
     any earlier pause. A single multicast whose protocol has stopped is measured until its last
     message.
     """
-    return outcomes.by_run(tables)["window_rounds"]
+    return outcomes.tabulate_outcomes(tables)["window_rounds"]
 
 
 @metric(unit="faults")
 def faults_unplayed(tables: RunTables) -> pd.Series[float]:
     """Faults that had not begun when the run ended."""
-    return outcomes.by_run(tables)["faults_unplayed"]
+    return outcomes.tabulate_outcomes(tables)["faults_unplayed"]
 
 
 @metric(unit="bytes")
 def backlog_bytes(tables: RunTables) -> pd.Series[float]:
     """Bytes that all nodes have sent, but their own links have not carried by the end."""
-    return outcomes.by_run(tables)["backlog_bytes"]
+    return outcomes.tabulate_outcomes(tables)["backlog_bytes"]

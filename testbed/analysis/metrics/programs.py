@@ -20,13 +20,13 @@ def memory_mb(tables: RunTables) -> pd.Series[float]:
 
     Memory that several processes share is divided among them.
     """
-    return notes.mean(tables, MEMORY)
+    return notes.average_notes(tables, MEMORY)
 
 
 @metric(unit="cores", needs=notes.has_notes)
 def processor(tables: RunTables) -> pd.Series[float]:
     """Mean processor use of a host's processes; 1 is one core in full use."""
-    return notes.mean(tables, PROCESSOR)
+    return notes.average_notes(tables, PROCESSOR)
 
 
 @metric(unit="messages per multicast", needs=streams.has_streams, cost=True)
@@ -35,4 +35,4 @@ def exchanged_per_message(tables: RunTables) -> pd.Series[float]:
 
     Missing for programs, except for nodes that were written for Maelstrom.
     """
-    return streams.exchanged(tables)
+    return streams.count_exchanged_messages(tables)

@@ -17,57 +17,57 @@ from testbed.analysis.queries import message_types, notes, rmtp_repairs, rmtp_st
 from testbed.records.tables import RunTables
 
 
-@metric(unit="requests", needs=message_types.known(SrmData), better="less")
+@metric(unit="requests", needs=message_types.make_sent_condition(SrmData), better="less")
 def requests_per_loss(tables: RunTables) -> pd.Series[float]:
     """SRM: requests for a lost multicast that are sent before any node backs off."""
-    return srm_losses.per_run(tables, "requests")
+    return srm_losses.average_per_run(tables, "requests")
 
 
-@metric(unit="requests", needs=message_types.known(SrmData), better="less")
+@metric(unit="requests", needs=message_types.make_sent_condition(SrmData), better="less")
 def request_peak(tables: RunTables) -> pd.Series[float]:
     """SRM: most requests for a lost multicast within one network delay, before any node backs off.
 
     The delay is that of the first copies, see `testbed.analysis.queries.srm_losses`.
     """
-    return srm_losses.per_run(tables, "peak")
+    return srm_losses.average_per_run(tables, "peak")
 
 
-@metric(unit="requests", needs=message_types.known(SrmData), better="less")
+@metric(unit="requests", needs=message_types.make_sent_condition(SrmData), better="less")
 def late_requests_per_loss(tables: RunTables) -> pd.Series[float]:
     """SRM: requests for a lost multicast that come more than 12 one-way delays after the first.
 
     If a repair takes long, backoff makes them fewer.
     """
-    return srm_losses.per_run(tables, "late")
+    return srm_losses.average_per_run(tables, "late")
 
 
 @metric(
     unit="ratio of multicasts",
-    needs=message_types.known(SrmData),
+    needs=message_types.make_sent_condition(SrmData),
     words="multicasts requested",
     head="multicasts requested",
 )
 def requested_ratio(tables: RunTables) -> pd.Series[float]:
     """SRM: share of the multicasts for which some node requested a repair."""
-    shares = srm_losses.multicasts(tables).groupby("run")["asked"].mean()
+    shares = srm_losses.tabulate_multicasts(tables).groupby("run")["asked"].mean()
     return shares.reindex(tables.runs["run"]).astype(float)
 
 
-@metric(unit="one-way delays", needs=message_types.known(SrmData), kind="time")
+@metric(unit="one-way delays", needs=message_types.make_sent_condition(SrmData), kind="time")
 def request_delay(tables: RunTables) -> pd.Series[float]:
     """SRM: time from when a node notices a loss until it sends the first request for it."""
-    return srm_losses.per_run(tables, "delay")
+    return srm_losses.average_per_run(tables, "delay")
 
 
-@metric(unit="repairs", needs=message_types.known(SrmData), better="less")
+@metric(unit="repairs", needs=message_types.make_sent_condition(SrmData), better="less")
 def repairs_per_loss(tables: RunTables) -> pd.Series[float]:
     """SRM: repairs that are sent for a lost multicast."""
-    return srm_losses.per_run(tables, "repairs")
+    return srm_losses.average_per_run(tables, "repairs")
 
 
 @metric(
     unit="status messages per multicast",
-    needs=message_types.known(RmtpData),
+    needs=message_types.make_sent_condition(RmtpData),
     head="status messages per multicast",
     words="status messages",
     kind="cost",
@@ -77,12 +77,12 @@ def status_per_message(tables: RunTables) -> pd.Series[float]:
 
     Missing for a single multicast, and for several sources.
     """
-    return rmtp_statuses.per_multicast(tables, at_source=False)
+    return rmtp_statuses.count_per_multicast(tables, at_source=False)
 
 
 @metric(
     unit="status messages per multicast",
-    needs=message_types.known(RmtpData),
+    needs=message_types.make_sent_condition(RmtpData),
     head="status messages to the source per multicast",
     words="status messages to the source",
     kind="cost",
@@ -93,16 +93,16 @@ def source_status_per_message(tables: RunTables) -> pd.Series[float]:
     The others go to designated receivers [Paul et al. 1997]. Missing for a single multicast, and
     for several sources.
     """
-    return rmtp_statuses.per_multicast(tables, at_source=True)
+    return rmtp_statuses.count_per_multicast(tables, at_source=True)
 
 
-@metric(unit="share", needs=message_types.known(RmtpRepair))
+@metric(unit="share", needs=message_types.make_sent_condition(RmtpRepair))
 def designated_repairs(tables: RunTables) -> pd.Series[float]:
     """RMTP: share of the missing multicasts that the nearest designated receiver sent again.
 
     Missing if nothing was repaired.
     """
-    return rmtp_repairs.designated_share(tables)
+    return rmtp_repairs.compute_designated_share(tables)
 
 
 @metric(unit="rounds", needs=notes.has_notes)
@@ -112,7 +112,7 @@ def age_at_loss(tables: RunTables) -> pd.Series[float]:
     [Rodrigues et al. 2003]. It counts all nodes, also those that had delivered the multicast. A
     multicast that is lost young has hardly spread. Missing if no buffer discarded anything.
     """
-    return notes.mean(tables, AGE_AT_LOSS)
+    return notes.average_notes(tables, AGE_AT_LOSS)
 
 
 @metric(unit="rumors per packet", needs=notes.has_notes, better="less")
@@ -121,10 +121,10 @@ def priority_inversions(tables: RunTables) -> pd.Series[float]:
 
     A packet is what a node sends in one of its rounds, to all targets of that round.
     """
-    return notes.mean(tables, INVERSIONS)
+    return notes.average_notes(tables, INVERSIONS)
 
 
 @metric(unit="ratio of time", needs=notes.has_notes, words="time awake", better="less")
 def awake_ratio(tables: RunTables) -> pd.Series[float]:
     """PBBF: share of the time in which a node is awake, on average."""
-    return notes.mean(tables, AWAKE)
+    return notes.average_notes(tables, AWAKE)

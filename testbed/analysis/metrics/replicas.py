@@ -18,13 +18,13 @@ from testbed.records.tables import RunTables
 @metric(unit="states", needs=notes.has_notes, shown_in={"stream": 40}, better="less")
 def different_states(tables: RunTables) -> pd.Series[float]:
     """How many different states the replicas end with; 1 if all agree."""
-    return replica_agreement.differing(tables)
+    return replica_agreement.count_final_states(tables)
 
 
 @metric(unit="orders", needs=notes.has_notes, better="less")
 def different_orders(tables: RunTables) -> pd.Series[float]:
     """How many different sequences of states the replicas go through; 1 if all apply one order."""
-    return replica_agreement.orders(tables)
+    return replica_agreement.count_state_sequences(tables)
 
 
 @metric(unit="updates", needs=notes.has_notes, better="less")
@@ -33,13 +33,13 @@ def log_length(tables: RunTables) -> pd.Series[float]:
 
     Missing for protocols without such a log.
     """
-    return replica_agreement.last_note(tables, LOG)
+    return replica_agreement.average_last_notes(tables, LOG)
 
 
 @metric(unit="writes", needs=notes.has_notes, better="less")
 def tentative_writes(tables: RunTables) -> pd.Series[float]:
     """Bayou: writes that are not committed at the end, mean over the servers."""
-    return replica_agreement.last_note(tables, TENTATIVES)
+    return replica_agreement.average_last_notes(tables, TENTATIVES)
 
 
 @metric(unit="states")
@@ -48,7 +48,7 @@ def states_while_parted(tables: RunTables) -> pd.Series[float]:
 
     Missing for runs without a partition.
     """
-    return replica_agreement.while_parted(tables)
+    return replica_agreement.count_states_at_heal(tables)
 
 
 @metric(
@@ -63,13 +63,13 @@ def outdated(tables: RunTables) -> pd.Series[float]:
 
     Missing if several nodes wrote.
     """
-    return replica_agreement.outdated(tables)
+    return replica_agreement.compute_outdated_share(tables)
 
 
 @metric(unit="periods", needs=notes.has_notes, shown_as="round{s}")
 def rounds_to_agreement(tables: RunTables) -> pd.Series[float]:
     """Time from the last update until all replicas agree for good; infinite if they never do."""
-    return replica_agreement.periods(tables)
+    return replica_agreement.compute_rounds_to_agreement(tables)
 
 
 @metric(unit="ratio of nodes", needs=bit_flips.has_flips, words="misled replicas", better="less")
@@ -78,7 +78,11 @@ def misled(tables: RunTables) -> pd.Series[float]:
 
     Missing for runs without a fault `flip`, and if updates still spread when the bit flips.
     """
-    return bit_flips.misled(tables).set_index("run")["misled"].reindex(tables.runs["run"])
+    return (
+        bit_flips.compute_misled_shares(tables)
+        .set_index("run")["misled"]
+        .reindex(tables.runs["run"])
+    )
 
 
 @metric(unit="datagrams per node and period", needs=bit_flips.has_flips, kind="cost")
@@ -87,4 +91,4 @@ def data_after_flip(tables: RunTables) -> pd.Series[float]:
 
     Missing for runs without a fault `flip`.
     """
-    return bit_flips.data_sent(tables)
+    return bit_flips.compute_data_rate_after_flip(tables)

@@ -14,16 +14,21 @@ from numpy.typing import NDArray
 
 from testbed.analysis.metrics import Metric, metric
 from testbed.analysis.queries import outcomes, spread, streams
-from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, of_run
-from testbed.analysis.queries.program_runs import in_periods
+from testbed.analysis.queries.by_run import (
+    count_per_run,
+    get_run_column,
+    look_up_runs,
+    select_event_columns,
+)
+from testbed.analysis.queries.program_runs import mask_runs_without_period
 from testbed.analysis.queries.spread import (
-    delays,
-    ever_reached,
-    last_infection_ns,
-    no_stream,
-    periods_to,
-    reached,
-    seconds_to,
+    compute_rounds_to_reach,
+    compute_seconds_to_reach,
+    count_ever_reached,
+    count_reached,
+    find_last_infection_ns,
+    is_not_stream,
+    tabulate_delays,
 )
 from testbed.records.tables import RunTables
 
@@ -31,7 +36,7 @@ from testbed.records.tables import RunTables
 def _has_spread_time(tables: RunTables) -> pd.Series[bool]:
     """Returns, for each run, whether the time to reach the nodes is defined. It is if a multicast
     was sent, and at least one node is correct."""
-    return outcomes.has_multicast(tables) & (of_run(tables, "survivors") > 0)
+    return outcomes.has_multicast(tables) & (get_run_column(tables, "survivors") > 0)
 
 
 @metric(
@@ -46,7 +51,9 @@ def rounds_to_half(tables: RunTables) -> pd.Series[float]:
 
     Half of an odd number is rounded up. A restarted node counts from its first delivery.
     """
-    return in_periods(tables, periods_to(tables, 0.5)).where(_has_spread_time(tables))
+    return mask_runs_without_period(tables, compute_rounds_to_reach(tables, 0.5)).where(
+        _has_spread_time(tables)
+    )
 
 
 @metric(
@@ -63,7 +70,9 @@ def rounds_to_all(tables: RunTables) -> pd.Series[float]:
     If it is infinite, the metric `censored` says whether the run was stopped at its time limit, and
     `died_out` whether the multicast had stopped spreading.
     """
-    return in_periods(tables, periods_to(tables, 1.0)).where(_has_spread_time(tables))
+    return mask_runs_without_period(tables, compute_rounds_to_reach(tables, 1.0)).where(
+        _has_spread_time(tables)
+    )
 
 
 @metric(
@@ -91,7 +100,7 @@ def rounds_second_half(tables: RunTables) -> pd.Series[float]:
 )
 def seconds_to_half(tables: RunTables) -> pd.Series[float]:
     """The same as `rounds_to_half`, in seconds. It also applies to programs that have no rounds."""
-    return seconds_to(tables, 0.5).where(_has_spread_time(tables))
+    return compute_seconds_to_reach(tables, 0.5).where(_has_spread_time(tables))
 
 
 @metric(
@@ -105,7 +114,7 @@ def seconds_to_half(tables: RunTables) -> pd.Series[float]:
 )
 def seconds_to_all(tables: RunTables) -> pd.Series[float]:
     """The same as `rounds_to_all`, in seconds. It also applies to programs that have no rounds."""
-    return seconds_to(tables, 1.0).where(_has_spread_time(tables))
+    return compute_seconds_to_reach(tables, 1.0).where(_has_spread_time(tables))
 
 
 @metric(
@@ -120,8 +129,8 @@ def residue(tables: RunTables) -> pd.Series[float]:
 
     [Demers et al. 1987, 1.4]. Missing for a stream, which has `delivery_ratio`.
     """
-    shares = 1.0 - reached(tables) / of_run(tables, "survivors")
-    return shares.where(no_stream(tables) & outcomes.has_multicast(tables))
+    shares = 1.0 - count_reached(tables) / get_run_column(tables, "survivors")
+    return shares.where(is_not_stream(tables) & outcomes.has_multicast(tables))
 
 
 @metric(unit="ratio of nodes", better="more", kind="delivery_share")
@@ -137,8 +146,8 @@ def reach(tables: RunTables) -> pd.Series[float]:
     An epidemic that dies out early has reached almost nobody [Harris 1963]. Under faults this is
     not 1 - `residue`, which looks at correct nodes only. Missing for a stream.
     """
-    shares = ever_reached(tables) / of_run(tables, "nodes")
-    return shares.where(no_stream(tables) & outcomes.has_multicast(tables))
+    shares = count_ever_reached(tables) / get_run_column(tables, "nodes")
+    return shares.where(is_not_stream(tables) & outcomes.has_multicast(tables))
 
 
 @metric(unit="ratio of runs", words="runs that reached all hosts", better="more", kind="run_share")
@@ -163,7 +172,7 @@ def _read_or_compute(tables: RunTables, other: Metric) -> pd.Series[float]:
     """Returns another metric's stored values, or else computes them. A thin run directory stores
     the metrics of its version, and has no events for newer ones."""
     name = other.compute.__name__
-    return of_run(tables, name) if name in tables.runs else other.compute(tables)
+    return get_run_column(tables, name) if name in tables.runs else other.compute(tables)
 
 
 @metric(unit="periods", words="mean time to a receiver", head="mean rounds to a receiver")
@@ -173,12 +182,12 @@ def t_ave(tables: RunTables) -> pd.Series[float]:
     [Demers et al. 1987, 1.4]. The source counts with a delay of 0. In a stream, this is the mean
     over all multicasts, and their sources are not counted.
     """
-    mean_delays = delays(tables).groupby("run")["delay"].mean()
+    mean_delays = tabulate_delays(tables).groupby("run")["delay"].mean()
     if streams.has_streams(tables):
         mean_delays = pd.concat(
-            [mean_delays, streams.delays(tables).groupby("run")["delay"].mean()]
+            [mean_delays, streams.tabulate_delays(tables).groupby("run")["delay"].mean()]
         )
-    return in_periods(tables, mean_delays.reindex(tables.runs["run"]))
+    return mask_runs_without_period(tables, mean_delays.reindex(tables.runs["run"]))
 
 
 @metric(
@@ -194,11 +203,11 @@ def t_last(tables: RunTables) -> pd.Series[float]:
     [Demers et al. 1987, 1.4]. Unlike `rounds_to_all` it is finite if some nodes are never reached.
     In a stream, this is the mean over the multicasts that reached any node.
     """
-    longest_delays = spread.lasting_delays(tables).groupby("run")["delay"].max()
+    longest_delays = spread.tabulate_lasting_delays(tables).groupby("run")["delay"].max()
     if streams.has_streams(tables):
-        longest_by_multicast = streams.delays(tables).groupby(streams.NAME)["delay"].max()
+        longest_by_multicast = streams.tabulate_delays(tables).groupby(streams.NAME)["delay"].max()
         longest_delays = pd.concat([longest_delays, longest_by_multicast.groupby("run").mean()])
-    return in_periods(tables, longest_delays.reindex(tables.runs["run"]))
+    return mask_runs_without_period(tables, longest_delays.reindex(tables.runs["run"]))
 
 
 @metric(unit="messages", traced=True, needs=spread.has_single_multicast)
@@ -214,15 +223,17 @@ def sends_to_last_infection(tables: RunTables) -> pd.Series[float]:
     no datagram was addressed to the last node, for example because it was sent to a group, the
     count ends at the moment of the infection. Missing for a run that left a node unreached.
     """
-    last_ns = last_infection_ns(tables)
+    last_ns = find_last_infection_ns(tables)
     last_ns = last_ns.where(np.isfinite(last_ns))
-    run, time_ns, host, peer = events_of(tables, "send", "run", "time_ns", "host", "peer")
-    send_indexes = np.flatnonzero(time_ns <= by_row(last_ns, run))
+    run, time_ns, host, peer = select_event_columns(
+        tables, "send", "run", "time_ns", "host", "peer"
+    )
+    send_indexes = np.flatnonzero(time_ns <= look_up_runs(last_ns, run))
     send_indexes = send_indexes[np.lexsort((time_ns[send_indexes], run[send_indexes]))]
     run, host, peer = run[send_indexes], host[send_indexes], peer[send_indexes]
     receiver, sender = _find_last_infection(tables, last_ns)
     infecting_sends = np.flatnonzero(
-        (peer == by_row(receiver, run)) & (host == by_row(sender, run))
+        (peer == look_up_runs(receiver, run)) & (host == look_up_runs(sender, run))
     )
     positions_in_run = infecting_sends - np.searchsorted(run, run[infecting_sends]) + 1.0
     counts = (
@@ -238,8 +249,10 @@ def _find_last_infection(
 ) -> tuple[pd.Series[float], pd.Series[float]]:
     """Returns, by run, the receiver and the sender of the datagram that infected the last node, if
     it is recorded."""
-    run, time_ns, host, peer = events_of(tables, "receive", "run", "time_ns", "host", "peer")
-    is_last = time_ns == by_row(last_ns, run)
+    run, time_ns, host, peer = select_event_columns(
+        tables, "receive", "run", "time_ns", "host", "peer"
+    )
+    is_last = time_ns == look_up_runs(last_ns, run)
     return _select_last_by_run(host[is_last], run[is_last]), _select_last_by_run(
         peer[is_last], run[is_last]
     )

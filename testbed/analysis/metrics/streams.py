@@ -26,8 +26,13 @@ def delivery_ratio(tables: RunTables) -> pd.Series[float]:
 
     The sender of a multicast is left out. Multicasts that a dead source never sent do not count.
     """
-    due = streams.wanted(tables).groupby("run")["hosts"].sum()
-    came = streams.pairs(tables).groupby("run").size().reindex(due.index, fill_value=0)
+    due = streams.count_due_receivers(tables).groupby("run")["hosts"].sum()
+    came = (
+        streams.tabulate_first_deliveries(tables)
+        .groupby("run")
+        .size()
+        .reindex(due.index, fill_value=0)
+    )
     return (came / due).reindex(tables.runs["run"])
 
 
@@ -42,8 +47,8 @@ def delivery_while_up(tables: RunTables) -> pd.Series[float]:
 
     A node on the other side of a partition does not count as up.
     """
-    due = membership.reachable(tables)
-    came = due.merge(streams.pairs(tables), on=[*streams.NAME, "host"])
+    due = membership.list_due_deliveries(tables)
+    came = due.merge(streams.tabulate_first_deliveries(tables), on=[*streams.NAME, "host"])
     wanted = due.groupby("run").size()
     share = came.groupby("run").size().reindex(wanted.index, fill_value=0) / wanted
     return share.reindex(tables.runs["run"]).astype(float)
@@ -104,7 +109,7 @@ def longest_to_last(tables: RunTables) -> pd.Series[float]:
 
 def _find_delays_to_last(tables: RunTables) -> pd.Series[float]:
     """Returns the delay of each multicast until the last node that it reaches."""
-    return streams.pairs(tables).groupby(streams.NAME)["delay_s"].max()
+    return streams.tabulate_first_deliveries(tables).groupby(streams.NAME)["delay_s"].max()
 
 
 @metric(unit="ratio of (node, multicast) pairs", needs=streams.has_streams, better="more")
@@ -113,10 +118,15 @@ def final_delivery_ratio(tables: RunTables) -> pd.Series[float]:
 
     By then a protocol has had time to repair what a fault at the start has broken.
     """
-    due = streams.wanted(tables).sort_values("sent_ns")
+    due = streams.count_due_receivers(tables).sort_values("sent_ns")
     place = due.groupby("run").cumcount(ascending=False)
     due = due[place < due.groupby("run")["run"].transform("size") / 4]
-    came = streams.pairs(tables).merge(due[streams.NAME], on=streams.NAME).groupby("run").size()
+    came = (
+        streams.tabulate_first_deliveries(tables)
+        .merge(due[streams.NAME], on=streams.NAME)
+        .groupby("run")
+        .size()
+    )
     total = due.groupby("run")["hosts"].sum()
     return (came.reindex(total.index, fill_value=0) / total).reindex(tables.runs["run"])
 
@@ -127,7 +137,9 @@ def last_hop(tables: RunTables) -> pd.Series[float]:
 
     The literature on overlays calls it the last delivery hop.
     """
-    deliveries = tables.deliveries[tables.deliveries["run"].isin(streams.streams(tables)["run"])]
+    deliveries = tables.deliveries[
+        tables.deliveries["run"].isin(streams.select_streams(tables)["run"])
+    ]
     furthest = deliveries.groupby(streams.NAME)["hop"].max()
     return furthest.groupby("run").mean().reindex(tables.runs["run"]).astype(float)
 
@@ -139,8 +151,13 @@ def atomicity(tables: RunTables) -> pd.Series[float]:
     An atomic protocol promises all or none, a bimodal one almost all or almost none [Birman et al.,
     Bimodal multicast, ACM TOCS 17(2), 1999].
     """
-    due = streams.wanted(tables).set_index(streams.NAME)["hosts"]
-    came = streams.pairs(tables).groupby(streams.NAME).size().reindex(due.index, fill_value=0)
+    due = streams.count_due_receivers(tables).set_index(streams.NAME)["hosts"]
+    came = (
+        streams.tabulate_first_deliveries(tables)
+        .groupby(streams.NAME)
+        .size()
+        .reindex(due.index, fill_value=0)
+    )
     whole = (came == due) | (came == 0)
     share: pd.Series[float] = whole.astype(float).groupby("run").mean().reindex(tables.runs["run"])
     return share
@@ -153,7 +170,7 @@ def member_throughput(tables: RunTables) -> pd.Series[float]:
     One slow member does not move the median. So this shows what the slow member does to the others.
     Sources are left out. Missing if the median member delivered fewer than two multicasts.
     """
-    runs = streams.streams(tables)["run"]
+    runs = streams.select_streams(tables)["run"]
     if runs.empty:
         return pd.Series(np.nan, index=tables.runs["run"])
     deliveries = tables.deliveries[tables.deliveries["run"].isin(runs)]
@@ -173,10 +190,12 @@ def longest_silence(tables: RunTables) -> pd.Series[float]:
     Sources are left out. In a tree, nodes below a dead one are silent until they have a parent
     again. Missing if a node never delivered anything.
     """
-    runs = streams.streams(tables).set_index("run")
+    runs = streams.select_streams(tables).set_index("run")
     if runs.empty:
         return pd.Series(float("nan"), index=tables.runs["run"])
-    pairs = streams.pairs(tables).merge(streams.multicasts(tables), on=streams.NAME)
+    pairs = streams.tabulate_first_deliveries(tables).merge(
+        streams.tabulate_multicasts(tables), on=streams.NAME
+    )
     pairs["at_s"] = pairs["sent_ns"] / 1e9 + pairs["delay_s"]
     each = pairs.sort_values("at_s").groupby(["run", "host"])["at_s"]
     gaps = each.diff().groupby(pairs["run"]).max()
@@ -194,7 +213,7 @@ def most_hops(tables: RunTables) -> pd.Series[float]:
 
     A node that hears the source itself is one hop away. In a tree, this is the depth.
     """
-    deliveries = cut_off_nodes.before(tables, tables.deliveries)
+    deliveries = cut_off_nodes.select_rows_before_kill(tables, tables.deliveries)
     if deliveries.empty:
         return pd.Series(float("nan"), index=tables.runs["run"])
     return deliveries.groupby("run")["hop"].max().reindex(tables.runs["run"]).astype(float)
@@ -208,9 +227,11 @@ def most_receivers(tables: RunTables) -> pd.Series[float]:
     receiver.
     """
     events = tables.events
-    data = (events["event"] == "send") & streams.with_data(tables, events)
+    data = (events["event"] == "send") & streams.is_data_event(tables, events)
     columns = [*streams.NAME, "host", "peer"]
-    sends = cut_off_nodes.before(tables, events.loc[data, columns].drop_duplicates())
+    sends = cut_off_nodes.select_rows_before_kill(
+        tables, events.loc[data, columns].drop_duplicates()
+    )
     if sends.empty:
         return pd.Series(float("nan"), index=tables.runs["run"])
     each = sends.groupby(columns[:-1]).size()
@@ -223,10 +244,12 @@ def busiest_node(tables: RunTables) -> pd.Series[float]:
 
     Datagrams of a warm-up do not count. Missing for a run that is not a stream.
     """
-    sent = streams.multicasts(tables)
+    sent = streams.tabulate_multicasts(tables)
     events = tables.events
     selected = events["event"].isin(["send", "receive", "duplicate"]) & (events["time_ns"] >= 0)
-    until_ns = _costs.find_last_delivery_ns(tables).where(outcomes.by_run(tables)["missed"] == 0)
+    until_ns = _costs.find_last_delivery_ns(tables).where(
+        outcomes.tabulate_outcomes(tables)["missed"] == 0
+    )
     selected &= ~(events["time_ns"] > events["run"].map(until_ns))
     busiest = events[selected].groupby(["run", "host"]).size().groupby("run").max()
     each = busiest / sent.groupby("run").size()

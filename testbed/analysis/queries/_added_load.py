@@ -52,7 +52,11 @@ def subtract_idle_traffic(tables: RunTables, cell: int, counts: Floats) -> Added
     one, chance may leave less than nothing, which counts as 0."""
     batches, idle = tables.batches, find_idle_rows(tables, cell)
     lengths = (batches["rounds"] * batches["runs"]).to_numpy(float)
-    own = (batches["cell"] == cell) & ~program_runs.idle(tables) & ~batches["voided"].astype(bool)
+    own = (
+        (batches["cell"] == cell)
+        & ~program_runs.is_idle_batch(tables)
+        & ~batches["voided"].astype(bool)
+    )
     rows = np.flatnonzero(own & ~program_runs._tails(tables))
     if not (len(rows) and len(idle)):
         return Added(rows, counts[rows] * np.nan, "no_idle_count" if len(rows) else "")
@@ -84,7 +88,7 @@ def find_idle_rows(tables: RunTables, cell: int) -> npt.NDArray[np.intp]:
     cells = tables.runs.drop_duplicates("cell").set_index("cell")
     keys = cells.filter(["boot", "protocol", "nodes", "loss_ratio"])
     alike = keys.index[(keys == keys.loc[cell]).all(axis=1)]
-    return np.flatnonzero(program_runs.idle(tables) & tables.batches["cell"].isin(alike))
+    return np.flatnonzero(program_runs.is_idle_batch(tables) & tables.batches["cell"].isin(alike))
 
 
 _AT_CORE: WeakKeyDictionary[RunTables, dict[int, Added]] = WeakKeyDictionary()
@@ -94,30 +98,30 @@ def measure_at_core(tables: RunTables) -> dict[int, Added]:
     """Returns the added load at the core for each cell in which a program spread single
     multicasts."""
     batches, runs = tables.batches, tables.runs
-    if not program_runs.programs(tables) or batches.empty:
+    if not program_runs.get_programs(tables) or batches.empty:
         return {}
     if tables not in _AT_CORE:
-        counted = program_runs.batches(tables) & batches["core_packets"].notna()
+        counted = program_runs.is_program_batch(tables) & batches["core_packets"].notna()
         counted &= batches["cell"].isin(runs["cell"][runs["kind"] == "dissemination"])
-        cells = batches["cell"][counted & outcomes.with_multicasts(tables)].unique()
+        cells = batches["cell"][counted & outcomes.has_multicasts_by_batch(tables)].unique()
         counts = batches[["core_packets"]].to_numpy(float)
         _AT_CORE[tables] = {cell: subtract_idle_traffic(tables, cell, counts) for cell in cells}
     return _AT_CORE[tables]
 
 
-def is_asked(tables: RunTables) -> bool:
+def is_load_experiment(tables: RunTables) -> bool:
     """Returns whether the runs were made to measure a program's load, and not its times."""
     name = tables.manifest.get("experiment", {}).get("name")
-    return name == "core_load" and bool(program_runs.programs(tables))
+    return name == "core_load" and bool(program_runs.get_programs(tables))
 
 
-def reason(tables: RunTables, cell: int) -> str:
+def get_unmeasurable_reason(tables: RunTables, cell: int) -> str:
     """Returns the key of `REASONS` if the load at the core is not measurable; otherwise ""."""
     added = measure_at_core(tables).get(cell)
     return added.reason if added else ""
 
 
-def explained(reason: str, has_period: bool) -> str:
+def explain_reason(reason: str, has_period: bool) -> str:
     """Returns a key of `REASONS` in words, with the remedies that are left."""
     period = "period_s to the period of the heartbeats and "
     return REASONS[reason].format(period="" if has_period else period)

@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 
 from agents.wire import MAX_DATAGRAM
 from testbed.analysis.queries import outcomes, spread, streams
-from testbed.analysis.queries.by_run import by_row, of_run
+from testbed.analysis.queries.by_run import get_run_column, look_up_runs
 from testbed.records.tables import RunTables, cached_frame
 
 
@@ -29,8 +29,8 @@ def count_packets(size: NDArray[np.int32]) -> NDArray[np.int64]:
 @cached_frame
 def count_multicasts(tables: RunTables) -> pd.Series[float]:
     """Returns the number of multicasts that sources sent, by run; NaN if there was none."""
-    sent = outcomes.by_run(tables)["multicasts"]
-    held = spread.no_stream(tables) & (of_run(tables, "sources") == "all")
+    sent = outcomes.tabulate_outcomes(tables)["multicasts"]
+    held = spread.is_not_stream(tables) & (get_run_column(tables, "sources") == "all")
     return sent.where((sent > 0) & ~held)
 
 
@@ -38,12 +38,12 @@ def count_multicasts(tables: RunTables) -> pd.Series[float]:
 def tabulate_arrivals(tables: RunTables) -> pd.DataFrame:
     """Returns each arrival of a multicast at a correct node, as columns run, host and seconds,
     sorted by run and seconds. A correct source has its own multicast after 0 seconds."""
-    single = spread.of_correct(tables, spread.delays(tables))
-    periods_s = by_row(of_run(tables, "round_s"), single["run"])
+    single = spread.select_correct_nodes(tables, spread.tabulate_delays(tables))
+    periods_s = look_up_runs(get_run_column(tables, "round_s"), single["run"])
     parts = [(single["run"], single["host"], single["delay"].to_numpy() * periods_s)]
     if streams.has_streams(tables):
-        pairs, sent = streams.pairs(tables), streams.multicasts(tables)
-        own = spread.of_correct(tables, sent.rename(columns={"origin": "host"}))
+        pairs, sent = streams.tabulate_first_deliveries(tables), streams.tabulate_multicasts(tables)
+        own = spread.select_correct_nodes(tables, sent.rename(columns={"origin": "host"}))
         parts += [(pairs["run"], pairs["host"], pairs["delay_s"].to_numpy())]
         parts += [(own["run"], own["host"], np.zeros(len(own)))]
     run, host, seconds = (np.concatenate(columns) for columns in zip(*parts, strict=True))
@@ -52,12 +52,12 @@ def tabulate_arrivals(tables: RunTables) -> pd.DataFrame:
     return pd.DataFrame({**numbers, "seconds": seconds[order].round(9)})
 
 
-def by_run(tables: RunTables) -> Iterator[tuple[int, NDArray[np.float64], int]]:
+def split_arrivals_by_run(tables: RunTables) -> Iterator[tuple[int, NDArray[np.float64], int]]:
     """Yields each run with a multicast, its sorted arrival times, and the number of arrivals that
     were due."""
     arrivals = tabulate_arrivals(tables)
     run, seconds = arrivals["run"].to_numpy(), arrivals["seconds"].to_numpy()
-    due = (count_multicasts(tables) * of_run(tables, "survivors")).dropna()
+    due = (count_multicasts(tables) * get_run_column(tables, "survivors")).dropna()
     first, end = (np.searchsorted(run, due.index, side) for side in ("left", "right"))
     for number, low, high, wanted in zip(due.index, first, end, due, strict=True):
         yield number, seconds[low:high], int(wanted)
@@ -67,8 +67,8 @@ def compute_seconds_to_reach(tables: RunTables, percent: int | Fraction) -> pd.S
     """Returns the time by which this share of the due arrivals has happened, their number rounded
     up; infinite if fewer happened, and missing if none was due."""
     of_runs = {}
-    for run, seconds, due in by_run(tables):
+    for run, seconds, due in split_arrivals_by_run(tables):
         place = -(-percent * due // 100)
         if place:
             of_runs[run] = seconds[place - 1] if place <= len(seconds) else math.inf
-    return pd.Series(of_runs, dtype=float).reindex(of_run(tables, "run").index)
+    return pd.Series(of_runs, dtype=float).reindex(get_run_column(tables, "run").index)

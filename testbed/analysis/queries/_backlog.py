@@ -15,7 +15,12 @@ from agents import _tcp_notes
 from agents.wire import MAX_DATAGRAM
 from testbed.analysis.queries import _tcp_counts, cell_conditions
 from testbed.analysis.queries._link_use import ETHERNET_BYTES, IP_AND_UDP_BYTES
-from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, of_run
+from testbed.analysis.queries.by_run import (
+    count_per_run,
+    get_run_column,
+    look_up_runs,
+    select_event_columns,
+)
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.records.tables import RunTables, cached_frame
 
@@ -33,7 +38,7 @@ def compute_host_backlogs(tables: RunTables) -> pd.DataFrame:
     and packets."""
     rates = {
         (index, host.node): host.send.rate_mbit / 8e3  # bytes a nanosecond
-        for index, cell in cell_conditions.of(tables).items()
+        for index, cell in cell_conditions.read_conditions(tables).items()
         if has_fixed_rates(cell) and not (cell.over_tcp or cell.skips_idle_time)
         for host in cell.graph.hosts
         if host.send.rate_mbit
@@ -41,15 +46,21 @@ def compute_host_backlogs(tables: RunTables) -> pd.DataFrame:
     if not rates or tables.events.empty:
         return pd.DataFrame(columns=["run", "host", "bytes", "packets"], dtype="int64")
     columns = ("run", "host", "time_ns", "bytes", "peer")
-    sends = pd.DataFrame(dict(zip(columns, events_of(tables, "send", *columns), strict=True)))
+    sends = pd.DataFrame(
+        dict(zip(columns, select_event_columns(tables, "send", *columns), strict=True))
+    )
     sends = sends[(sends["peer"] != sends["host"]) & (sends["time_ns"] >= 0)]
     sends = sends.sort_values("time_ns", kind="stable").iloc[::-1]  # also those of one moment
     sends["packets"] = np.ceil(sends["bytes"] / MAX_DATAGRAM)
     sends["bytes"] = sends["bytes"] + IP_AND_UDP_BYTES * sends["packets"]
     sends["frames"] = sends["bytes"] + ETHERNET_BYTES * sends["packets"]
-    cell = np.nan_to_num(by_row(of_run(tables, "cell"), sends["run"]), nan=-1).astype(int)
+    cell = np.nan_to_num(look_up_runs(get_run_column(tables, "cell"), sends["run"]), nan=-1).astype(
+        int
+    )
     rate = pd.Series(rates).reindex(pd.MultiIndex.from_arrays([cell, sends["host"]])).to_numpy()
-    end_ns = by_row(of_run(tables, "stop_ns") - of_run(tables, "start_ns"), sends["run"])
+    end_ns = look_up_runs(
+        get_run_column(tables, "stop_ns") - get_run_column(tables, "start_ns"), sends["run"]
+    )
     since = sends.groupby(["run", "host"])[["frames"]].cumsum()
     waiting = since["frames"] - rate * np.maximum(end_ns - sends["time_ns"], 0)
     backlog = waiting.groupby([sends["run"], sends["host"]]).transform("max")
@@ -69,8 +80,12 @@ def sum_backlog_bytes(tables: RunTables) -> pd.Series[float]:
     backlog = compute_host_backlogs(tables)
     total = count_per_run(tables, backlog["run"], backlog["bytes"])
     total = _tcp_counts.count_link_bytes(tables, _tcp_notes.BACKLOG, total)
-    rated = [index for index, cell in cell_conditions.of(tables).items() if cell.has_queues]
+    rated = [
+        index for index, cell in cell_conditions.read_conditions(tables).items() if cell.has_queues
+    ]
     if not rated:
         return total
-    (sent,) = events_of(tables, "send", "run")
-    return total.where((count_per_run(tables, sent) > 0) | ~of_run(tables, "cell").isin(rated))
+    (sent,) = select_event_columns(tables, "send", "run")
+    return total.where(
+        (count_per_run(tables, sent) > 0) | ~get_run_column(tables, "cell").isin(rated)
+    )

@@ -13,7 +13,7 @@ import numpy as np
 import pandas as pd
 
 from testbed.analysis.queries import _added_load, cell_conditions, loads, program_runs
-from testbed.analysis.queries.by_run import by_row, events_of, of_run
+from testbed.analysis.queries.by_run import get_run_column, look_up_runs, select_event_columns
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.stats.estimates import Estimate, combine
 from testbed.records.tables import RunTables, cached_frame
@@ -35,7 +35,7 @@ def compute_batch_loads(tables: RunTables) -> pd.DataFrame:
     rows."""
     columns = ["packets_per_round", "bytes_per_round", "packets_per_multicast"]
     values = np.full((len(tables.batches), len(columns)), np.nan)
-    for links in loads.by_cell(tables, "link"):
+    for links in loads.read_cell_loads(tables, "link"):
         if load := _exclude_transit_packets(tables, links):
             rates = [load.per_round(unit) for unit in ("packets", "bytes")]
             sums = [each.sum(axis=1) for each in (*rates, load.per_multicast("packets"))]
@@ -46,7 +46,7 @@ def compute_batch_loads(tables: RunTables) -> pd.DataFrame:
 def _exclude_transit_packets(tables: RunTables, links: loads.CellLoad) -> loads.CellLoad | None:
     """Returns a cell's links without the packets in transit. None if the cell has a core or a
     single group, or if its counts cannot tell these packets from the others."""
-    cell = cell_conditions.of(tables)[links.cell]
+    cell = cell_conditions.read_conditions(tables)[links.cell]
     graph, table = cell.graph, links.table
     if graph.cores or len({subnet.router for subnet in graph.subnets}) < 2:
         return None
@@ -73,12 +73,12 @@ def _subtract_idle_traffic(tables: RunTables, cell: int, table: pd.DataFrame) ->
     return _added_load.subtract_idle_traffic(tables, cell, counts)
 
 
-def with_idle_error(estimate: Estimate, metric: str, tables: RunTables, cell: int) -> Estimate:
+def add_idle_error(estimate: Estimate, metric: str, tables: RunTables, cell: int) -> Estimate:
     """Returns an estimate of a program's load, between groups or at the core, widened by the error
     of the idle rate."""
-    if metric != PER_MULTICAST or not program_runs.programs(tables):
+    if metric != PER_MULTICAST or not program_runs.get_programs(tables):
         return _added_load.add_idle_error(estimate, metric, tables, cell)
-    for links in loads.by_cell(tables, "link"):
+    for links in loads.read_cell_loads(tables, "link"):
         if (
             links.cell == cell
             and links.added is not None
@@ -93,8 +93,8 @@ def with_idle_error(estimate: Estimate, metric: str, tables: RunTables, cell: in
 def _sends_to_all_hosts(tables: RunTables, cell: int) -> bool:
     """Returns whether a host of the cell sent an IP multicast to all hosts. Routers copy such a
     packet for further groups, and its first link does not show that."""
-    run, peer = events_of(tables, "send", "run", "peer")
-    return bool((by_row(of_run(tables, "cell"), run[peer == _TO_ALL]) == cell).any())
+    run, peer = select_event_columns(tables, "send", "run", "peer")
+    return bool((look_up_runs(get_run_column(tables, "cell"), run[peer == _TO_ALL]) == cell).any())
 
 
 def _has_direct_routes(cell: Conditions) -> bool:

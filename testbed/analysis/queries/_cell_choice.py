@@ -20,7 +20,7 @@ PROTOCOL = "protocol"
 _FIELD = re.compile(r"(\w+)=([^ ,;]+)")
 
 
-def parse(text: str) -> dict[str, list[str]]:
+def parse_choice(text: str) -> dict[str, list[str]]:
     """Returns the values that a text names for each setting. A number continues the list of the
     setting before it, and any other bare word is a protocol."""
     choice: dict[str, list[str]] = {}
@@ -35,11 +35,11 @@ def parse(text: str) -> dict[str, list[str]]:
     return choice
 
 
-def list_unmet(text: str, cell: Conditions) -> list[str]:
+def list_unmet_settings(text: str, cell: Conditions) -> list[str]:
     """Returns the settings of a text in which the cell has none of the named values."""
     return [
         key
-        for key, values in parse(text).items()
+        for key, values in parse_choice(text).items()
         if not any(has_value(cell, key, value) for value in values)
     ]
 
@@ -47,18 +47,20 @@ def list_unmet(text: str, cell: Conditions) -> list[str]:
 def is_about(bound: Bound, cell: Conditions, extra_protocol: str = "") -> bool:
     """Returns whether a claim is about a cell. It is not about its baseline, nor about the protocol
     that the testbed has added beside a program, unless it names that."""
-    if cell.protocol == extra_protocol and PROTOCOL not in parse(bound.cells):
+    if cell.protocol == extra_protocol and PROTOCOL not in parse_choice(bound.cells):
         return False
-    return not (list_unmet(bound.cells, cell) or is_baseline(bound, cell))
+    return not (list_unmet_settings(bound.cells, cell) or is_baseline(bound, cell))
 
 
 def is_baseline(bound: Bound, cell: Conditions) -> bool:
-    return bool(bound.baseline) and not list_unmet(bound.baseline, cell)
+    return bool(bound.baseline) and not list_unmet_settings(bound.baseline, cell)
 
 
 def has_protocol(text: str, protocol: str) -> bool:
     """Returns whether a text names a protocol, perhaps by the path of its file."""
-    return any(protocol in (each, PurePath(each).stem) for each in parse(text).get(PROTOCOL, ()))
+    return any(
+        protocol in (each, PurePath(each).stem) for each in parse_choice(text).get(PROTOCOL, ())
+    )
 
 
 def has_value(cell: Conditions, key: str, text: str) -> bool:

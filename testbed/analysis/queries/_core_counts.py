@@ -8,8 +8,13 @@ from numpy.typing import NDArray
 
 from testbed.analysis.queries import _arrivals, cell_conditions
 from testbed.analysis.queries._link_use import IP_AND_UDP_BYTES
-from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, of_run
-from testbed.analysis.queries.spread import last_infection_ns
+from testbed.analysis.queries.by_run import (
+    count_per_run,
+    get_run_column,
+    look_up_runs,
+    select_event_columns,
+)
+from testbed.analysis.queries.spread import find_last_infection_ns
 from testbed.records.tables import RunTables, cached_frame
 from topologies.graph import Graph, GraphError
 
@@ -24,13 +29,15 @@ _TRACE_ERROR = 0.02
 def count_crossings(tables: RunTables) -> pd.DataFrame:
     """Counts, by run, the datagrams sent to another subnet: `all` of them, and those up `to_last`
     infection."""
-    run, time_ns, host, peer = events_of(tables, "send", "run", "time_ns", "host", "peer")
-    boot = by_row(of_run(tables, "boot"), run)
+    run, time_ns, host, peer = select_event_columns(
+        tables, "send", "run", "time_ns", "host", "peer"
+    )
+    boot = look_up_runs(get_run_column(tables, "boot"), run)
     is_counted = (peer >= 0) & ~np.isnan(boot)  # the caller may have selected some runs
     run, time_ns, host, peer = (column[is_counted] for column in (run, time_ns, host, peer))
     subnet_of, boots = map_nodes_to_subnets(tables), boot[is_counted].astype(int)
     crosses = subnet_of[boots, host] != subnet_of[boots, peer]
-    is_early = time_ns <= by_row(last_infection_ns(tables), run)
+    is_early = time_ns <= look_up_runs(find_last_infection_ns(tables), run)
     selections = {"all": crosses, "to_last": crosses & is_early}
     return pd.DataFrame({name: count_per_run(tables, run[s]) for name, s in selections.items()})
 
@@ -55,12 +62,12 @@ def compute_peak_bytes(tables: RunTables) -> pd.Series[float]:
     Routers have one count for a whole run, so this follows the usual routes. Missing without traces
     or a core, over TCP, and if a host sent to a group, because routers copy such a packet.
     """
-    run, time_ns, host, peer, size = events_of(
+    run, time_ns, host, peer, size = select_event_columns(
         tables, "send", "run", "time_ns", "host", "peer", "bytes"
     )
-    cell_of_send = by_row(of_run(tables, "cell"), run)
-    peaks = pd.Series(np.nan, of_run(tables, "run").index)
-    for index, cell in cell_conditions.of(tables).items():
+    cell_of_send = look_up_runs(get_run_column(tables, "cell"), run)
+    peaks = pd.Series(np.nan, get_run_column(tables, "run").index)
+    for index, cell in cell_conditions.read_conditions(tables).items():
         sends = np.flatnonzero((cell_of_send == index) & (time_ns >= 0))
         if not len(sends) or cell.over_tcp or not (peer[sends] >= 0).all():
             continue
@@ -71,7 +78,7 @@ def compute_peak_bytes(tables: RunTables) -> pd.Series[float]:
             continue
         peaks[np.unique(run[sends])] = 0.0
         sends = sends[_crosses_core(cell.graph, host[sends].astype(int), peer[sends].astype(int))]
-        round_ns = np.rint(1e9 * by_row(of_run(tables, "round_s"), run[sends]))
+        round_ns = np.rint(1e9 * look_up_runs(get_run_column(tables, "round_s"), run[sends]))
         ip_bytes = size[sends] + IP_AND_UDP_BYTES * _arrivals.count_packets(size[sends])
         by_round = pd.Series(ip_bytes).groupby([run[sends], time_ns[sends] // round_ns]).sum()
         peaks.update(by_round.groupby(level=0).max().astype(float))

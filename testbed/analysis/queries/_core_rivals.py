@@ -28,9 +28,10 @@ def find_busier_than_core(tables: RunTables, cell: int, graph: Graph, *, spares_
     router is still named if the core was idle, or if the protocol `spares_core` by design.
     """
     routers, links = (
-        frame[frame["cell"] == cell] for frame in (loads.routers(tables), loads.links(tables))
+        frame[frame["cell"] == cell]
+        for frame in (loads.tabulate_routers(tables), loads.tabulate_links(tables))
     )
-    is_left_out = program_runs.idle(tables) | program_runs._tails(tables)
+    is_left_out = program_runs.is_idle_batch(tables) | program_runs._tails(tables)
     batches = tables.batches[~is_left_out & ~tables.batches["voided"].astype(bool)]
     core_packets = batches["core_packets"][batches["cell"] == cell].sum()
     in_use = links[links["packets"] > 0] if graph.has_cycles else links

@@ -9,7 +9,7 @@ from __future__ import annotations
 import pandas as pd
 
 from testbed.analysis.queries import outcomes
-from testbed.analysis.queries.by_run import of_run
+from testbed.analysis.queries.by_run import get_run_column
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.records.tables import RunTables
 
@@ -37,7 +37,7 @@ def is_cut_short(runs: pd.DataFrame) -> pd.Series[bool]:
     )
 
 
-def counted_until(tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> str:
+def describe_count_end(tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> str:
     """Returns a phrase that says until when the costs of these rows of `metrics.per_run` were
     counted; "" for totals."""
     words = describe_planned_end(tables, runs, cell)
@@ -58,7 +58,7 @@ def describe_planned_end(tables: RunTables, runs: pd.DataFrame, cell: Conditions
         return UNTIL_END
     linger = cell.run.linger_rounds
     last_s = runs["longest_to_last" if cell.run.kind == "stream" else "seconds_to_all"]
-    after = runs["run"].map(outcomes.watched_rounds(tables)) - last_s / runs["round_s"]
+    after = runs["run"].map(outcomes.count_watched_rounds(tables)) - last_s / runs["round_s"]
     # A run also waits for hosts that will come back, and lingers only up to its horizon.
     as_planned = (after <= linger + _SLACK_ROUNDS) & (runs["hosts_missed"] == 0)
     if linger:
@@ -73,4 +73,4 @@ def describe_planned_end(tables: RunTables, runs: pd.DataFrame, cell: Conditions
 def find_last_delivery_ns(tables: RunTables) -> pd.Series[float]:
     """Returns the time of each run's last delivery; NaN without a delivery."""
     last = tables.deliveries.groupby("run")["time_ns"].max().astype(float)
-    return last.reindex(of_run(tables, "run").index)
+    return last.reindex(get_run_column(tables, "run").index)

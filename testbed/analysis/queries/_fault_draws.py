@@ -50,7 +50,7 @@ def _find_first_runs(tables: RunTables) -> dict[int, int]:
     """Maps each run that reused a draw of faults to the first run with that draw."""
     if tables in _cache:
         return _cache[tables]
-    cells = cell_conditions.of(tables)
+    cells = cell_conditions.read_conditions(tables)
     latest: dict[int, tuple[Any, int]] = {}
     first_runs: dict[int, int] = {}
     for timeline in tables.manifest.get("timelines", ()):

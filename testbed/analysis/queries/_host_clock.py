@@ -9,16 +9,18 @@ from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.records.tables import RunTables
 
 
-def name_for_cells(cells: Iterable[Conditions]) -> str:
+def name_cell_clocks(cells: Iterable[Conditions]) -> str:
     """Returns "real", "skip" or "real and skip"; "" if no cell ran on hosts."""
     return " and ".join(sorted({cell.run.clock for cell in cells if cell.evidence == "emulated"}))
 
 
-def name_for_runs(tables: Iterable[RunTables]) -> str:
-    return name_for_cells(cell for each in tables for cell in cell_conditions.of(each).values())
+def name_run_clocks(tables: Iterable[RunTables]) -> str:
+    return name_cell_clocks(
+        cell for each in tables for cell in cell_conditions.read_conditions(each).values()
+    )
 
 
-def column(cells: Iterable[Conditions]) -> dict[str, str]:
+def make_clock_field(cells: Iterable[Conditions]) -> dict[str, str]:
     """Returns the field `clock` for a row of a table; empty if no cell ran on hosts."""
-    clock = name_for_cells(cells)
+    clock = name_cell_clocks(cells)
     return {"clock": clock} if clock else {}

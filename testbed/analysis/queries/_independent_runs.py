@@ -2,7 +2,8 @@
 
 A saturated run has a row of `batches` for each of its rounds, but it is only one sample: a burst of
 loss, a queue or a view lasts longer than a round. Tables, bounds and `compare` take their intervals
-from `samples`. Claims may take rounds if nothing has a memory; see `verdicts/_load_samples.py`.
+from `make_samples`. Claims may take rounds if nothing has a memory; see
+`verdicts/_load_samples.py`.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ import pandas as pd
 from numpy.typing import ArrayLike
 
 from testbed.analysis.queries import _fault_draws, _load_trend, cell_conditions, outcomes
-from testbed.analysis.queries.by_run import of_run
+from testbed.analysis.queries.by_run import get_run_column
 from testbed.analysis.stats.estimates import Floats
 from testbed.experiment import _timers
 from testbed.experiment._steady_state import LONG_RUN_ROUNDS
@@ -23,7 +24,7 @@ from testbed.records.tables import RunTables, cached_frame
 
 
 @cached_frame
-def numbers(tables: RunTables) -> pd.Series[Any]:
+def number_samples(tables: RunTables) -> pd.Series[Any]:
     """Returns the number of the sample to which each row of `batches` belongs.
 
     A script stores a long count of one rumor as several runs. These have the same seed, so they are
@@ -33,13 +34,13 @@ def numbers(tables: RunTables) -> pd.Series[Any]:
     is_saturated = batches["cell"].isin(runs["cell"][runs["kind"] == "saturated"])
     draws = batches["batch"]
     if "script" in tables.manifest:
-        draws = batches["first_run"].map(of_run(tables, "seed").astype(str))
+        draws = batches["first_run"].map(get_run_column(tables, "seed").astype(str))
     positions = pd.Series(np.arange(len(batches)), batches.index)
     first_rows = positions.groupby([batches["cell"], draws], dropna=False).transform("first")
     return first_rows.where(is_saturated, positions)
 
 
-def samples(tables: RunTables, rows: ArrayLike, values: ArrayLike) -> Floats:
+def make_samples(tables: RunTables, rows: ArrayLike, values: ArrayLike) -> Floats:
     """Returns a value for each independent run, from the `values` at these positions of `batches`.
     Missing values are left out. A single run has nothing but its rounds, so these are returned."""
     measured: Floats = np.asarray(values, float)
@@ -49,10 +50,10 @@ def samples(tables: RunTables, rows: ArrayLike, values: ArrayLike) -> Floats:
         first_runs = tables.batches["first_run"].to_numpy()[np.asarray(rows, int)[is_known]]
         if _fault_draws.count_shared(tables, first_runs):
             return merge_draws(tables, first_runs, measured)
-    runs = numbers(tables).to_numpy()[np.asarray(rows, int)[is_known]]
+    runs = number_samples(tables).to_numpy()[np.asarray(rows, int)[is_known]]
     if len(np.unique(runs)) in (1, len(runs)) or np.isinf(measured).any():
         return measured
-    return rates_by_run(measured, np.ones(len(runs)), runs)
+    return compute_run_rates(measured, np.ones(len(runs)), runs)
 
 
 def merge_draws(tables: RunTables, runs: ArrayLike, values: ArrayLike) -> Floats:
@@ -66,10 +67,10 @@ def merge_draws(tables: RunTables, runs: ArrayLike, values: ArrayLike) -> Floats
     if measured.min() == measured.max():  # rounding errors would look like scatter
         return measured[:draws]
     labels = _fault_draws.label_runs(tables, known_runs)
-    return rates_by_run(measured, np.ones(len(measured)), labels)
+    return compute_run_rates(measured, np.ones(len(measured)), labels)
 
 
-def rates_by_run(counts: ArrayLike, lengths: ArrayLike, runs: ArrayLike) -> Floats:
+def compute_run_rates(counts: ArrayLike, lengths: ArrayLike, runs: ArrayLike) -> Floats:
     """Returns the rate of each run, from counts over these lengths of time.
 
     If the runs differ in length, each rate's distance from the overall rate is weighted by that
@@ -82,11 +83,11 @@ def rates_by_run(counts: ArrayLike, lengths: ArrayLike, runs: ArrayLike) -> Floa
     return rates
 
 
-def omissions(tables: RunTables, cell: int, batches: pd.DataFrame) -> list[str]:
+def list_interval_omissions(tables: RunTables, cell: int, batches: pd.DataFrame) -> list[str]:
     """Returns what the intervals of a cell leave out; see `interval_omits` in
     docs/reference/json.md. `batches` are the cell's valid rows of `metrics.per_batch`."""
-    conditions = cell_conditions.of(tables)[cell]
-    runs = numbers(tables).to_numpy()[batches.index]
+    conditions = cell_conditions.read_conditions(tables)[cell]
+    runs = number_samples(tables).to_numpy()[batches.index]
     is_concurrent = (conditions.run.concurrent or 1) > 1 and not conditions.skips_idle_time
     valid_runs = tables.runs["run"][
         (tables.runs["cell"] == cell) & ~tables.runs["voided"].astype(bool)
@@ -111,26 +112,26 @@ def omissions(tables: RunTables, cell: int, batches: pd.DataFrame) -> list[str]:
 def _has_not_spread(tables: RunTables, cell: int) -> bool:
     """Returns whether a host still lacked the multicast after the warm-up of some valid run.
     A script chooses by itself when to count."""
-    conditions, deliveries = cell_conditions.of(tables)[cell], tables.deliveries
+    conditions, deliveries = cell_conditions.read_conditions(tables)[cell], tables.deliveries
     if conditions.run.held or "script" in tables.manifest:
         return False
     runs = tables.runs["run"][(tables.runs["cell"] == cell) & ~tables.runs["voided"].astype(bool)]
     deliveries = deliveries[deliveries["run"].isin(runs)]
-    rounds = deliveries["time_ns"] / 1e9 / deliveries["run"].map(of_run(tables, "round_s"))
+    rounds = deliveries["time_ns"] / 1e9 / deliveries["run"].map(get_run_column(tables, "round_s"))
     hosts_in_time = deliveries["host"].where(rounds <= conditions.run.warmup_rounds)
     return bool((hosts_in_time.groupby(deliveries["run"]).nunique() < conditions.nodes).any())
 
 
 def measure_run_lengths(tables: RunTables, batches: pd.DataFrame) -> list[int]:
     """Returns the measured rounds of each independent run, from some rows of `batches`."""
-    rounds = batches["rounds"].groupby(numbers(tables).to_numpy()[batches.index]).sum()
+    rounds = batches["rounds"].groupby(number_samples(tables).to_numpy()[batches.index]).sum()
     return [max(1, round(each)) for each in rounds]
 
 
-def is_divided_too_far(tables: RunTables, cell: int, batches: pd.DataFrame) -> bool:
+def has_outdated_short_runs(tables: RunTables, cell: int, batches: pd.DataFrame) -> bool:
     """Returns whether a saturated cell has shorter runs than its settings give today, as in results
     of older versions. A script's cell does not record the rounds that were asked for."""
-    conditions = cell_conditions.of(tables)[cell]
+    conditions = cell_conditions.read_conditions(tables)[cell]
     if conditions.is_steady or "script" in tables.manifest:
         return False
     return min(measure_run_lengths(tables, batches)) < min(conditions.run.rounds, LONG_RUN_ROUNDS)
@@ -140,8 +141,8 @@ def find_unfired_timer(tables: RunTables, cell: int) -> str:
     """Describes a recurring timer that had not fired on every host when a valid run of the cell
     ended. Returns "" if there is none."""
     runs = tables.runs[(tables.runs["cell"] == cell) & ~tables.runs["voided"].astype(bool)]
-    for timer in cell_conditions.of(tables)[cell].timers:
-        lengths = outcomes.by_run(tables)["rounds"][runs["run"]]
+    for timer in cell_conditions.read_conditions(tables)[cell].timers:
+        lengths = outcomes.tabulate_outcomes(tables)["rounds"][runs["run"]]
         for rounds, round_s in zip(lengths, runs["round_s"], strict=True):
             if rounds < timer.warm_up_rounds(round_s) + timer.period_rounds(round_s):
                 return timer.describe(round_s)
@@ -151,11 +152,13 @@ def find_unfired_timer(tables: RunTables, cell: int) -> str:
 def find_biasing_timer(tables: RunTables, cell: int, batches: pd.DataFrame) -> dict[str, Any]:
     """Returns the fields of a timer that biases the load of the saturated runs in these rows of
     `batches`; empty if none does."""
-    conditions = cell_conditions.of(tables)[cell]
+    conditions = cell_conditions.read_conditions(tables)[cell]
     if not conditions.timers:
         return {}
-    samples = numbers(tables).to_numpy()[batches.index]
-    rounds_s = tables.batches["first_run"].iloc[batches.index].map(of_run(tables, "round_s"))
+    samples = number_samples(tables).to_numpy()[batches.index]
+    rounds_s = (
+        tables.batches["first_run"].iloc[batches.index].map(get_run_column(tables, "round_s"))
+    )
     runs = zip(measure_run_lengths(tables, batches), rounds_s.groupby(samples).first(), strict=True)
     # A script's cell does not record how long its rumors had spread before the count.
     warm_up = inf if "script" in tables.manifest else conditions.run.warmup_rounds
@@ -164,6 +167,6 @@ def find_biasing_timer(tables: RunTables, cell: int, batches: pd.DataFrame) -> d
 
 
 def _is_too_short(tables: RunTables, cell: int, batches: pd.DataFrame) -> bool:
-    if cell_conditions.of(tables)[cell].may_have_timers:
+    if cell_conditions.read_conditions(tables)[cell].may_have_timers:
         return min(measure_run_lengths(tables, batches)) < LONG_RUN_ROUNDS
-    return is_divided_too_far(tables, cell, batches)
+    return has_outdated_short_runs(tables, cell, batches)

@@ -19,8 +19,8 @@ import numpy.typing as npt
 import pandas as pd
 
 from agents.wire import MAX_DATAGRAM
-from testbed.analysis.queries.by_run import by_row, events_of, of_run
-from testbed.experiment._path_ranges import DELAY_MS, over_paths
+from testbed.analysis.queries.by_run import get_run_column, look_up_runs, select_event_columns
+from testbed.experiment._path_ranges import DELAY_MS, compute_path_range
 from testbed.records.tables import RunTables
 from topologies.graph import Graph, Impairment
 from topologies.parts import _effects
@@ -48,12 +48,16 @@ def measure_link_use(tables: RunTables, cell: int, graph: Graph) -> LinkUse | No
     round_s = float(tables.runs.loc[tables.runs["cell"] == cell, "round_s"].min())
     if not round_s > 0 or tables.events.empty:
         return None
-    sends = pd.DataFrame(dict(zip(_COLUMNS, events_of(tables, "send", *_COLUMNS), strict=True)))
-    sends = sends[by_row(of_run(tables, "cell"), sends["run"]) == cell]
+    sends = pd.DataFrame(
+        dict(zip(_COLUMNS, select_event_columns(tables, "send", *_COLUMNS), strict=True))
+    )
+    sends = sends[look_up_runs(get_run_column(tables, "cell"), sends["run"]) == cell]
     if sends.empty:
         return None
     may_share_links = tables.evidence == "emulated"
-    start_ns = by_row(of_run(tables, "start_ns"), sends["run"]) if may_share_links else None
+    start_ns = (
+        look_up_runs(get_run_column(tables, "start_ns"), sends["run"]) if may_share_links else None
+    )
     return compute_use(tabulate_sends(sends, round_s, start_ns), round_s, graph)
 
 
@@ -64,11 +68,11 @@ def compute_use(sends: pd.DataFrame, round_s: float, graph: Graph) -> LinkUse:
     by_round = (sends.assign(period=(sends["half_round"] + shift) // 2) for shift in (0, 1))
     for link, packets, frame_bytes in chain(*(_find_peak_loads(rows, graph) for rows in by_round)):
         busy_s = max(busy_s, _compute_transmission_s(link, frame_bytes))
-        rounds = math.ceil(1 + _effects.delay_ms(link) / (1000 * round_s))
+        rounds = math.ceil(1 + _effects.compute_delay_ms(link) / (1000 * round_s))
         may_overflow |= packets * rounds > (link.queue_packets or math.inf)
     largest = float(sends["frame_bytes"].to_numpy().max(initial=0))
     of_path = DELAY_MS._replace(of_link=lambda link: 1000 * _compute_transmission_s(link, largest))
-    return LinkUse(busy_s / round_s, may_overflow, over_paths(graph, of_path)[1])
+    return LinkUse(busy_s / round_s, may_overflow, compute_path_range(graph, of_path)[1])
 
 
 def _compute_transmission_s(link: Impairment, frame_bytes: float) -> float:
@@ -90,7 +94,7 @@ def tabulate_sends(
     return sends[_COLUMNS].assign(half_round=half_round, packets=packets, frame_bytes=frame_bytes)
 
 
-def longest_wait_ms(sends: pd.DataFrame, graph: Graph) -> float:
+def estimate_longest_wait_ms(sends: pd.DataFrame, graph: Graph) -> float:
     """Returns the sum of the longest waits behind other packets of the same run: on the way out of
     a host, between routers, and on the way into a host. Packets queue at the times of their
     sending.
@@ -116,7 +120,7 @@ def longest_wait_ms(sends: pd.DataFrame, graph: Graph) -> float:
         + compute_wait_ms(sends[_is_routed(sends, graph)], between_routers)
         + compute_wait_ms(sends[~to_group], into_hosts, "peer")
         + compute_wait_ms(sends[to_group], into_hosts)
-        + over_paths(graph, DELAY_MS._replace(of_link=_estimate_ordering_wait_ms))[1]
+        + compute_path_range(graph, DELAY_MS._replace(of_link=_estimate_ordering_wait_ms))[1]
     )
 
 

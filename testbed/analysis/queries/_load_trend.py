@@ -16,7 +16,7 @@ import pandas as pd
 from numpy.typing import ArrayLike
 
 from testbed.analysis.queries import _core_counts, cell_conditions, outcomes
-from testbed.analysis.queries.by_run import by_row, events_of, of_run
+from testbed.analysis.queries.by_run import get_run_column, look_up_runs, select_event_columns
 from testbed.analysis.stats.estimates import Estimate, Floats
 from testbed.records.tables import RunTables, cached_frame
 
@@ -85,8 +85,10 @@ def _estimate_variance(loads: Floats) -> tuple[float, int]:
 def _sum_by_round(tables: RunTables, cell: int, sends: pd.DataFrame, column: str) -> list[Floats]:
     """Returns, for each valid run, the sum of a column of `sends` in each measured round."""
     runs = tables.runs["run"][(tables.runs["cell"] == cell) & ~tables.runs["voided"].astype(bool)]
-    first = cell_conditions.of(tables)[cell].run.warmup_rounds
-    windows = outcomes.by_run(tables)["window_rounds"][runs].fillna(0).round().astype(int)
+    first = cell_conditions.read_conditions(tables)[cell].run.warmup_rounds
+    windows = (
+        outcomes.tabulate_outcomes(tables)["window_rounds"][runs].fillna(0).round().astype(int)
+    )
     sends = sends[sends["run"].isin(runs)]
     sends_by_run: dict[Hashable, pd.DataFrame] = dict(iter(sends.groupby("run")))
     sums = []
@@ -100,13 +102,13 @@ def _sum_by_round(tables: RunTables, cell: int, sends: pd.DataFrame, column: str
 def _list_sends(tables: RunTables) -> pd.DataFrame:
     """Returns a row for each send, with its time in rounds. It `crosses` if it goes to another
     subnet or to a group."""
-    run, time_ns, host, peer, size = events_of(
+    run, time_ns, host, peer, size = select_event_columns(
         tables, "send", "run", "time_ns", "host", "peer", "bytes"
     )
     subnet_of = _core_counts.map_nodes_to_subnets(tables)
-    boot = np.nan_to_num(by_row(of_run(tables, "boot"), run)).astype(int)
+    boot = np.nan_to_num(look_up_runs(get_run_column(tables, "boot"), run)).astype(int)
     crosses = (peer < 0) | (subnet_of[boot, host] != subnet_of[boot, np.maximum(peer, 0)])
-    rounds = (time_ns + 0.5) / np.rint(1e9 * by_row(of_run(tables, "round_s"), run))
+    rounds = (time_ns + 0.5) / np.rint(1e9 * look_up_runs(get_run_column(tables, "round_s"), run))
     return pd.DataFrame(
         {"run": run, "round": rounds, "crosses": crosses, "packets": np.int8(1), "bytes": size}
     )

@@ -38,12 +38,12 @@ def describe_by_cell(tables: RunTables) -> dict[int, dict[str, int | str]]:
     if tables.deliveries.empty:
         return {}
     runs = tables.healthy()
-    runs = runs.assign(missed=runs["run"].map(outcomes.by_run(tables)["missed"]))
+    runs = runs.assign(missed=runs["run"].map(outcomes.tabulate_outcomes(tables)["missed"]))
     runs = runs[(runs["missed"] > 0) & (runs["sources"] != "all")]
     found: dict[int, dict[str, int | str]] = {}
     for cell, failed in runs.groupby("cell"):
         try:
-            graph = cell_conditions.of(tables)[int(str(cell))].graph
+            graph = cell_conditions.read_conditions(tables)[int(str(cell))].graph
         except GraphError:  # a topology that is not known here
             continue
         if graph.nodes != failed["nodes"].iloc[0]:
@@ -58,7 +58,7 @@ def describe_by_cell(tables: RunTables) -> dict[int, dict[str, int | str]]:
     return found
 
 
-def as_sentence(pattern: Mapping[str, Any], which: str) -> str:
+def describe_pattern(pattern: Mapping[str, Any], which: str) -> str:
     """Returns a pattern as a sentence: `each of the 9 failed runs of push missed only
     h8`, if `which` is " of push"."""
     count, words = pattern["runs"], pattern["words"]
@@ -74,7 +74,10 @@ def _find_misses(tables: RunTables, graph: Graph, faulty: dict[int, list[int]]) 
     sources, receivers, missed = np.zeros((3, len(faulty), graph.nodes), bool)
     deliveries = tables.deliveries[tables.deliveries["run"].isin(faulty)]
     deliveries = deliveries.drop_duplicates(["run", "host", "origin", "sequence"])
-    rows, multicasts = deliveries.groupby("run").indices, outcomes.by_run(tables)["multicasts"]
+    rows, multicasts = (
+        deliveries.groupby("run").indices,
+        outcomes.tabulate_outcomes(tables)["multicasts"],
+    )
     hosts, origins = (deliveries[name].to_numpy(int) for name in ("host", "origin"))
     for index, (run, left_out) in enumerate(faulty.items()):
         own = rows.get(run, [])

@@ -11,7 +11,7 @@ import numpy as np
 import pandas as pd
 
 from testbed.analysis.queries import cell_conditions, spread, streams
-from testbed.analysis.queries.by_run import of_run, pair
+from testbed.analysis.queries.by_run import get_run_column, pack_run_and_host
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.experiment.faults.kinds import KINDS
 from testbed.experiment.faults.sampling import FaultSampler
@@ -64,8 +64,10 @@ def _replay_runs(tables: RunTables) -> Iterator[_PlayedRun]:
     timelines = tables.manifest.get("timelines", ())
     if not timelines:
         return
-    cells, cell_of = cell_conditions.of(tables), _map_runs_to_column(tables, "cell")
-    length_s = ((of_run(tables, "stop_ns") - of_run(tables, "start_ns")) / 1e9).to_dict()
+    cells, cell_of = cell_conditions.read_conditions(tables), _map_runs_to_column(tables, "cell")
+    length_s = (
+        (get_run_column(tables, "stop_ns") - get_run_column(tables, "start_ns")) / 1e9
+    ).to_dict()
     for timeline in timelines:
         for run in timeline["runs"]:
             if run in cell_of and (cell := cells[cell_of[run]]).faults:
@@ -80,8 +82,10 @@ def compute_step_time_s(tables: RunTables, run: int, step: Mapping[str, Any]) ->
     at_s = float(step.get("at_s", 0))
     if "infected" not in step:
         return at_s
-    times_ns = np.sort(spread.infections_ns(tables, run))
-    enough = np.arange(1, len(times_ns) + 1) / of_run(tables, "nodes")[run] >= step["infected"]
+    times_ns = np.sort(spread.list_infection_times_ns(tables, run))
+    enough = (
+        np.arange(1, len(times_ns) + 1) / get_run_column(tables, "nodes")[run] >= step["infected"]
+    )
     return at_s + float(times_ns[enough][0]) / 1e9 if enough.any() else math.inf
 
 
@@ -102,7 +106,7 @@ def count_fault_effects(tables: RunTables) -> pd.DataFrame:
     """Returns how many of each run's faulty hosts are `cut_off`, `paused` or `dropping`, and how
     many of its faults are `unplayed`. The other faulty hosts are dead."""
     faulty, kind = _map_runs_to_column(tables, "faulty"), _map_runs_to_column(tables, "kind")
-    runs = of_run(tables, "run").index
+    runs = get_run_column(tables, "run").index
     counts = np.zeros((len(faulty), 4))
     for played in _replay_runs(tables):
         place, state = runs.get_loc(played.run), played.replay_agent_steps()
@@ -117,7 +121,7 @@ def count_fault_effects(tables: RunTables) -> pd.DataFrame:
 
 def find_late_faults(tables: RunTables) -> Iterator[tuple[int, str, str]]:
     """Yields the run, the kind of fault and the way in which it was late, for
-    `outcomes.late_faults`."""
+    `outcomes.tabulate_late_faults`."""
     for played in _replay_runs(tables):
         delivered_s = _find_completion_times_s(tables).get(played.run, math.inf)
         began_s = {step.fault: step.at_s for step in reversed(played.steps)}
@@ -140,20 +144,24 @@ def _find_completion_times_s(tables: RunTables) -> pd.Series[float]:
     """Returns the time at which all N hosts had every planned multicast, for the runs that got so
     far."""
     first_ns = tables.deliveries.groupby(["run", "origin", "sequence", "host"])["time_ns"].min()
-    kind = of_run(tables, "kind")
+    kind = get_run_column(tables, "kind")
     runs = first_ns.groupby("run").agg(["size", "max"]).reindex(kind.index)
-    lasting = spread.lasting_deliveries(tables).groupby("run")["time_ns"].agg(["size", "max"])
+    lasting = spread.find_lasting_deliveries(tables).groupby("run")["time_ns"].agg(["size", "max"])
     runs = runs.where(kind == "stream", lasting.reindex(kind.index), axis=0)
-    planned = streams.should_send(tables.runs).set_axis(kind.index).where(kind == "stream", 1)
-    complete = (runs["size"] >= planned * of_run(tables, "nodes")) & (kind != "saturated")
+    planned = (
+        streams.count_planned_multicasts(tables.runs)
+        .set_axis(kind.index)
+        .where(kind == "stream", 1)
+    )
+    complete = (runs["size"] >= planned * get_run_column(tables, "nodes")) & (kind != "saturated")
     return runs["max"][complete].astype(float) / 1e9
 
 
 def count_cut_off_in_streams(tables: RunTables, whole: pd.DataFrame) -> pd.Series[float]:
     """Counts, for each stream, the correct hosts that lack a multicast and have no path from one of
     its sources at the end. `whole` has the hosts with every multicast."""
-    faulty, sent = _map_runs_to_column(tables, "faulty"), streams.multicasts(tables)
-    counts = pd.Series(0.0, of_run(tables, "run").index)
+    faulty, sent = _map_runs_to_column(tables, "faulty"), streams.tabulate_multicasts(tables)
+    counts = pd.Series(0.0, get_run_column(tables, "run").index)
     for played in _replay_runs(tables):
         sources = set(sent["origin"][sent["run"] == played.run])
         if sources and any(step.do in ("down", "cut") for step in played.steps):
@@ -167,7 +175,7 @@ def count_cut_off_in_streams(tables: RunTables, whole: pd.DataFrame) -> pd.Serie
 def may_return(tables: RunTables) -> pd.Series[bool]:
     """Returns, for each run, whether a fault holds up a host at the end, and might release it
     later."""
-    returns = pd.Series(False, of_run(tables, "run").index)
+    returns = pd.Series(False, get_run_column(tables, "run").index)
     for played in _replay_runs(tables):
         faults, state = played.cell.faults, played.replay_agent_steps()
         ends = any(f.for_s or f.for_rounds or f.away_rounds or f.record.lifts for f in faults)
@@ -188,4 +196,4 @@ def select_living(tables: RunTables, frame: pd.DataFrame) -> pd.DataFrame:
         if not returns[played.run]:
             hosts |= state.paused
         dead += [played.run << 32 | host for host in hosts]
-    return frame[~np.isin(pair(frame["run"], frame["host"]), dead)]
+    return frame[~np.isin(pack_run_and_host(frame["run"], frame["host"]), dead)]

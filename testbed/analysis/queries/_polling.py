@@ -6,7 +6,7 @@ import pandas as pd
 
 from agents.parts.membership_notes import FAILED, JOINED, LEFT
 from testbed.analysis.queries import notes, program_runs
-from testbed.analysis.queries.by_run import of_run
+from testbed.analysis.queries.by_run import get_run_column
 from testbed.experiment.programs._wait_notes import DELIVERED, WAITS
 from testbed.records.tables import RunTables
 
@@ -35,11 +35,14 @@ def tabulate_waits(tables: RunTables) -> pd.DataFrame:
 
     Older versions did not record which events only an answer told, so all may be late by `ask_s`.
     """
-    programs = program_runs.programs(tables)
+    programs = program_runs.get_programs(tables)
     periods = {name: program["ask_s"] for name, program in programs.items() if program.get("ask")}
     if not periods:
         return pd.DataFrame(index=tables.runs["run"])
-    ask_s, round_s = of_run(tables, "protocol").map(periods).fillna(0), of_run(tables, "round_s")
+    ask_s, round_s = (
+        get_run_column(tables, "protocol").map(periods).fillna(0),
+        get_run_column(tables, "round_s"),
+    )
     longest = {}
     for kind, name in WAITS.items():
         noted = notes.named(tables.events, name).reindex(columns=["run", "value"])

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Set
 from dataclasses import replace
 
-from testbed.analysis.queries.loads import CellLoad, Floats, by_cell
+from testbed.analysis.queries.loads import CellLoad, Floats, read_cell_loads
 from testbed.records.tables import RunTables
 
 MEASURES: Mapping[str, Callable[[CellLoad], Floats]] = {
@@ -19,17 +19,19 @@ MEASURES: Mapping[str, Callable[[CellLoad], Floats]] = {
 """By metric, a number for each measurement and place."""
 
 
-def returns_by_cell(tables: RunTables) -> dict[int, CellLoad]:
+def count_returns_by_cell(tables: RunTables) -> dict[int, CellLoad]:
     """Returns, by cell, the packets that each router sent back to the core, as its load. Empty
     without such counts."""
     if "returned_packets" not in tables.routers:
         return {}
     counts = {unit: tables.routers[f"returned_{unit}"].fillna(0) for unit in ("packets", "bytes")}
     returned = replace(tables, routers=tables.routers.assign(**counts))
-    return {load.cell: load for load in by_cell(returned, "router")}
+    return {load.cell: load for load in read_cell_loads(returned, "router")}
 
 
-def measurements(metric: str, group: Set[str], routers: CellLoad, links: CellLoad | None) -> Floats:
+def measure_group_load(
+    metric: str, group: Set[str], routers: CellLoad, links: CellLoad | None
+) -> Floats:
     """Returns the group's load in each measurement of a cell. `links` is None in a network without
     any."""
     members = [name in group for name in routers.names("router")]

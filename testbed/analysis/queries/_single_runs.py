@@ -9,9 +9,9 @@ from testbed.analysis.queries import program_runs
 from testbed.records.tables import RunTables
 
 
-def counted_alone(tables: RunTables) -> npt.NDArray[np.bool_]:
+def is_counted_alone(tables: RunTables) -> npt.NDArray[np.bool_]:
     """Returns, for each row of `batches`, whether it has the packets of one run, and no others."""
-    single = (tables.batches["runs"] == 1) & ~program_runs.batches(tables)
+    single = (tables.batches["runs"] == 1) & ~program_runs.is_program_batch(tables)
     return single.to_numpy(bool)
 
 
@@ -23,4 +23,6 @@ def compute_min_rounds(tables: RunTables) -> npt.NDArray[np.float64]:
     its length, the shortest run alone would decide the mean of its cell.
     """
     saturated = tables.runs["cell"][tables.runs["kind"] == "saturated"]
-    return np.where(counted_alone(tables) & ~np.isin(tables.batches["cell"], saturated), 1.0, 0.0)
+    return np.where(
+        is_counted_alone(tables) & ~np.isin(tables.batches["cell"], saturated), 1.0, 0.0
+    )

@@ -6,14 +6,20 @@ import pandas as pd
 
 from agents import _tcp_notes
 from testbed.analysis.queries import cell_conditions, notes
-from testbed.analysis.queries.by_run import of_run
+from testbed.analysis.queries.by_run import get_run_column
 from testbed.records.tables import RunTables
 
 
 def _is_over_tcp(tables: RunTables) -> pd.Series[bool]:
     """Returns whether each run went over TCP."""
-    cells = [index for index, cell in cell_conditions.of(tables).items() if cell.over_tcp]
-    return of_run(tables, "cell").isin(cells) if cells else pd.Series(False, tables.runs["run"])
+    cells = [
+        index for index, cell in cell_conditions.read_conditions(tables).items() if cell.over_tcp
+    ]
+    return (
+        get_run_column(tables, "cell").isin(cells)
+        if cells
+        else pd.Series(False, tables.runs["run"])
+    )
 
 
 def count_link_bytes(
@@ -24,7 +30,9 @@ def count_link_bytes(
     over_tcp = _is_over_tcp(tables)
     if not over_tcp.any():
         return datagrams
-    return datagrams.mask(over_tcp, notes.total(tables, _tcp_notes.name(direction, "bytes")))
+    return datagrams.mask(
+        over_tcp, notes.sum_notes(tables, _tcp_notes.format_note_name(direction, "bytes"))
+    )
 
 
 def sum_access_link_traffic(tables: RunTables, runs: pd.Series[int], hosts: int) -> pd.DataFrame:
@@ -35,7 +43,7 @@ def sum_access_link_traffic(tables: RunTables, runs: pd.Series[int], hosts: int)
     def sum_notes(unit: str, *directions: str, data: bool = False) -> pd.Series[float]:
         amounts = pd.Series(0.0, range(2 * hosts))
         for row, direction in enumerate(directions):
-            counts = notes.named(events, _tcp_notes.name(direction, unit, data=data))
+            counts = notes.named(events, _tcp_notes.format_note_name(direction, unit, data=data))
             sums = counts["value"].groupby(2 * counts["host"].astype(int) + row).sum()
             amounts = amounts.add(sums, fill_value=0)
         return amounts

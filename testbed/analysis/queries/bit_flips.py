@@ -2,7 +2,7 @@
 and how much traffic that causes.
 
 The right data are the data that most nodes had when the bit flipped. While right updates still
-spread, a state does not tell right data from wrong, and `misled` is missing.
+spread, a state does not tell right data from wrong, and the metric `misled` is missing.
 """
 
 from __future__ import annotations
@@ -11,16 +11,16 @@ import numpy as np
 import pandas as pd
 
 from testbed.analysis.queries import _played_faults
-from testbed.analysis.queries.by_run import events_of, of_run
-from testbed.analysis.queries.replica_agreement import states
-from testbed.analysis.queries.streams import with_data
+from testbed.analysis.queries.by_run import get_run_column, select_event_columns
+from testbed.analysis.queries.replica_agreement import tabulate_states
+from testbed.analysis.queries.streams import is_data_event
 from testbed.records.tables import RunTables, cached_frame
 
 
-def times_ns(tables: RunTables) -> pd.Series[float]:
+def find_flip_times_ns(tables: RunTables) -> pd.Series[float]:
     """Returns, by run, the time at which the first bit flipped. Runs without a flip are left
     out."""
-    ends_ns = (of_run(tables, "stop_ns") - of_run(tables, "start_ns")).to_dict()
+    ends_ns = (get_run_column(tables, "stop_ns") - get_run_column(tables, "start_ns")).to_dict()
     flips = {
         run: at_ns
         for timeline in tables.manifest.get("timelines", ())
@@ -36,42 +36,42 @@ def times_ns(tables: RunTables) -> pd.Series[float]:
 
 def has_flips(tables: RunTables) -> bool:
     """Returns whether a bit flipped in any run."""
-    return not times_ns(tables).empty
+    return not find_flip_times_ns(tables).empty
 
 
-def right(tables: RunTables, run: int) -> float:
+def find_right_state(tables: RunTables, run: int) -> float:
     """Returns the state that most nodes had when the bit flipped."""
-    rows = states(tables)
-    rows = rows[(rows["run"] == run) & (rows["time_ns"] <= times_ns(tables)[run])]
+    rows = tabulate_states(tables)
+    rows = rows[(rows["run"] == run) & (rows["time_ns"] <= find_flip_times_ns(tables)[run])]
     return float(rows.drop_duplicates("host", keep="last")["state"].mode()[0])
 
 
 @cached_frame
-def misled(tables: RunTables) -> pd.DataFrame:
+def compute_misled_shares(tables: RunTables) -> pd.DataFrame:
     """Returns the share of the nodes that ever had wrong data after the flip, as columns run and
     misled."""
-    rows, nodes = states(tables), tables.runs.set_index("run")["nodes"].to_dict()
+    rows, nodes = tabulate_states(tables), tables.runs.set_index("run")["nodes"].to_dict()
     frames = []
-    flips_ns = times_ns(tables)
-    sent_in, sent_ns = events_of(tables, "multicast", "run", "time_ns")
+    flips_ns = find_flip_times_ns(tables)
+    sent_in, sent_ns = select_event_columns(tables, "multicast", "run", "time_ns")
     for run, flipped_ns in zip(flips_ns.index, flips_ns, strict=True):
         before = rows[(rows["run"] == run) & (rows["time_ns"] <= flipped_ns)]
         agreed = before.drop_duplicates("host", keep="last")["state"].nunique() == 1
         if not agreed or (sent_ns[sent_in == run] >= flipped_ns).any():
             continue
         after = rows[(rows["run"] == run) & (rows["time_ns"] > flipped_ns)]
-        wrong = after[after["state"] != right(tables, run)]["host"].nunique()
+        wrong = after[after["state"] != find_right_state(tables, run)]["host"].nunique()
         frames.append((run, wrong / nodes[run]))
     return pd.DataFrame(frames, columns=["run", "misled"])
 
 
-def data_sent(tables: RunTables) -> pd.Series[float]:
+def compute_data_rate_after_flip(tables: RunTables) -> pd.Series[float]:
     """Returns, by run, the datagrams with data that a node sends per period after the flip; NaN
     without a flip."""
-    flipped_ns = times_ns(tables)
+    flipped_ns = find_flip_times_ns(tables)
     runs = tables.runs.set_index("run")
     events = tables.events[tables.events["run"].isin(flipped_ns.index)]
-    sent = events[(events["event"] == "send") & with_data(tables, events)]
+    sent = events[(events["event"] == "send") & is_data_event(tables, events)]
     sent = sent[sent["time_ns"] > sent["run"].map(flipped_ns)]
     left_ns = (runs["stop_ns"] - runs["start_ns"]) - flipped_ns.reindex(runs.index)
     periods = left_ns / (runs["round_s"] * 1e9)

@@ -16,13 +16,13 @@ from testbed.records.tables import RunTables, cached_frame
 
 
 @cached_frame
-def of_run(tables: RunTables, column: str) -> pd.Series[Any]:
+def get_run_column(tables: RunTables, column: str) -> pd.Series[Any]:
     """Returns a column of `tables.runs`, indexed by run number."""
     runs = tables.runs
     return runs[column].set_axis(pd.Index(runs["run"]))
 
 
-def by_row(values: pd.Series[float], runs: ArrayLike) -> NDArray[np.float64]:
+def look_up_runs(values: pd.Series[float], runs: ArrayLike) -> NDArray[np.float64]:
     """Looks up each run number of `runs` in `values`, which is indexed by run. Gives NaN for a run
     that is not there."""
     return np.append(values.to_numpy(float), np.nan)[_find_positions(values, runs)]
@@ -33,15 +33,17 @@ def count_per_run(
 ) -> pd.Series[float]:
     """Counts how often each run occurs in `runs`, the column `run` of some table. With `weights`,
     sums these instead."""
-    all_runs = of_run(tables, "run")
+    all_runs = get_run_column(tables, "run")
     sums = np.bincount(_find_positions(all_runs, runs) + 1, weights, len(all_runs) + 1)
     return pd.Series(sums[1:], all_runs.index, float)
 
 
 def max_per_host(tables: RunTables, runs: ArrayLike, hosts: ArrayLike) -> pd.Series[float]:
     """Returns, for each run, the largest number of rows that belong to a single host."""
-    all_runs = of_run(tables, "run")
-    pairs, rows = np.unique(pair(_find_positions(all_runs, runs) + 1, hosts), return_counts=True)
+    all_runs = get_run_column(tables, "run")
+    pairs, rows = np.unique(
+        pack_run_and_host(_find_positions(all_runs, runs) + 1, hosts), return_counts=True
+    )
     maxima = np.zeros(len(all_runs) + 1)
     np.maximum.at(maxima, pairs >> 32, rows)
     return pd.Series(maxima[1:], all_runs.index)
@@ -52,7 +54,7 @@ def _find_positions(values: pd.Series[Any], runs: ArrayLike) -> NDArray[np.intp]
     return values.index.get_indexer(pd.Index(np.asarray(runs)))
 
 
-def events_of(tables: RunTables, event: str, *columns: str) -> list[NDArray[Any]]:
+def select_event_columns(tables: RunTables, event: str, *columns: str) -> list[NDArray[Any]]:
     """Returns some columns of the events of one kind, as arrays."""
     events = tables.events
     rows = np.flatnonzero((events["event"] == event).to_numpy())
@@ -60,11 +62,11 @@ def events_of(tables: RunTables, event: str, *columns: str) -> list[NDArray[Any]
 
 
 @cached_frame
-def recorded(tables: RunTables) -> pd.Series[bool]:
+def has_recorded_events(tables: RunTables) -> pd.Series[bool]:
     """Returns, for each run, whether any event of it was recorded."""
     return count_per_run(tables, tables.events["run"].unique()) > 0
 
 
-def pair(runs: ArrayLike, hosts: ArrayLike) -> NDArray[np.int64]:
+def pack_run_and_host(runs: ArrayLike, hosts: ArrayLike) -> NDArray[np.int64]:
     """Packs each run number and host number into one 64-bit key. The run is `key >> 32`."""
     return np.asarray(runs, np.int64) << 32 | np.asarray(hosts, np.int64)

@@ -53,7 +53,7 @@ _MAX_VALUE_CHARS = 40
 
 @dataclass(frozen=True, eq=False)
 class Conditions:
-    """The conditions of one cell. Two are equal if they have no `differences`."""
+    """The conditions of one cell. Two are equal if `find_differences` finds none."""
 
     protocol: str = "push"
     options: Mapping[str, Any] = field(default_factory=dict)
@@ -95,7 +95,7 @@ class Conditions:
     """Whether a script or the prompt made the runs."""
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, Conditions) and not differences([self, other])
+        return isinstance(other, Conditions) and not find_differences([self, other])
 
     def __hash__(self) -> int:
         return hash((self.protocol, self.topology, self.nodes, self.loss_ratio, self.evidence))
@@ -139,7 +139,7 @@ class Conditions:
         )
         if self._has_outdated_links:
             values["impairment_rule"] = self.impairment_rule
-        other_faults = _dead_hosts.list_others(self.faults, self.dead_ratio)
+        other_faults = _dead_hosts.list_other_faults(self.faults, self.dead_ratio)
         values["faults"] = ", ".join(fault.kind for fault in other_faults)
         values |= fault_fields
         values |= {name: value for name, value in run.items() if name not in EFFORT}
@@ -182,7 +182,11 @@ class Conditions:
         a timer."""
         if self.run.kind != "saturated":
             return False
-        rounds = 1 if self._has_plain_links else _steady_state.default_warm_up(self.graph, self.run)
+        rounds = (
+            1
+            if self._has_plain_links
+            else _steady_state.compute_default_warm_up(self.graph, self.run)
+        )
         of_timers = (timer.warm_up_rounds(self.run.planned_round_s) for timer in self.timers)
         return self.run.warmup_rounds - rounds in (0, *of_timers)
 
@@ -227,7 +231,7 @@ class Conditions:
             or self.run.sending_s()
             or timed
             or any(fault.record.turns or fault.kind == "leave" for fault in self.faults)
-            or _effects.any_has(self.impairments, "delays", "throttles")
+            or _effects.any_has_effect(self.impairments, "delays", "throttles")
         )
 
     # The network
@@ -237,7 +241,7 @@ class Conditions:
         """Returns the network. A large one takes seconds to build, and the other properties avoid
         that."""
         names = ("network", "topology", "parameters", "nodes", "loss_ratio", "impairment_rule")
-        return networks.graph({name: getattr(self, name) for name in names})
+        return networks.rebuild_graph({name: getattr(self, name) for name in names})
 
     @property
     def _has_outdated_links(self) -> bool:
@@ -310,7 +314,7 @@ class Conditions:
         hosts."""
         if self._has_plain_links:
             return self.loss_ratio, self.loss_ratio
-        return networks.loss_range(self.graph)
+        return networks.compute_loss_range(self.graph)
 
     @property
     def uniform_loss(self) -> float | None:
@@ -336,15 +340,15 @@ class Conditions:
         router. This needs `has_central_core`."""
         if self.loses_only_at_receivers:
             return (1.0,) * len(self.subnet_sizes)
-        return networks.reaching_core(self.graph)
+        return networks.compute_shares_reaching_core(self.graph)
 
     @cached_property
     def delay_ms(self) -> tuple[float, float]:
         """Returns the smallest and the largest one-way delay between two hosts, including jitter.
         Queueing and `check_ms` are not included."""
-        if not _effects.any_has(self.impairments, "delays"):
+        if not _effects.any_has_effect(self.impairments, "delays"):
             return 0.0, 0.0
-        return networks.delay_range_ms(self.graph)
+        return networks.compute_delay_range_ms(self.graph)
 
     @property
     def longest_delay_ms(self) -> float:
@@ -358,16 +362,16 @@ class Conditions:
 
     @property
     def corrupts(self) -> bool:
-        return _effects.any_has(self.impairments, "corrupts")
+        return _effects.any_has_effect(self.impairments, "corrupts")
 
     @property
     def duplicates(self) -> bool:
-        return _effects.any_has(self.impairments, "copies")
+        return _effects.any_has_effect(self.impairments, "copies")
 
     @property
     def has_queues(self) -> bool:
         """Returns whether any link has a rate limit or a queue limit."""
-        return _effects.any_has(self.impairments, *_effects.QUEUES)
+        return _effects.any_has_effect(self.impairments, *_effects.QUEUES)
 
     @property
     def queueing_ms(self) -> float:
@@ -381,7 +385,7 @@ class Conditions:
     @property
     def may_overflow(self) -> bool:
         """Returns whether a full queue may have dropped a packet."""
-        limited = _effects.any_has(self.impairments, "overflows")
+        limited = _effects.any_has_effect(self.impairments, "overflows")
         use = self.link_use
         return limited and (use is None or use.may_overflow or use.busy_ratio >= 1)
 
@@ -391,7 +395,7 @@ class Conditions:
         `link_state`."""
         return (
             self.run.payload_bytes > MAX_SMALL
-            or _effects.any_has(self.impairments, *_effects.STATE)
+            or _effects.any_has_effect(self.impairments, *_effects.STATE)
             or any(_has_weather_effect(fault, *_effects.STATE) for fault in self.faults)
         )
 
@@ -399,7 +403,7 @@ class Conditions:
     def _further_link_losses(self) -> list[str]:
         """Returns the causes of loss on an idle link that `path_loss` leaves out, such as
         "corruption"."""
-        names = _effects.used(self.impairments, "loses")
+        names = _effects.list_used_fields(self.impairments, "loses")
         return [_effects.FIELDS[name].words for name in names if name != "loss_ratio"]
 
     @property
@@ -440,7 +444,7 @@ class Conditions:
         return bool(self.path_loss[1] or _list_other_losses([self]))
 
 
-def of(tables: RunTables) -> Mapping[int, Conditions]:
+def read_conditions(tables: RunTables) -> Mapping[int, Conditions]:
     """Returns the conditions of each cell, by its index."""
     if tables not in _cache:
         cells = {cell["index"]: cell for cell in _read_cells_from_runs(tables)}
@@ -454,7 +458,7 @@ def of(tables: RunTables) -> Mapping[int, Conditions]:
         counting = _collect_routers_counting_returns(tables)
         conditions = {
             index: replace(
-                from_cell(cell, *origin),
+                parse_conditions(cell, *origin),
                 rounds_s=rounds.get(index, ()),
                 counting_returns=counting.get(index),
                 is_live="script" in tables.manifest,
@@ -499,18 +503,20 @@ def _collect_round_lengths(tables: RunTables) -> dict[int, tuple[float, ...]]:
 _cache: WeakKeyDictionary[RunTables, dict[int, Conditions]] = WeakKeyDictionary()
 
 
-def from_cell(cell: Mapping[str, Any], evidence: str = "emulated", engine: str = "") -> Conditions:
+def parse_conditions(
+    cell: Mapping[str, Any], evidence: str = "emulated", engine: str = ""
+) -> Conditions:
     """Returns the conditions of a cell of a manifest. A setting that an older version lacks has its
     default."""
     run = {each.name for each in fields(RunSettings)} & cell.get("run", {}).keys()
     field_values = {each.name: cell[each.name] for each in fields(Conditions) if each.name in cell}
     field_values |= {
         "run": RunSettings(**{name: cell["run"][name] for name in run}),
-        "faults": stored_faults.of_cell(cell),
+        "faults": stored_faults.read_cell_faults(cell),
         "timers": read_timers(cell),
         "evidence": evidence,
         "engine": engine if engine in ENGINES_WITHOUT_NETWORK else "",
-        "impairment_rule": networks.impairment_rule(cell),
+        "impairment_rule": networks.get_impairment_rule(cell),
     }
     return Conditions(**field_values)
 
@@ -538,7 +544,9 @@ def _read_cells_from_runs(tables: RunTables) -> Iterator[dict[str, Any]]:
         }
 
 
-def differences(cells: Sequence[Conditions], but: Collection[str] = ()) -> dict[str, list[Any]]:
+def find_differences(
+    cells: Sequence[Conditions], but: Collection[str] = ()
+) -> dict[str, list[Any]]:
     """Returns the settings in which cells differ, except any in `but`, with each cell's value.
     The value is None if a cell has no such setting."""
     if len({cell.dead_ratio is None for cell in cells}) > 1:  # two spellings of one fault
@@ -554,7 +562,7 @@ def differences(cells: Sequence[Conditions], but: Collection[str] = ()) -> dict[
     return differing
 
 
-def loss_in_words(cells: Sequence[Conditions], *, name_faults: bool = True) -> str:
+def describe_loss(cells: Sequence[Conditions], *, name_faults: bool = True) -> str:
     """Describes the loss of some cells for a footnote, such as "loss 10%", "loss 0% to 36% between
     hosts, in bursts" or "packets lost by the fault partition". Without `name_faults`, the last one
     is "packets lost by faults"."""
@@ -593,7 +601,7 @@ def _only_delays(fault: Fault) -> bool:
 
 
 def _has_weather_effect(fault: Fault, *effects: Effect) -> bool:
-    names = _effects.fields(*effects)
+    names = _effects.list_fields(*effects)
     return any(value for row in fault.profile or () for name, value in row.fields if name in names)
 
 
@@ -602,7 +610,7 @@ def _list_fault_fields(cell: Conditions) -> Iterator[tuple[str, Any]]:
     numbered from 1. `dead_ratio` stands for all fields of its fault."""
     if cell.dead_ratio is not None:
         yield _dead_hosts.KEY, cell.dead_ratio
-    faults = _dead_hosts.list_others(cell.faults, cell.dead_ratio)
+    faults = _dead_hosts.list_other_faults(cell.faults, cell.dead_ratio)
     kinds = [fault.kind for fault in faults]
     for index, fault in enumerate(faults):
         several = kinds.count(fault.kind) > 1

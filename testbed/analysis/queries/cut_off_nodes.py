@@ -20,7 +20,7 @@ from testbed.analysis.theory import k_ary_tree
 from testbed.records.tables import RunTables
 
 
-def kills(tables: RunTables) -> dict[int, tuple[int, tuple[int, ...]]]:
+def find_first_kills(tables: RunTables) -> dict[int, tuple[int, tuple[int, ...]]]:
     """Returns the time of the first kill of each run, in nanoseconds from its start, and the nodes
     that it hit."""
     victims = {}
@@ -33,47 +33,49 @@ def kills(tables: RunTables) -> dict[int, tuple[int, tuple[int, ...]]]:
     return victims
 
 
-def of_source(tables: RunTables, runs: pd.DataFrame) -> pd.Series[bool]:
+def kills_source(tables: RunTables, runs: pd.DataFrame) -> pd.Series[bool]:
     """Returns whether the faults of each of these runs kill its source, not only nodes after it."""
     hit = {
         cell: any(fault.kind == "kill" and fault.nodes == "source" for fault in its)
-        for cell, its in faults.by_cell(tables).items()
+        for cell, its in faults.read_faults_by_cell(tables).items()
     }
     return runs["cell"].map(lambda cell: hit.get(cell, False)).astype(bool)
 
 
-def sent_before(tables: RunTables) -> pd.DataFrame:
+def select_multicasts_before_kill(tables: RunTables) -> pd.DataFrame:
     """Returns the multicasts of streams that were sent before the first kill of their run, or in a
     run without one."""
-    sent = streams.multicasts(tables)
-    at = {run: at_ns for run, (at_ns, _) in kills(tables).items()}
+    sent = streams.tabulate_multicasts(tables)
+    at = {run: at_ns for run, (at_ns, _) in find_first_kills(tables).items()}
     return sent[sent["sent_ns"] < sent["run"].map(at).fillna(math.inf)]
 
 
-def before(tables: RunTables, frame: pd.DataFrame) -> pd.DataFrame:
+def select_rows_before_kill(tables: RunTables, frame: pd.DataFrame) -> pd.DataFrame:
     """Returns the rows of a frame that belong to multicasts sent before the first kill."""
-    if streams.streams(tables).empty:
+    if streams.select_streams(tables).empty:
         return frame.iloc[:0]
-    names = pd.MultiIndex.from_frame(sent_before(tables)[streams.NAME].astype("int64"))
+    names = pd.MultiIndex.from_frame(
+        select_multicasts_before_kill(tables)[streams.NAME].astype("int64")
+    )
     keys = pd.MultiIndex.from_frame(frame[streams.NAME].astype("int64"))
     return frame[keys.isin(names)]
 
 
-def mended(tables: RunTables) -> dict[int, float]:
+def find_repair_starts(tables: RunTables) -> dict[int, float]:
     """Returns, by run, the time in ns at which a node first asked another to be its parent after
     the kill; infinite if none did."""
-    at = {run: at_ns for run, (at_ns, _) in kills(tables).items()}
+    at = {run: at_ns for run, (at_ns, _) in find_first_kills(tables).items()}
     events = tables.events
     asked = events[
         (events["event"] == "send")
-        & (events["type"].isin(message_types.numbers(tables, TreeAttach)))
+        & (events["type"].isin(message_types.find_type_numbers(tables, TreeAttach)))
     ]
     asked = asked[asked["time_ns"] >= asked["run"].map(at).astype(float)]
     first = asked.groupby("run")["time_ns"].min()
     return {run: float(first.get(run, math.inf)) for run in at}
 
 
-def trees(tables: RunTables) -> pd.DataFrame:
+def tabulate_tree_cuts(tables: RunTables) -> pd.DataFrame:
     """Returns a row for each run of a K-ary tree with a kill: run, below, cut, wrong, multicasts,
     until_s.
 
@@ -82,11 +84,11 @@ def trees(tables: RunTables) -> pd.DataFrame:
     they should get. `multicasts` is the number of multicasts sent until the tree began to repair
     itself, `until_s` seconds after the kill.
     """
-    killed, until = kills(tables), mended(tables)
-    sent, pairs = streams.multicasts(tables), streams.pairs(tables)
+    killed, until = find_first_kills(tables), find_repair_starts(tables)
+    sent, pairs = streams.tabulate_multicasts(tables), streams.tabulate_first_deliveries(tables)
     pairs = pairs.merge(sent, on=streams.NAME)
     rows = []
-    for _, run in streams.streams(tables).iterrows():
+    for _, run in streams.select_streams(tables).iterrows():
         options = json.loads(str(run["options"]))
         multicasts = sent[sent["run"] == run["run"]]
         if run["run"] in killed and options.get("tree") == "kary" and len(multicasts):
@@ -108,7 +110,7 @@ def _measure_tree_cut(
 ) -> dict[str, float]:
     at_ns, victims = kill
     origin, nodes = int(sent["origin"].iloc[0]), int(run["nodes"])
-    below = below_victims(nodes, arity, origin, victims)
+    below = find_nodes_below_victims(nodes, arity, origin, victims)
     others = set(range(nodes)) - set(victims) - {origin}
     after = sent[(sent["sent_ns"] >= at_ns) & (sent["sent_ns"] < until_ns)]
     came = pairs[pairs["sequence"].isin(after["sequence"])]
@@ -125,11 +127,13 @@ def _measure_tree_cut(
     }
 
 
-def below_victims(nodes: int, arity: int, origin: int, victims: tuple[int, ...]) -> set[int]:
+def find_nodes_below_victims(
+    nodes: int, arity: int, origin: int, victims: tuple[int, ...]
+) -> set[int]:
     """Returns the nodes below the victims in the tree of an origin, without the victims."""
     subtree = {
         (origin + place) % nodes
         for victim in victims
-        for place in k_ary_tree.below(nodes, arity, (victim - origin) % nodes)
+        for place in k_ary_tree.list_descendants(nodes, arity, (victim - origin) % nodes)
     }
     return subtree - set(victims)

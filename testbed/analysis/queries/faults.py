@@ -13,13 +13,13 @@ from testbed.records.tables import RunTables
 KNOWN = {field.name for field in fields(Fault)}
 
 
-def by_cell(tables: RunTables) -> dict[int, tuple[Fault, ...]]:
+def read_faults_by_cell(tables: RunTables) -> dict[int, tuple[Fault, ...]]:
     """Returns the faults of each cell of the manifest; their `source` is filled in."""
     cells = tables.manifest.get("experiment", {}).get("cells", ())
-    return {cell["index"]: of_cell(cell) for cell in cells}
+    return {cell["index"]: read_cell_faults(cell) for cell in cells}
 
 
-def of_cell(cell: Mapping[str, Any]) -> tuple[Fault, ...]:
+def read_cell_faults(cell: Mapping[str, Any]) -> tuple[Fault, ...]:
     """Returns the faults of one cell of a manifest."""
     return tuple(map(_parse_fault, cell.get("faults", ())))
 

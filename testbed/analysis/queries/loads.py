@@ -31,9 +31,9 @@ from testbed.analysis.queries import (
     streams,
 )
 from testbed.analysis.queries._link_use import ETHERNET_BYTES, IP_AND_UDP_BYTES
-from testbed.analysis.queries.by_run import of_run
+from testbed.analysis.queries.by_run import get_run_column
 from testbed.records.tables import AMOUNTS, RunTables, cached_frame
-from topologies.parts.elements import link_label
+from topologies.parts.elements import format_link_label
 
 Kind = Literal["router", "link"]
 KINDS: tuple[Kind, ...] = ("router", "link")
@@ -96,7 +96,7 @@ class CellLoad:
         return self.values(column) / np.where(rounds > 0, rounds, np.nan)
 
 
-def by_cell(tables: RunTables, kind: Kind) -> Iterator[CellLoad]:
+def read_cell_loads(tables: RunTables, kind: Kind) -> Iterator[CellLoad]:
     """Yields the measurements of each cell, at its routers or on its links."""
     table = tables.routers if kind == "router" else tables.links
     if table.empty:
@@ -104,7 +104,9 @@ def by_cell(tables: RunTables, kind: Kind) -> Iterator[CellLoad]:
     batch, cell, runs = (tables.batches[name].to_numpy(int) for name in ("batch", "cell", "runs"))
     if not (known := np.isin(table["batch"].to_numpy(int), batch)).all():
         table = table[known]  # the caller has selected some batches
-    usable = ~(tables.batches["voided"].to_numpy(bool) | program_runs.idle(tables).to_numpy())
+    usable = ~(
+        tables.batches["voided"].to_numpy(bool) | program_runs.is_idle_batch(tables).to_numpy()
+    )
     usable &= ~program_runs._tails(tables).to_numpy()
     ends = np.searchsorted(batch, table["batch"].to_numpy(int)) + table["part"].to_numpy(int)
     measured, starts, sizes = np.unique(ends, return_index=True, return_counts=True)
@@ -143,7 +145,10 @@ def _compute_added_packets(
 def _compute_window_shares(tables: RunTables, load: CellLoad) -> Floats:
     """Returns the share of each measurement that lies in the window for rates. A measurement covers
     the rows of its batch since the previous one."""
-    batch, inside = tables.batches["batch"].to_numpy(int), outcomes.measured(tables).to_numpy()
+    batch, inside = (
+        tables.batches["batch"].to_numpy(int),
+        outcomes.is_in_rate_window(tables).to_numpy(),
+    )
     ends = load.batches + 1
     starts = np.maximum(np.append(0, ends[:-1]), np.searchsorted(batch, batch[load.batches]))
     before = np.append(0, np.cumsum(inside))
@@ -152,47 +157,47 @@ def _compute_window_shares(tables: RunTables, load: CellLoad) -> Floats:
 
 
 def _count_multicasts(tables: RunTables, load: CellLoad) -> Floats:
-    sent = np.asarray(outcomes.multicasts_by_batch(tables), np.float64)
+    sent = np.asarray(outcomes.count_multicasts_by_batch(tables), np.float64)
     return sent[load.batches, None]
 
 
 def _compute_carried_shares(tables: RunTables, load: CellLoad) -> Floats | float:
     """Returns the share of the counted packets that each link had the time to carry. The counters
     of a link are in front of its queue."""
-    cell = cell_conditions.of(tables)[load.cell]
+    cell = cell_conditions.read_conditions(tables)[load.cell]
     if not _backlog.has_fixed_rates(cell):
         return 1.0
     ends = zip(load.names("source"), load.names("target"), strict=True)
     mbit = np.array([cell.graph.link(a, b).leaving(a).rate_mbit or np.nan for a, b in ends])
-    round_s = of_run(tables, "round_s")[of_run(tables, "cell") == load.cell].max()
+    round_s = get_run_column(tables, "round_s")[get_run_column(tables, "cell") == load.cell].max()
     most = mbit / 8e-6 * load.values("rounds") * round_s
     frames = load.values("bytes") + ETHERNET_BYTES * load.values("packets")
     shares: Floats = np.fmin(1, most / np.maximum(frames, 1))
     return shares
 
 
-def routers(tables: RunTables) -> pd.DataFrame:
+def tabulate_routers(tables: RunTables) -> pd.DataFrame:
     """Returns a row for each cell and router: its mean rates, and the sums of `AMOUNTS`."""
     return _tabulate_mean_loads(tables, "router")
 
 
-def links(tables: RunTables) -> pd.DataFrame:
+def tabulate_links(tables: RunTables) -> pd.DataFrame:
     """Returns a row for each cell and each direction of a link between routers: its mean rates, and
     the sums of `AMOUNTS`."""
     return _tabulate_mean_loads(tables, "link")
 
 
-def access_links(tables: RunTables) -> pd.DataFrame:
+def tabulate_access_links(tables: RunTables) -> pd.DataFrame:
     """Returns the load of each host's own link in each cell: the packets that the host sent, and
     those that reached it. They come from the traces of whole runs.
 
     Programs have no traces, and so no rows."""
     runs = tables.healthy()
-    runs = runs[runs["cell"].isin(routers(tables)["cell"])]
-    runs = runs[~runs["protocol"].isin([*program_runs.programs(tables)])]
+    runs = runs[runs["cell"].isin(tabulate_routers(tables)["cell"])]
+    runs = runs[~runs["protocol"].isin([*program_runs.get_programs(tables)])]
     events = tables.events
     if runs.empty or events.empty:
-        return links(tables).iloc[:0]
+        return tabulate_links(tables).iloc[:0]
     moved = events["event"].isin(["send", "receive", "duplicate", "drop"])
     moved &= (events["reason"] != Reason.send_error) & (events["peer"] != events["host"])
     events = events.loc[moved & (events["time_ns"] >= 0), ["run", "host", "event", "type", "bytes"]]
@@ -209,21 +214,21 @@ def access_links(tables: RunTables) -> pd.DataFrame:
 def _tabulate_cell_access_links(
     tables: RunTables, cell: Mapping[str, Any], runs: pd.DataFrame, events: pd.DataFrame
 ) -> pd.DataFrame:
-    graph = networks.graph(cell)
+    graph = networks.rebuild_graph(cell)
     names = [
-        (f"{host.name}-{router.name}", link_label(host.name, router.title), *ends)
+        (f"{host.name}-{router.name}", format_link_label(host.name, router.title), *ends)
         for host, router in zip(graph.hosts, map(graph.router_of, graph.hosts), strict=True)
         for ends in permutations((host.name, router.name))
     ]
     frame = pd.DataFrame(names, columns=_NAMES["link"])
-    if cell_conditions.of(tables)[cell["index"]].over_tcp:
+    if cell_conditions.read_conditions(tables)[cell["index"]].over_tcp:
         frame = frame.join(_tcp_counts.sum_access_link_traffic(tables, runs["run"], graph.nodes))
     else:
         frame = frame.join(_sum_access_datagrams(tables, runs, events, graph.nodes))
-    run_outcomes = outcomes.by_run(tables).loc[runs["run"]]
+    run_outcomes = outcomes.tabulate_outcomes(tables).loc[runs["run"]]
     fixed = run_outcomes["ended"] == outcomes.FIXED
     # The traces of a saturated run include its warm-up.
-    warmup = cell_conditions.of(tables)[cell["index"]].run.warmup_rounds
+    warmup = cell_conditions.read_conditions(tables)[cell["index"]].run.warmup_rounds
     rounds = (run_outcomes["window_rounds"] + fixed * warmup).sum() or np.nan
     for unit in ("packets", "bytes"):
         frame[f"{unit}_per_round"] = frame[unit] / rounds
@@ -232,7 +237,7 @@ def _tabulate_cell_access_links(
         run_outcomes["multicasts"][~fixed].sum() or np.nan
     )
     frame = frame.assign(cell=cell["index"], protocol=cell["protocol"], nodes=graph.nodes)
-    return frame[links(tables).columns]
+    return frame[tabulate_links(tables).columns]
 
 
 def _sum_access_datagrams(
@@ -262,7 +267,7 @@ def _tabulate_mean_loads(tables: RunTables, kind: Kind) -> pd.DataFrame:
     cells = tables.runs.drop_duplicates("cell").set_index("cell")
     columns = ["cell", "protocol", "nodes", *_NAMES[kind], *_RATES, *AMOUNTS, *_LATER]
     frames = []
-    for load in by_cell(tables, kind):
+    for load in read_cell_loads(tables, kind):
         values = [
             *(load.cell, cells["protocol"][load.cell], cells["nodes"][load.cell]),
             *map(load.names, _NAMES[kind]),
@@ -277,7 +282,7 @@ def _tabulate_mean_loads(tables: RunTables, kind: Kind) -> pd.DataFrame:
 
 
 @cached_frame
-def busiest(tables: RunTables, kind: Kind) -> pd.DataFrame:
+def find_busiest(tables: RunTables, kind: Kind) -> pd.DataFrame:
     """Returns, by cell, the router or link with the highest mean load. A link has both its
     directions.
 
@@ -286,7 +291,7 @@ def busiest(tables: RunTables, kind: Kind) -> pd.DataFrame:
     """
     rows = {}
     step = 1 if kind == "router" else 2  # the two directions of a link follow one another
-    for load in by_cell(tables, kind):
+    for load in read_cell_loads(tables, kind):
         rates, packets, costs = (
             each.reshape(len(each), -1, step).sum(axis=2)
             for each in (f("packets") for f in (load.per_round, load.values, load.per_multicast))

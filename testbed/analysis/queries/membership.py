@@ -20,8 +20,8 @@ import pandas as pd
 
 from agents.parts.membership_notes import FAILED, JOINED, LEFT
 from testbed.analysis.queries import _played_faults, faults, notes, program_runs, streams
-from testbed.analysis.queries.by_run import of_run
-from testbed.analysis.queries.spread import of_correct
+from testbed.analysis.queries.by_run import get_run_column
+from testbed.analysis.queries.spread import select_correct_nodes
 from testbed.experiment.programs.note_names import ONLY_DETECTS, UNKNOWN_HOST
 from testbed.records.tables import RunTables, cached_frame
 
@@ -54,7 +54,7 @@ class Away(NamedTuple):
     """The nodes that cannot reach it; None for all others."""
 
 
-def away(tables: RunTables, *, overlapping: bool = False) -> list[Away]:
+def list_absences(tables: RunTables, *, overlapping: bool = False) -> list[Away]:
     """Returns every absence of a node, according to the steps that were played.
 
     A fault that hits a node which is away anyway counts only with `overlapping`.
@@ -121,13 +121,13 @@ def _find_affected_nodes(
 
 
 @cached_frame
-def opinions(tables: RunTables, name: str) -> pd.DataFrame:
+def select_reports(tables: RunTables, name: str) -> pd.DataFrame:
     """Returns the notes of that name by correct nodes, with the columns run, host, other and
     time_ns."""
     reports = notes.named(tables.events, name)
     frame = reports.reindex(columns=["run", "host", "time_ns", "value"])
     frame = frame.assign(other=frame["value"].astype("int64"))
-    return of_correct(tables, frame.drop(columns="value"))
+    return select_correct_nodes(tables, frame.drop(columns="value"))
 
 
 def reports_membership(tables: RunTables) -> pd.Series[bool]:
@@ -147,7 +147,7 @@ def has_reporters(tables: RunTables) -> bool:
 def _find_reporting_runs(tables: RunTables, name: str) -> pd.Series[bool]:
     """Returns, for each run, whether its nodes would write notes of that name. A run without such a
     note then counts 0, and is not missing."""
-    return of_run(tables, "protocol").isin(_find_reporting_protocols(tables, name))
+    return get_run_column(tables, "protocol").isin(_find_reporting_protocols(tables, name))
 
 
 def _find_reporting_protocols(tables: RunTables, name: str) -> set[str]:
@@ -159,7 +159,7 @@ def _find_reporting_protocols(tables: RunTables, name: str) -> set[str]:
         *tables.manifest.get("failure_detectors", _RELEASED_DETECTORS),
         *writers["protocol"],
     }
-    for program, described in program_runs.programs(tables).items():
+    for program, described in program_runs.get_programs(tables).items():
         patterns = CAUSES.keys() & described.get("patterns", {})
         if name in patterns:
             detectors.add(program)
@@ -174,7 +174,7 @@ def _find_reporting_protocols(tables: RunTables, name: str) -> set[str]:
 @cached_frame
 def _list_written_notes(tables: RunTables) -> pd.DataFrame:
     """Returns a row (`protocol`, `note`) for each kind of membership note that a protocol wrote."""
-    protocols = of_run(tables, "protocol")
+    protocols = get_run_column(tables, "protocol")
     rows = [
         (protocol, name)
         for name in ((*CAUSES, ONLY_DETECTS, UNKNOWN_HOST) if notes.has_notes(tables) else ())
@@ -200,13 +200,13 @@ class Detection(NamedTuple):
 
 
 @cached_frame
-def detections(tables: RunTables, name: str) -> pd.DataFrame:
+def tabulate_detections(tables: RunTables, name: str) -> pd.DataFrame:
     """Returns a row with the fields of `Detection` for each death, goodbye or return, by the kind
     of note that reports it. Empty if no run has one.
 
     A node that is away itself counts only if it reported the event before it went.
     """
-    return _tabulate_detections(tables, name, CAUSES[name], away(tables))
+    return _tabulate_detections(tables, name, CAUSES[name], list_absences(tables))
 
 
 @cached_frame
@@ -215,11 +215,11 @@ def _tabulate_pause_detections(tables: RunTables) -> pd.DataFrame:
     none."""
     slow_cells = [
         cell
-        for cell, cell_faults in faults.by_cell(tables).items()
+        for cell, cell_faults in faults.read_faults_by_cell(tables).items()
         if any(fault.kind == "slow" for fault in cell_faults)
     ]
     runs = set(tables.runs["run"][~tables.runs["cell"].isin(slow_cells)])
-    absences = [absence for absence in away(tables) if absence.run in runs]
+    absences = [absence for absence in list_absences(tables) if absence.run in runs]
     return _tabulate_detections(tables, FAILED, ["pause"], absences)
 
 
@@ -344,45 +344,47 @@ class _RunHistory:
         self, name: str, absence: Away, from_ns: float, until_ns: float
     ) -> pd.DataFrame:
         """Returns the notes of that name about the absent node, from one time to another."""
-        reports = opinions(self.tables, name)
+        reports = select_reports(self.tables, name)
         run, other, time_ns = (reports[column].to_numpy() for column in ("run", "other", "time_ns"))
         is_about = (run == absence.run) & (other == absence.node)
         return reports.take(np.flatnonzero(is_about & (from_ns <= time_ns) & (time_ns <= until_ns)))
 
 
-def seconds_until_all_say(tables: RunTables, name: str) -> pd.Series[float]:
+def compute_seconds_until_all_report(tables: RunTables, name: str) -> pd.Series[float]:
     """Returns the seconds from a node's death, goodbye or return until all nodes that should know
     have reported it. This is the mean over the events of a run. It is infinite if a node never
     reports one, and NaN if there are no events or the nodes write no such notes."""
     reporting = _find_reporting_runs(tables, name)
     if not reporting.any():
         return reporting.where(reporting).astype(float)
-    detected = detections(tables, name)
+    detected = tabulate_detections(tables, name)
     seconds = detected["seconds"].where(detected["said"] == detected["due"], math.inf).astype(float)
     means = seconds.groupby(detected["run"]).mean()
     return means.reindex(tables.runs["run"]).astype(float).where(reporting)
 
 
 @cached_frame
-def seconds_waited(tables: RunTables, name: str) -> pd.Series[float]:
+def compute_seconds_waited(tables: RunTables, name: str) -> pd.Series[float]:
     """Returns a lower bound on the seconds until all nodes report, for the runs that ended while
     reports could still come. Missing reports count as if they had come at the end."""
     if not _find_reporting_runs(tables, name).any():
         return pd.Series(dtype=float)
-    events = detections(tables, name).astype({"seconds": float, "waited_s": float})
+    events = tabulate_detections(tables, name).astype({"seconds": float, "waited_s": float})
     final = events["seconds"].where(events["said"] == events["due"], math.inf)
     means = events["waited_s"].fillna(final).groupby(events["run"]).mean()
     return means[means.index.isin(events["run"][events["waited_s"].notna()])]
 
 
-def notices(tables: RunTables, *, pauses: bool = False) -> pd.DataFrame:
+def summarize_detections(tables: RunTables, *, pauses: bool = False) -> pd.DataFrame:
     """Returns, for each run, how its deaths or `pauses` were detected: the `share` of the nodes
     that reported one, and the mean times to the first report (`first_s`) and to the last
     (`seconds`)."""
     reporting = _find_reporting_runs(tables, FAILED)
     detected = pd.DataFrame(columns=Detection._fields)
     if reporting.any():
-        detected = _tabulate_pause_detections(tables) if pauses else detections(tables, FAILED)
+        detected = (
+            _tabulate_pause_detections(tables) if pauses else tabulate_detections(tables, FAILED)
+        )
     by_run = detected.groupby("run")
     shares = pd.DataFrame({"share": by_run["said"].sum() / by_run["due"].sum()})
     shares["seconds"] = by_run["seconds"].mean()
@@ -390,7 +392,7 @@ def notices(tables: RunTables, *, pauses: bool = False) -> pd.DataFrame:
     return shares.astype(float).reindex(tables.runs["run"]).where(reporting)
 
 
-def false_convictions(tables: RunTables, from_ns: float = -math.inf) -> pd.Series[float]:
+def count_false_convictions(tables: RunTables, from_ns: float = -math.inf) -> pd.Series[float]:
     """Counts, by run, how often a correct node reports the failure of a node that it can reach, or
     that has said goodbye. NaN if the nodes report no failures. Reports before `from_ns` are left
     out."""
@@ -414,19 +416,21 @@ def count_convictions_during(tables: RunTables, kind: str) -> pd.Series[float]:
     """Returns the number of "true" or "pause" reports by run; NaN in cells without such an
     absence."""
     runs = {
-        absence.run for absence in away(tables, overlapping=True) if absence.how in _CLASSES[kind]
+        absence.run
+        for absence in list_absences(tables, overlapping=True)
+        if absence.how in _CLASSES[kind]
     }
-    cell = of_run(tables, "cell")
+    cell = get_run_column(tables, "cell")
     return _count_convictions(tables, kind).where(cell.isin(cell[cell.index.isin(runs)]))
 
 
 @cached_frame
 def _classify_convictions(tables: RunTables) -> pd.DataFrame:
     """Returns the failure reports, with their class in the column `kind`."""
-    reports = opinions(tables, FAILED)
+    reports = select_reports(tables, FAILED)
     run, host, other, time_ns = (reports[c].to_numpy() for c in ("run", "host", "other", "time_ns"))
     kinds = np.full(len(reports), "false", object)
-    all_absences = away(tables, overlapping=True) if len(reports) else []
+    all_absences = list_absences(tables, overlapping=True) if len(reports) else []
     for kind, causes in _CLASSES.items():
         for absence in (absence for absence in all_absences if absence.how in causes):
             about_node = other == absence.node
@@ -445,11 +449,17 @@ def _classify_convictions(tables: RunTables) -> pd.DataFrame:
 def sum_host_seconds(tables: RunTables) -> pd.DataFrame:
     """Returns, by run, the time for which nodes were running, summed over `all` and the `correct`
     nodes."""
-    length_s = (of_run(tables, "stop_ns") - of_run(tables, "start_ns")).astype(float) / 1e9
-    everyone, correct = ((length_s * of_run(tables, n)).to_dict() for n in ("nodes", "survivors"))
+    length_s = (get_run_column(tables, "stop_ns") - get_run_column(tables, "start_ns")).astype(
+        float
+    ) / 1e9
+    everyone, correct = (
+        (length_s * get_run_column(tables, n)).to_dict() for n in ("nodes", "survivors")
+    )
     faulty, ends_s = tables.runs.set_index("run")["faulty"].to_dict(), length_s.to_dict()
     counted_s: dict[tuple[int, int], float] = {}  # up to when; absences of a node may overlap
-    for absence in sorted(away(tables, overlapping=True), key=lambda absence: absence.from_ns):
+    for absence in sorted(
+        list_absences(tables, overlapping=True), key=lambda absence: absence.from_ns
+    ):
         from_s = max(absence.from_ns / 1e9, counted_s.get((absence.run, absence.node), 0))
         until_s = min(absence.until_ns / 1e9, ends_s[absence.run])
         if absence.how not in PARTS and until_s > from_s:
@@ -460,15 +470,15 @@ def sum_host_seconds(tables: RunTables) -> pd.DataFrame:
     return seconds.where(seconds > 1e-9)
 
 
-def reachable(tables: RunTables) -> pd.DataFrame:
+def list_due_deliveries(tables: RunTables) -> pd.DataFrame:
     """Returns each multicast with each correct node that was up and reachable from its source when
     it was sent, as columns run, origin, sequence and host."""
-    sent = streams.multicasts(tables).merge(tables.runs[["run", "nodes"]], on="run")
+    sent = streams.tabulate_multicasts(tables).merge(tables.runs[["run", "nodes"]], on="run")
     sent["host"] = sent["nodes"].map(lambda nodes: range(int(nodes)))
-    pairs = of_correct(tables, sent.drop(columns="nodes").explode("host").astype("int64"))
+    pairs = select_correct_nodes(tables, sent.drop(columns="nodes").explode("host").astype("int64"))
     pairs = pairs[pairs["host"] != pairs["origin"]]
     missed = pd.Series(False, index=pairs.index)
-    for absence in away(tables, overlapping=True) if len(pairs) else ():
+    for absence in list_absences(tables, overlapping=True) if len(pairs) else ():
         at_node = (pairs["run"] == absence.run) & (pairs["host"] == absence.node)
         if absence.apart is not None:
             at_node &= pairs["origin"].isin(absence.apart)
@@ -485,13 +495,13 @@ class Belief(NamedTuple):
     until_s: float
 
 
-def beliefs(tables: RunTables, run: int) -> list[Belief]:
+def list_beliefs(tables: RunTables, run: int) -> list[Belief]:
     """Returns the intervals of one run in which a node takes another one for dead. A node that dies
     forgets what it believed."""
     end_s = _get_length_s(tables, run)
     changes = []  # time, position in the trace, whether it is a conviction, host, other
     for name in (FAILED, LEFT, JOINED):
-        reports = opinions(tables, name)
+        reports = select_reports(tables, name)
         in_run = reports.loc[reports["run"] == run, ["time_ns", "host", "other"]]
         # Notes of one instant count in the order of the trace.
         changes += [
@@ -499,7 +509,7 @@ def beliefs(tables: RunTables, run: int) -> list[Belief]:
             for order, at, host, other in in_run.itertuples()
         ]
     nodes = int(tables.runs.set_index("run")["nodes"][run])
-    for absence in away(tables):
+    for absence in list_absences(tables):
         if absence.run == run and absence.how == "kill":
             changes += [
                 (absence.from_ns, len(tables.events), False, absence.node, other)
@@ -516,16 +526,19 @@ def beliefs(tables: RunTables, run: int) -> list[Belief]:
 
 
 def _get_length_s(tables: RunTables, run: int) -> float:
-    return float(of_run(tables, "stop_ns")[run] - of_run(tables, "start_ns")[run]) / 1e9
+    return (
+        float(get_run_column(tables, "stop_ns")[run] - get_run_column(tables, "start_ns")[run])
+        / 1e9
+    )
 
 
-def absences(tables: RunTables, run: int) -> list[Belief]:
+def list_unreachable_intervals(tables: RunTables, run: int) -> list[Belief]:
     """Returns the intervals of one run in which a node really could not reach another one."""
     end_s = _get_length_s(tables, run)
     everyone = frozenset(range(int(tables.runs.set_index("run")["nodes"][run])))
     return [
         Belief(host, absence.node, absence.from_ns / 1e9, min(absence.until_ns / 1e9, end_s))
-        for absence in away(tables)
+        for absence in list_absences(tables)
         if absence.run == run
         for host in (everyone if absence.apart is None else absence.apart) - {absence.node}
     ]

@@ -11,7 +11,7 @@ from agents.api import Message
 from testbed.records.tables import RunTables
 
 
-def numbers(tables: RunTables, *kinds: type[Message]) -> list[int]:
+def find_type_numbers(tables: RunTables, *kinds: type[Message]) -> list[int]:
     """Returns the type numbers of messages with these names; empty if no protocol of the runs sends
     them."""
     names = {kind.__name__ for kind in kinds}
@@ -19,6 +19,6 @@ def numbers(tables: RunTables, *kinds: type[Message]) -> list[int]:
     return [int(number) for number, name in known.items() if name in names]
 
 
-def known(kind: type[Message]) -> Callable[[RunTables], bool]:
+def make_sent_condition(kind: type[Message]) -> Callable[[RunTables], bool]:
     """Returns a predicate on tables: whether a protocol of the runs sends messages of this name."""
-    return lambda tables: bool(numbers(tables, kind))
+    return lambda tables: bool(find_type_numbers(tables, kind))

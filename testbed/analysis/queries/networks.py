@@ -8,7 +8,7 @@ from math import prod
 from statistics import fmean
 from typing import Any
 
-from testbed.experiment._path_ranges import DELAY_MS, LOSS_RATIO, over_paths
+from testbed.experiment._path_ranges import DELAY_MS, LOSS_RATIO, compute_path_range
 from topologies import catalog
 from topologies.formats import manifest_json
 from topologies.graph import Graph, Impairment
@@ -23,19 +23,22 @@ UNIMPAIRED = {
 """The parameters that impair links, with their defaults. Older manifests lack some of them."""
 
 
-def graph(cell: Mapping[str, Any]) -> Graph:
+def rebuild_graph(cell: Mapping[str, Any]) -> Graph:
     """Builds the network of a manifest's cell. Raises `GraphError` for a topology that is not known
     here."""
     if network := cell.get("network"):
         return manifest_json.from_text(network)
     own: Mapping[str, Any] = cell["parameters"]
-    with _rule_version.using(impairment_rule(cell)), _rule_version.as_stored(own):
+    with (
+        _rule_version.use_version(get_impairment_rule(cell)),
+        _rule_version.use_stored_grouping(own),
+    ):
         return catalog.build(
             cell["topology"], hosts=cell["nodes"], loss_ratio=cell["loss_ratio"], **own
         )
 
 
-def impairment_rule(cell: Mapping[str, Any]) -> int:
+def get_impairment_rule(cell: Mapping[str, Any]) -> int:
     """Returns the version of the rule for impairments under which a cell ran. Version 2 is as old
     as the setting `max_horizon_rounds`, and older than the manifest's field for the version."""
     return int(cell.get("impairment_rule", 2 if "max_horizon_rounds" in cell.get("run", ()) else 1))
@@ -48,7 +51,7 @@ def path_loss(cell: Mapping[str, Any]) -> tuple[float, float] | None:
     """
     if has_plain_links(cell.get("parameters", {}), cell.get("network", "")):
         return None
-    ends = loss_range(graph(cell))
+    ends = compute_loss_range(rebuild_graph(cell))
     return None if ends == (cell.get("loss_ratio", 0),) * 2 else ends
 
 
@@ -60,18 +63,18 @@ def has_plain_links(parameters: Mapping[str, Any], network: str) -> bool:
     )
 
 
-def loss_range(network: Graph) -> tuple[float, float]:
+def compute_loss_range(network: Graph) -> tuple[float, float]:
     """Returns the smallest and the largest loss between two hosts."""
-    return over_paths(network, LOSS_RATIO)
+    return compute_path_range(network, LOSS_RATIO)
 
 
-def delay_range_ms(network: Graph) -> tuple[float, float]:
+def compute_delay_range_ms(network: Graph) -> tuple[float, float]:
     """Returns the shortest and the longest delay between two hosts, if each link adds its jitter
     once."""
-    return over_paths(network, DELAY_MS._replace(of_link=_effects.delay_ms))
+    return compute_path_range(network, DELAY_MS._replace(of_link=_effects.compute_delay_ms))
 
 
-def reaching_core(network: Graph) -> tuple[float, ...]:
+def compute_shares_reaching_core(network: Graph) -> tuple[float, ...]:
     """Returns, for each subnet, the share of its packets for other subnets that gets to the core
     router.
 

@@ -22,23 +22,23 @@ def has_notes(tables: RunTables) -> bool:
 def named(events: pd.DataFrame, name: str) -> pd.DataFrame:
     """Returns the rows of `events` that are notes of that name. A name has at most 20 bytes."""
     rows = np.flatnonzero(events["event"] == "note")
-    for column, value in fields(name).items() if len(rows) else ():
+    for column, value in encode_name(name).items() if len(rows) else ():
         rows = rows[events[column].to_numpy()[rows] == value]
     return events.iloc[rows]
 
 
-def fields(name: str) -> dict[str, int]:
+def encode_name(name: str) -> dict[str, int]:
     """Returns the value in each of the `COLUMNS` for a note of that name."""
     return dict(zip(COLUMNS, OVER.unpack(name.encode().ljust(OVER.size, b"\0")), strict=True))
 
 
-def mean(tables: RunTables, name: str) -> pd.Series[float]:
+def average_notes(tables: RunTables, name: str) -> pd.Series[float]:
     """Returns the mean value of the notes of that name in each run; NaN if a run has none."""
     means = _select_note_values(tables, name).groupby("run")["value"].mean()
     return means.reindex(tables.runs["run"]).astype(float)
 
 
-def total(tables: RunTables, name: str) -> pd.Series[float]:
+def sum_notes(tables: RunTables, name: str) -> pd.Series[float]:
     """Returns the sum of the notes of that name in each run; 0 if a run has none."""
     totals = _select_note_values(tables, name).groupby("run")["value"].sum()
     return totals.reindex(tables.runs["run"], fill_value=0).astype(float)

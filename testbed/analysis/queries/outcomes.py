@@ -22,7 +22,13 @@ from testbed.analysis.queries import (
     spread,
     streams,
 )
-from testbed.analysis.queries.by_run import by_row, count_per_run, events_of, of_run, recorded
+from testbed.analysis.queries.by_run import (
+    count_per_run,
+    get_run_column,
+    has_recorded_events,
+    look_up_runs,
+    select_event_columns,
+)
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.experiment.settings import gossips_forever
 from testbed.records.tables import RunTables, cached_frame
@@ -78,7 +84,7 @@ GROWING_COSTS = ("traffic", "updates", "most_sends", "sent_bytes", "received_byt
 
 
 @cached_frame
-def by_run(tables: RunTables) -> pd.DataFrame:
+def tabulate_outcomes(tables: RunTables) -> pd.DataFrame:
     """Returns the outcome of each run, as a table indexed by run number.
 
     - `reached`, `missed`, `dead`, `cut_off`: the hosts at the run's end, which add up to N. A dead
@@ -93,11 +99,13 @@ def by_run(tables: RunTables) -> pd.DataFrame:
     - `backlog_bytes`: what the links of all hosts had not yet carried when the run ended.
     """
     if all(metric in tables.runs for metric in METRICS.values()):
-        outcomes = pd.DataFrame({name: of_run(tables, metric) for name, metric in METRICS.items()})
+        outcomes = pd.DataFrame(
+            {name: get_run_column(tables, metric) for name, metric in METRICS.items()}
+        )
     else:
         outcomes = _compute_outcomes(tables)
     end_reasons = {
-        FIXED: (of_run(tables, "kind") == "saturated") | streams.is_detection_only(tables),
+        FIXED: (get_run_column(tables, "kind") == "saturated") | streams.is_detection_only(tables),
         NO_MULTICAST: outcomes["multicasts"] == 0,
         HORIZON: outcomes["censored"] > 0,
         DIED_OUT: outcomes["died_out"] > 0,
@@ -106,37 +114,40 @@ def by_run(tables: RunTables) -> pd.DataFrame:
 
 
 @cached_frame
-def late_faults(tables: RunTables) -> pd.DataFrame:
+def tabulate_late_faults(tables: RunTables) -> pd.DataFrame:
     """Returns a row (`run`, `fault`, `when`) for each kind of fault that began too late to affect a
-    run. The values of `when` are the keys of `late_faults` in docs/reference/json.md."""
+    run. The values of `when` are the keys of `tabulate_late_faults` in docs/reference/json.md."""
     return pd.DataFrame(_played_faults.find_late_faults(tables), columns=["run", "fault", "when"])
 
 
 def has_multicast(tables: RunTables) -> pd.Series[bool]:
     """Returns, for each run, whether a multicast was sent."""
-    return by_run(tables)["multicasts"] > 0
+    return tabulate_outcomes(tables)["multicasts"] > 0
 
 
 @cached_frame
-def cells(tables: RunTables) -> pd.DataFrame:
+def average_by_cell(tables: RunTables) -> pd.DataFrame:
     """Returns the mean `multicasts` and `window_rounds` of the runs of each cell."""
-    outcomes = by_run(tables)[["multicasts", "window_rounds"]]
-    return outcomes.groupby(of_run(tables, "cell")).mean()
+    outcomes = tabulate_outcomes(tables)[["multicasts", "window_rounds"]]
+    return outcomes.groupby(get_run_column(tables, "cell")).mean()
 
 
-def with_multicasts(tables: RunTables) -> pd.Series[bool]:
+def has_multicasts_by_batch(tables: RunTables) -> pd.Series[bool]:
     """Returns, for each row of `batches`, whether any multicast was sent in its cell."""
-    sent = by_row(cells(tables)["multicasts"], tables.batches["cell"])
+    sent = look_up_runs(average_by_cell(tables)["multicasts"], tables.batches["cell"])
     return pd.Series(sent != 0, tables.batches.index)
 
 
 @cached_frame
-def measured(tables: RunTables) -> pd.Series[bool]:
+def is_in_rate_window(tables: RunTables) -> pd.Series[bool]:
     """Returns, for each row of `batches`, whether its interval lies in the time over which the
     rates of its runs are computed."""
     batches = tables.batches
     cell = batches["cell"].to_numpy()
-    window = by_row(by_run(tables)["window_rounds"].groupby(of_run(tables, "cell")).max(), cell)
+    window = look_up_runs(
+        tabulate_outcomes(tables)["window_rounds"].groupby(get_run_column(tables, "cell")).max(),
+        cell,
+    )
     saturated = np.isin(cell, tables.runs["cell"][tables.runs["kind"] == "saturated"])
     midpoint_rounds = np.zeros(len(batches))
     if saturated.any():
@@ -148,45 +159,54 @@ def measured(tables: RunTables) -> pd.Series[bool]:
 
 
 @cached_frame
-def watched_rounds(tables: RunTables) -> pd.Series[float]:
+def count_watched_rounds(tables: RunTables) -> pd.Series[float]:
     """Returns the rounds for which each run went on after its last multicast was due."""
-    return (by_run(tables)["rounds"] - _compute_sending_rounds(tables)).clip(lower=0)
+    return (tabulate_outcomes(tables)["rounds"] - _compute_sending_rounds(tables)).clip(lower=0)
 
 
 @cached_frame
-def stalled_rounds(tables: RunTables) -> pd.Series[float]:
+def count_stalled_rounds(tables: RunTables) -> pd.Series[float]:
     """Returns, by run, the rounds at its end in which no host sent a payload or delivered one.
 
-    NaN unless these are at least half of the `watched_rounds`, and no payload can still be under
-    way or wait for `check_ms`. Always NaN for programs, whose payloads are not known. A stalled run
-    may not have died out, but a later horizon would hardly have helped it.
+    NaN unless these are at least half of the `count_watched_rounds`, and no payload can still be
+    under way or wait for `check_ms`. Always NaN for programs, whose payloads are not known. A
+    stalled run may not have died out, but a later horizon would hardly have helped it.
     """
-    events, runs = tables.events, by_run(tables)
-    is_payload = (events["event"] == "send") & streams.with_data(tables, events)
+    events, runs = tables.events, tabulate_outcomes(tables)
+    is_payload = (events["event"] == "send") & streams.is_data_event(tables, events)
     is_progress = is_payload | events["event"].isin(["multicast", "deliver"])
     idle_rounds = runs["rounds"] - _find_last_round(tables, is_progress)
     delays_s = {
         index: (cell.longest_delay_ms + cell.run.check_ms) / 1e3
-        for index, cell in cell_conditions.of(tables).items()
+        for index, cell in cell_conditions.read_conditions(tables).items()
     }
-    delay_rounds = of_run(tables, "cell").map(delays_s) / of_run(tables, "round_s").astype(float)
-    is_long = idle_rounds >= np.maximum(_SILENT_ROUNDS + delay_rounds, watched_rounds(tables) / 2)
-    is_known = recorded(tables) & ~program_runs.runs(tables)
+    delay_rounds = get_run_column(tables, "cell").map(delays_s) / get_run_column(
+        tables, "round_s"
+    ).astype(float)
+    is_long = idle_rounds >= np.maximum(
+        _SILENT_ROUNDS + delay_rounds, count_watched_rounds(tables) / 2
+    )
+    is_known = has_recorded_events(tables) & ~program_runs.is_program_run(tables)
     return idle_rounds.where(is_long & is_known & ~(runs["backlog_bytes"] > 0))
 
 
 def ended_before_horizon(tables: RunTables) -> pd.Series[bool]:
-    return _is_before_horizon(tables, by_run(tables)["rounds"])
+    return _is_before_horizon(tables, tabulate_outcomes(tables)["rounds"])
 
 
 def _is_before_horizon(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool]:
-    horizons = {i: c.run.horizon_rounds for i, c in cell_conditions.of(tables).items()}
-    return rounds - _compute_sending_rounds(tables) < of_run(tables, "cell").map(horizons) - 1e-6
+    horizons = {i: c.run.horizon_rounds for i, c in cell_conditions.read_conditions(tables).items()}
+    return (
+        rounds - _compute_sending_rounds(tables)
+        < get_run_column(tables, "cell").map(horizons) - 1e-6
+    )
 
 
 def _compute_sending_rounds(tables: RunTables) -> pd.Series[float]:
-    sending_s = {i: c.run.sending_s() for i, c in cell_conditions.of(tables).items()}
-    return (of_run(tables, "cell").map(sending_s) / of_run(tables, "round_s")).astype(float)
+    sending_s = {i: c.run.sending_s() for i, c in cell_conditions.read_conditions(tables).items()}
+    return (
+        get_run_column(tables, "cell").map(sending_s) / get_run_column(tables, "round_s")
+    ).astype(float)
 
 
 def _is_thin(tables: RunTables) -> bool:
@@ -196,15 +216,15 @@ def _is_thin(tables: RunTables) -> bool:
 
 
 def _compute_outcomes(tables: RunTables) -> pd.DataFrame:
-    nodes, correct = (of_run(tables, name).astype(float) for name in ("nodes", "survivors"))
-    kind, is_thin = of_run(tables, "kind"), _is_thin(tables)
+    nodes, correct = (get_run_column(tables, name).astype(float) for name in ("nodes", "survivors"))
+    kind, is_thin = get_run_column(tables, "kind"), _is_thin(tables)
     faults = _played_faults.count_fault_effects(tables)
-    multicasts, reached = _count_multicasts(tables), spread.reached(tables)
+    multicasts, reached = _count_multicasts(tables), spread.count_reached(tables)
     cut_off = faults["cut_off"]
     if is_thin:
-        reached = (correct * (1 - of_run(tables, "residue").astype(float))).round()
+        reached = (correct * (1 - get_run_column(tables, "residue").astype(float))).round()
     elif streams.has_streams(tables):
-        complete_hosts = streams.hosts_with_all(tables)
+        complete_hosts = streams.find_complete_hosts(tables)
         reached = reached.where(kind != "stream", count_per_run(tables, complete_hosts["run"]))
         cut_off = cut_off + _played_faults.count_cut_off_in_streams(tables, complete_hosts)
     dead = nodes - correct - faults["cut_off"]
@@ -237,23 +257,23 @@ def _compute_outcomes(tables: RunTables) -> pd.DataFrame:
 def _count_multicasts(tables: RunTables) -> pd.Series[float]:
     """Counts the multicasts that were sent in each run. Outside streams that is 1, unless a fault
     stopped the source first."""
-    (run,) = events_of(tables, "multicast", "run")
+    (run,) = select_event_columns(tables, "multicast", "run")
     has_evidence = count_per_run(tables, np.append(run, tables.deliveries["run"].to_numpy(int))) > 0
     single_multicast_count = (
-        has_evidence | (of_run(tables, "faults") == "") | _is_thin(tables)
+        has_evidence | (get_run_column(tables, "faults") == "") | _is_thin(tables)
     ).astype(float)
     if not streams.has_streams(tables):
         return single_multicast_count
-    sent = count_per_run(tables, streams.multicasts(tables)["run"])
-    planned = streams.should_send(tables.runs).set_axis(single_multicast_count.index)
+    sent = count_per_run(tables, streams.tabulate_multicasts(tables)["run"])
+    planned = streams.count_planned_multicasts(tables.runs).set_axis(single_multicast_count.index)
     return single_multicast_count.where(
-        spread.no_stream(tables), planned if _is_thin(tables) else sent
+        spread.is_not_stream(tables), planned if _is_thin(tables) else sent
     )
 
 
 def _compute_duration_ns(tables: RunTables) -> pd.Series[float]:
     """Returns the nanoseconds from the start of each run to its end."""
-    length = (of_run(tables, "stop_ns") - of_run(tables, "start_ns")).astype(float)
+    length = (get_run_column(tables, "stop_ns") - get_run_column(tables, "start_ns")).astype(float)
     if length.all():
         return length
     # Tables that were made by hand may have no end.
@@ -264,20 +284,22 @@ def _compute_duration_ns(tables: RunTables) -> pd.Series[float]:
 def _compute_duration_rounds(tables: RunTables) -> pd.Series[float]:
     """Returns the length of each run in rounds. The models of rounds have no clock, so their runs
     end when the last host is reached, or at the horizon."""
-    conditions = cell_conditions.of(tables)
+    conditions = cell_conditions.read_conditions(tables)
     if "rounds_to_all" in tables.runs and any(cell.engine for cell in conditions.values()):
         horizons = {index: cell.run.longest_rounds for index, cell in conditions.items()}
-        rounds_to_all = of_run(tables, "rounds_to_all").astype(float)
-        return rounds_to_all.where(rounds_to_all != math.inf, of_run(tables, "cell").map(horizons))
-    return _compute_duration_ns(tables) / 1e9 / of_run(tables, "round_s").astype(float)
+        rounds_to_all = get_run_column(tables, "rounds_to_all").astype(float)
+        return rounds_to_all.where(
+            rounds_to_all != math.inf, get_run_column(tables, "cell").map(horizons)
+        )
+    return _compute_duration_ns(tables) / 1e9 / get_run_column(tables, "round_s").astype(float)
 
 
 def _find_last_round(tables: RunTables, rows: pd.Series[bool]) -> pd.Series[float]:
     """Returns, for each run, the time in rounds of its last event among the selected `rows`; NaN if
     it has none."""
     events = tables.events.loc[rows, ["run", "time_ns"]]
-    last = events.groupby("run")["time_ns"].max().reindex(of_run(tables, "run").index)
-    return last.astype(float) / 1e9 / of_run(tables, "round_s").astype(float)
+    last = events.groupby("run")["time_ns"].max().reindex(get_run_column(tables, "run").index)
+    return last.astype(float) / 1e9 / get_run_column(tables, "round_s").astype(float)
 
 
 def _compute_rate_window(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[float]:
@@ -287,17 +309,19 @@ def _compute_rate_window(tables: RunTables, rounds: pd.Series[float]) -> pd.Seri
     which send all the time. In a saturated run, the window begins after the warm-up, and ends when
     all hosts fall silent. A silence of up to twice an earlier pause may be a timer's next pause.
     """
-    cell = of_run(tables, "cell")
+    cell = get_run_column(tables, "cell")
     if "quiet_ns" in tables.runs:  # as `Replicate.window_ns`
-        quiet_ns = of_run(tables, "quiet_ns")
-        active_s = (quiet_ns - of_run(tables, "start_ns")).astype(float) / 1e9
-        ended = (quiet_ns >= 0) & spread.no_stream(tables)
-        rounds = rounds.mask(ended, active_s / of_run(tables, "round_s"))
-    has_rates = ~(rounds.groupby(cell).transform("mean") < 1) | program_runs.runs(tables)
-    saturated = of_run(tables, "kind") == "saturated"
+        quiet_ns = get_run_column(tables, "quiet_ns")
+        active_s = (quiet_ns - get_run_column(tables, "start_ns")).astype(float) / 1e9
+        ended = (quiet_ns >= 0) & spread.is_not_stream(tables)
+        rounds = rounds.mask(ended, active_s / get_run_column(tables, "round_s"))
+    has_rates = ~(rounds.groupby(cell).transform("mean") < 1) | program_runs.is_program_run(tables)
+    saturated = get_run_column(tables, "kind") == "saturated"
     if not saturated.any():
         return rounds.where(has_rates, 0.0)
-    warmup = cell.map({i: c.run.warmup_rounds for i, c in cell_conditions.of(tables).items()})
+    warmup = cell.map(
+        {i: c.run.warmup_rounds for i, c in cell_conditions.read_conditions(tables).items()}
+    )
     sending = _summarize_sending_by_cell(tables)
     end_round, pause = (cell.map(sending[name]) for name in ("last_round", "longest_pause"))
     active = (end_round - warmup).clip(lower=0).where(rounds - end_round >= 2 * pause + 0.9)
@@ -309,11 +333,11 @@ def _compute_rate_window(tables: RunTables, rounds: pd.Series[float]) -> pd.Seri
 def _summarize_sending_by_cell(tables: RunTables) -> pd.DataFrame:
     """Returns, by cell, the `last_round` in which a host of any run sent, and the `longest_pause`
     before it in whole rounds. A cell without a send has no row."""
-    run, time_ns = events_of(tables, "send", "run", "time_ns")
+    run, time_ns = select_event_columns(tables, "send", "run", "time_ns")
     # Hosts may send a little late, and the round of a send counts in whole.
-    rounds = np.ceil(time_ns / 1e9 / by_row(of_run(tables, "round_s"), run) - 0.1)
+    rounds = np.ceil(time_ns / 1e9 / look_up_runs(get_run_column(tables, "round_s"), run) - 0.1)
     found = {}
-    for cell, own in pd.Series(rounds).groupby(by_row(of_run(tables, "cell"), run)):
+    for cell, own in pd.Series(rounds).groupby(look_up_runs(get_run_column(tables, "cell"), run)):
         busy = np.sort(own.unique())
         found[cell] = busy[-1], max(0, np.diff(busy, prepend=0).max() - 1)
     return pd.DataFrame.from_dict(found, "index", float, ["last_round", "longest_pause"])
@@ -325,9 +349,13 @@ def _count_batch_rounds(tables: RunTables) -> pd.Series[float]:
     each = tables.batches.groupby("batch")
     batches = each.first().assign(rounds=each["rounds"].sum())
     if "first_run" not in batches:
-        return of_run(tables, "cell").map(batches.groupby("cell")["rounds"].mean()).astype(float)
+        return (
+            get_run_column(tables, "cell")
+            .map(batches.groupby("cell")["rounds"].mean())
+            .astype(float)
+        )
     rounds = batches.groupby("first_run")["rounds"].first()
-    return rounds.reindex(of_run(tables, "cell").index, method="ffill").astype(float)
+    return rounds.reindex(get_run_column(tables, "cell").index, method="ffill").astype(float)
 
 
 def _has_died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool]:
@@ -343,10 +371,12 @@ def _has_died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool
     second half of the run, and for `_compute_max_unanswered`. If hosts push a rumor in every round
     for as long as it is hot, a few rounds without a payload are enough.
     """
-    cell, conditions = of_run(tables, "cell"), cell_conditions.of(tables)
+    cell, conditions = get_run_column(tables, "cell"), cell_conditions.read_conditions(tables)
     forever = cell.map({i: gossips_forever(c.protocol, c.options) for i, c in conditions.items()})
     stops = ~forever.astype(bool)
-    pending = of_run(tables, "pending") if "pending" in tables.runs else pd.Series("", cell.index)
+    pending = (
+        get_run_column(tables, "pending") if "pending" in tables.runs else pd.Series("", cell.index)
+    )
     if _is_thin(tables):
         # The model of rumor mongering has no horizon.
         cells_without_horizon = [
@@ -355,13 +385,15 @@ def _has_died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool
         return stops & ((pending == "nothing") | cell.isin(cells_without_horizon))
     events = tables.events
     is_message = events["event"].isin(["send", "receive", "duplicate"])
-    is_payload = (is_message & streams.with_data(tables, events)) | (events["event"] == "deliver")
+    is_payload = (is_message & streams.is_data_event(tables, events)) | (
+        events["event"] == "deliver"
+    )
     rounds_silent, rounds_without_payload = (
         rounds - _find_last_round(tables, rows) for rows in (is_message | is_payload, is_payload)
     )
-    transit = cell.map({i: _compute_max_transit_s(c) for i, c in conditions.items()}) / of_run(
-        tables, "round_s"
-    )
+    transit = cell.map(
+        {i: _compute_max_transit_s(c) for i, c in conditions.items()}
+    ) / get_run_column(tables, "round_s")
     min_silence = transit + cell.map(
         {index: _get_min_silence_rounds(each) for index, each in conditions.items()}
     )
@@ -372,7 +404,7 @@ def _has_died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool
         i: _find_longest_timer_s(c, backs_off=i in cells_with_control_messages or c.loses_packets)
         for i, c in conditions.items()
     }
-    round_s = of_run(tables, "round_s")
+    round_s = get_run_column(tables, "round_s")
     # A timer that doubles is never much longer than the time for which hosts have been sending.
     max_backoff = np.maximum(_MAX_INITIAL_TIMER_S / round_s, 2 * (rounds - rounds_silent))
     timer = np.minimum(cell.map(timers_s) / round_s, max_backoff)
@@ -390,8 +422,8 @@ def _has_died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool
     )
     quiet = (quiet & (pending != "events")) | (pending == "nothing")
     quiet &= ~_played_faults.may_return(tables)
-    holders = _played_faults.select_living(tables, spread.lasting_deliveries(tables))
-    lost = (count_per_run(tables, holders["run"]) == 0) & (spread.ever_reached(tables) > 0)
+    holders = _played_faults.select_living(tables, spread.find_lasting_deliveries(tables))
+    lost = (count_per_run(tables, holders["run"]) == 0) & (spread.count_ever_reached(tables) > 0)
     lost &= rounds_without_payload >= min_silence
     # Without types of control messages, as in SWIM, only the receiver tells which had a payload.
     is_duplicate_note = events.index.isin(notes.named(events, DUPLICATES).index)
@@ -403,12 +435,12 @@ def _has_died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool
         rounds_without_payload.where(cell.isin(cells_with_control_messages), rounds_without_receipt)
         - min_silence,
     )
-    given_up = _find_last_round(tables, events["event"] == "lost").notna() & ~spread.no_stream(
+    given_up = _find_last_round(tables, events["event"] == "lost").notna() & ~spread.is_not_stream(
         tables
     )
     lost |= given_up & _is_before_horizon(tables, rounds)
     died_out: pd.Series[bool] = lost | (
-        stops & quiet & recorded(tables) & ~program_runs.runs(tables)
+        stops & quiet & has_recorded_events(tables) & ~program_runs.is_program_run(tables)
     )
     return died_out
 
@@ -416,16 +448,16 @@ def _has_died_out(tables: RunTables, rounds: pd.Series[float]) -> pd.Series[bool
 def _has_expired(tables: RunTables, rounds_without_payload: pd.Series[float]) -> pd.Series[bool]:
     """Returns, for each run, whether the multicast has expired: no payload was sent for the
     protocol's `KEPT_ROUNDS`, and none still waits in a link, at a paused host, or in TCP."""
-    memory, conditions = tables.manifest.get("memory", {}), cell_conditions.of(tables)
-    cell = of_run(tables, "cell")
+    memory, conditions = tables.manifest.get("memory", {}), cell_conditions.read_conditions(tables)
+    cell = get_run_column(tables, "cell")
     kept_rounds = cell.map(
         {i: memory.get(c.protocol, {}).get("kept_rounds") for i, c in conditions.items()}
     )
     # Rounds with exponential gaps may take longer than their mean.
     expired = rounds_without_payload >= kept_rounds.astype(float) * (
-        1 + (of_run(tables, "timing") == "poisson")
+        1 + (get_run_column(tables, "timing") == "poisson")
     )
-    payloads = tables.events[streams.with_data(tables, tables.events)]
+    payloads = tables.events[streams.is_data_event(tables, tables.events)]
     sent, arrived = (
         count_per_run(tables, payloads["run"][payloads["event"].isin(kinds)])
         for kinds in (["send"], ["receive", "duplicate"])
@@ -487,15 +519,15 @@ def _compute_max_transit_s(cell: Conditions) -> float:
 
 
 @cached_frame
-def multicasts_by_batch(tables: RunTables) -> pd.Series[float]:
+def count_multicasts_by_batch(tables: RunTables) -> pd.Series[float]:
     """Counts the multicasts of the runs in each row of `batches`; 0 for saturated runs.
 
     If the table lacks the column `first_run`, each run counts with the mean of its cell.
     """
-    outcomes, batches = by_run(tables), tables.batches
+    outcomes, batches = tabulate_outcomes(tables), tables.batches
     sent = outcomes["multicasts"].where(outcomes["ended"] != FIXED).fillna(0).sort_index()
     if "first_run" not in batches:
-        means = sent.groupby(of_run(tables, "cell")).mean()
+        means = sent.groupby(get_run_column(tables, "cell")).mean()
         return (batches["cell"].map(means) * batches["runs"]).astype(float)
     sums = np.append(0, np.cumsum(sent))
     first = batches["first_run"].to_numpy(float)

@@ -17,18 +17,18 @@ from testbed.records.tables import RunTables
 from topologies.graph import Graph
 
 
-def designated_share(tables: RunTables) -> pd.Series[float]:
+def compute_designated_share(tables: RunTables) -> pd.Series[float]:
     """Returns, for each run, the share of repairs that came from the nearest designated receiver.
     Only the first copy counts. NaN for a run in which no repair arrives."""
     events = tables.events
     repairs = events[
-        events["type"].isin(message_types.numbers(tables, RmtpRepair))
+        events["type"].isin(message_types.find_type_numbers(tables, RmtpRepair))
         & (events["event"] == "receive")
     ].merge(tables.runs[["run", "cell"]], on="run")
     shares = [pd.Series(dtype=float)]
     for cell in tables.manifest["experiment"].get("cells", ()) if len(repairs) else ():
         of_cell = repairs[repairs["cell"] == cell["index"]]
-        law = dict(_find_nearest_designated(networks.graph(cell))) if len(of_cell) else {}
+        law = dict(_find_nearest_designated(networks.rebuild_graph(cell))) if len(of_cell) else {}
         expected = [law.get(pair) for pair in zip(of_cell["host"], of_cell["origin"], strict=True)]
         shares.append((of_cell["peer"] == expected).groupby(of_cell["run"]).mean())
     by_run: pd.Series[float] = pd.concat(shares).reindex(tables.runs["run"]).astype(float)

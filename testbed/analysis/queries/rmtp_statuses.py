@@ -16,15 +16,15 @@ PROTOCOL = "rmtp"
 STATUS = (RmtpStatus, RmtpAckTxNow)
 
 
-def per_multicast(tables: RunTables, *, at_source: bool) -> pd.Series[float]:
+def count_per_multicast(tables: RunTables, *, at_source: bool) -> pd.Series[float]:
     """Counts the status messages for each multicast of a run: all that were sent, or `at_source`
     all that the source received.
 
     NaN if a run is not RMTP, or has several sources or fewer than two multicasts.
     """
     carrying, reporting = (
-        message_types.numbers(tables, RmtpData),
-        message_types.numbers(tables, *STATUS),
+        message_types.find_type_numbers(tables, RmtpData),
+        message_types.find_type_numbers(tables, *STATUS),
     )
     events = tables.events[tables.events["type"].isin([*carrying, *reporting])]
     data = events[(events["event"] == "send") & events["type"].isin(carrying)]

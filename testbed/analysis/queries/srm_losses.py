@@ -29,7 +29,7 @@ DELAY = "request_delay"
 
 
 @cached_frame
-def losses(tables: RunTables) -> pd.DataFrame:
+def tabulate_losses(tables: RunTables) -> pd.DataFrame:
     """Returns a row for each loss, with `COLUMNS`.
 
     `missed` counts the nodes that did not get the first copy. `requests` counts the requests before
@@ -40,7 +40,7 @@ def losses(tables: RunTables) -> pd.DataFrame:
     events = _select_srm_events(tables)
     if events.empty:
         return pd.DataFrame(columns=COLUMNS, dtype=float)
-    data, requesting, repairing = (message_types.numbers(tables, kind) for kind in KINDS)
+    data, requesting, repairing = (message_types.find_type_numbers(tables, kind) for kind in KINDS)
     sent = events[events["event"] == "send"]
     asked = sent[sent["type"].isin(requesting)]
     heard = _time_first_copies(events, sent, data)
@@ -65,7 +65,7 @@ def losses(tables: RunTables) -> pd.DataFrame:
                 nodes[run] - 1 - copies.get(name, 0),
                 len(first),
                 int((time_ns[requests] > time_ns[requests].min() + late_ns).sum()),
-                most_within(times, one_way_ns.get(run, np.nan)),
+                count_most_within(times, one_way_ns.get(run, np.nan)),
                 repairs.get(name, 0),
                 delays.get(began, np.nan),
             )
@@ -73,14 +73,14 @@ def losses(tables: RunTables) -> pd.DataFrame:
     return pd.DataFrame(rows, columns=COLUMNS)
 
 
-def multicasts(tables: RunTables) -> pd.DataFrame:
+def tabulate_multicasts(tables: RunTables) -> pd.DataFrame:
     """Returns a row for each multicast. Its columns are those of `NAME`; `asked`, 1 if a node
     requested a repair; `heard`, how often any node received a request or a repair; and `listeners`,
     the mean number of receivers of one request or repair (NaN if none was sent)."""
     events = _select_srm_events(tables)
     if events.empty:
         return pd.DataFrame(columns=[*NAME, "asked", "heard", "listeners"], dtype=float)
-    data, requesting, repairing = (message_types.numbers(tables, kind) for kind in KINDS)
+    data, requesting, repairing = (message_types.find_type_numbers(tables, kind) for kind in KINDS)
     sent = events[events["event"] == "send"]
     rows = sent[sent["type"].isin(data)][NAME].drop_duplicates()
     asked = sent[sent["type"].isin(requesting)].groupby(NAME).size()
@@ -95,7 +95,7 @@ def multicasts(tables: RunTables) -> pd.DataFrame:
     )
 
 
-def most_within(times: NDArray[np.int64], stretch: float) -> float:
+def count_most_within(times: NDArray[np.int64], stretch: float) -> float:
     """Returns the largest number of these sorted times within any interval of this length; NaN if
     the length is NaN."""
     if np.isnan(stretch):
@@ -104,22 +104,22 @@ def most_within(times: NDArray[np.int64], stretch: float) -> float:
     return float((until - np.arange(len(times))).max(initial=0))
 
 
-def per_run(tables: RunTables, column: str) -> pd.Series[float]:
+def average_per_run(tables: RunTables, column: str) -> pd.Series[float]:
     """Returns the mean of a column over the losses of each run; NaN if a run has none."""
-    means = losses(tables).groupby("run")[column].mean()
+    means = tabulate_losses(tables).groupby("run")[column].mean()
     return means.reindex(tables.runs["run"]).astype(float)
 
 
-def request_times(tables: RunTables, loss: Sequence[int]) -> NDArray[np.float64]:
+def list_request_times(tables: RunTables, loss: Sequence[int]) -> NDArray[np.float64]:
     """Returns the times of the requests for one loss, given by its `NAME`, in delays since the
     first request."""
     run, origin, sequence = loss
     events = tables.events[tables.events["run"] == run]
     sent = events[events["event"] == "send"]
-    one_way_ns = _time_first_copies(events, sent, message_types.numbers(tables, SrmData))[
+    one_way_ns = _time_first_copies(events, sent, message_types.find_type_numbers(tables, SrmData))[
         "took_ns"
     ].median()
-    requests = sent["type"].isin(message_types.numbers(tables, SrmRequest))
+    requests = sent["type"].isin(message_types.find_type_numbers(tables, SrmRequest))
     selected = requests & (sent["sequence"] == sequence)
     times = sent[selected & (sent["origin"] == origin)]["time_ns"]
     return np.asarray((times - times.min()) / one_way_ns, dtype=float)
@@ -128,7 +128,9 @@ def request_times(tables: RunTables, loss: Sequence[int]) -> NDArray[np.float64]
 def _select_srm_events(tables: RunTables) -> pd.DataFrame:
     """Returns the events of runs in which SRM's first copies were sent."""
     events = tables.events
-    runs = events.loc[events["type"].isin(message_types.numbers(tables, SrmData)), "run"].unique()
+    runs = events.loc[
+        events["type"].isin(message_types.find_type_numbers(tables, SrmData)), "run"
+    ].unique()
     return events[events["run"].isin(runs)]
 
 

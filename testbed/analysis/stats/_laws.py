@@ -82,7 +82,7 @@ def find_slowest(means: Means) -> str:
     return next((law for law in LAWS if judge(means, law).word == HOLDS), "")
 
 
-def name_for_table(means: Means, *, is_claimed: bool) -> str:
+def choose_law_for_table(means: Means, *, is_claimed: bool) -> str:
     """Returns the law by which a table describes three or more means, or "". No verdict on these
     means can contradict it. Beside a verdict, it is the slowest law that holds."""
     growth = Growth(means)
@@ -116,7 +116,7 @@ def _select_usable(means: Means) -> Means:
 
 
 def _select_spaced(means: Means) -> Means:
-    return {nodes: means[nodes] for nodes in _growth_laws.space_out(means)}
+    return {nodes: means[nodes] for nodes in _growth_laws.drop_close_sizes(means)}
 
 
 def _judge_single_law(means: Means, law: str) -> Decision:

@@ -24,7 +24,7 @@ EARLY = 1 / 3
 error rate. The second look has twice the runs, so the rest is enough for it."""
 
 
-def spending(looks: Sequence[float], alpha: float, power: float = POWER) -> list[float]:
+def allocate_error_rate(looks: Sequence[float], alpha: float, power: float = POWER) -> list[float]:
     """Returns the error rate that each interim analysis (look) may use. `looks` are rising shares
     of the runs, and the last one is 1. A lower `power` leaves more for the first look.
 
@@ -37,7 +37,7 @@ def spending(looks: Sequence[float], alpha: float, power: float = POWER) -> list
     return [alpha * (a**power - b**power) for b, a in zip(before, looks, strict=True)]
 
 
-def portion(total: int, looks: Sequence[float], place: int) -> int:
+def count_new_runs(total: int, looks: Sequence[float], place: int) -> int:
     """Returns how many of the `total` runs are added for the interim analysis with the index
     `place`; at least one.
 

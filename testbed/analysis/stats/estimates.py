@@ -278,7 +278,7 @@ def exponent(sizes: Sequence[float], estimates: Sequence[Estimate]) -> Estimate:
     return slope([math.log(n) for n in sizes], [log(e) for e in estimates])
 
 
-def rate(counts: ArrayLike, exposures: ArrayLike) -> Estimate:
+def estimate_rate(counts: ArrayLike, exposures: ArrayLike) -> Estimate:
     """Returns the events per unit of exposure, from several successive counts.
 
     Each event is an independent draw, so a count scatters at most like a Poisson count. If there
@@ -361,14 +361,14 @@ def g_test(observed: ArrayLike, probabilities: ArrayLike, least: float = 5.0) ->
     result is 1.0.
     """
     o, chance = np.asarray(observed, dtype=float), np.asarray(probabilities, dtype=float)
-    counts, expected = pool(o, chance / chance.sum() * o.sum(), least)
+    counts, expected = pool_small_cells(o, chance / chance.sum() * o.sum(), least)
     if len(counts) < 2:
         return 1.0
     g = 2 * scipy.special.xlogy(counts, counts / expected).sum()
     return float(scipy.special.chdtrc(len(counts) - 1, max(g, 0.0)))
 
 
-def pool(observed: Floats, expected: Floats, least: float) -> tuple[Floats, Floats]:
+def pool_small_cells(observed: Floats, expected: Floats, least: float) -> tuple[Floats, Floats]:
     """Joins neighbouring cells from the left until each expects `least` counts, and returns their
     observed and expected counts. A remainder joins the last cell."""
     cells: list[tuple[float, float]] = []
@@ -386,7 +386,7 @@ def pool(observed: Floats, expected: Floats, least: float) -> tuple[Floats, Floa
     return np.array([c[0] for c in cells]), np.array([c[1] for c in cells])
 
 
-def same_distribution(one: ArrayLike, other: ArrayLike) -> float:
+def compare_distributions(one: ArrayLike, other: ArrayLike) -> float:
     """Returns the p-value of the hypothesis that two samples have the same distribution.
 
     Both are binned at the quantiles of the joined samples, so ties and infinite values also count.
@@ -407,7 +407,7 @@ def same_distribution(one: ArrayLike, other: ArrayLike) -> float:
     return float(scipy.stats.chi2_contingency(table, lambda_="log-likelihood").pvalue)
 
 
-def runs_for(sd: float, half_width: float, level: float = 0.95) -> int:
+def count_runs_for_precision(sd: float, half_width: float, level: float = 0.95) -> int:
     """Returns the number of runs for which the interval of a mean is +- `half_width`.
 
     runs_for(1.33, 0.25) = 109: push, fan-out 1, in synchronous rounds

@@ -48,7 +48,7 @@ class Fit:
     predict: Callable[[Floats], Floats]
 
 
-def fit(
+def fit_laws(
     sizes: Sequence[int], means: Sequence[estimates.Estimate], *, with_power: bool = True
 ) -> dict[str, Fit]:
     """Fits every law of growth to the means, and returns the fits by the law's name. Needs at least

@@ -79,7 +79,7 @@ class Grid:
         Values without an order, such as networks, give pairs: of the first value and each other
         one, and then, if they are few, of the later values."""
         others = [name for name in self.axes if name != axis]
-        for own in group((c for c in cells if axis in c.settings), lambda c: c.row["protocol"]):
+        for own in group_by((c for c in cells if axis in c.settings), lambda c: c.row["protocol"]):
             if axis not in self.numeric:
                 values = [*dict.fromkeys(cell.settings[axis] for cell in own)]
                 for at, value in enumerate(values if len(values) <= MOST_VALUES else values[:1]):
@@ -92,7 +92,7 @@ class Grid:
                         if not _list_differing_settings([a, b], others)
                     )
                 continue
-            for line in group(own, lambda cell: cell.values(others)):
+            for line in group_by(own, lambda cell: cell.values(others)):
                 line.sort(key=lambda cell: cell.position(axis))
                 if axis != "nodes" and _list_differing_settings(line, self.varied) != [
                     axis
@@ -107,7 +107,7 @@ class Grid:
         """Yields pairs of a reference cell and each rival under the same conditions. The reference
         is the first cell that `lacks` the fewest measures."""
         shared = self.shared_by(RIVALS)
-        levels = group(cells, lambda cell: cell.values(shared))
+        levels = group_by(cells, lambda cell: cell.values(shared))
         ordered = [
             a for a in reversed(self.axes) if a in self.numeric and self._is_shared(a, RIVALS)
         ]
@@ -127,7 +127,7 @@ class Grid:
         return [axis for axis in shared if axis != name]
 
     def _is_shared(self, axis: str, name: str) -> bool:
-        rivals = group(self.cells, lambda cell: cell.settings.get(name))
+        rivals = group_by(self.cells, lambda cell: cell.settings.get(name))
         return len({frozenset(cell.settings.get(axis) for cell in own) for own in rivals}) == 1
 
     def is_held(self, cells: Sequence[TableCell]) -> bool:
@@ -183,7 +183,7 @@ class Grid:
             changed = [*dict.fromkeys([axis, *_list_differing_settings(cells, self.varied)])]
             # A parameter that only the first of two networks has is in no name.
             first_only = {*self.varied} & cells[0].settings.keys() - cells[-1].settings.keys()
-            own = _settings.phrases({n: cells[0].settings[n] for n in sorted(first_only)})
+            own = _settings.format_settings({n: cells[0].settings[n] for n in sorted(first_only)})
             spans = [_describe_span(axis, cells, is_axis=True, variant=own)]
             spans += [_describe_span(name, cells, is_axis=False) for name in changed[1:]]
             return self.names(cells, but=changed)[-1], " and ".join(spans)
@@ -227,7 +227,9 @@ def _describe_span(
     is_numeric = all(type(value) in (int, float) for value in values)
     is_ordered = is_axis or (is_numeric and sorted(values) in (values, values[::-1]))
     via = f" via {' and '.join(middle)}" if middle and not is_ordered else ""
-    return f"from {_settings.label(_format_setting(name, values[0]), variant)}{via} to {last}"
+    return (
+        f"from {_settings.format_label(_format_setting(name, values[0]), variant)}{via} to {last}"
+    )
 
 
 def describe_axis_values(
@@ -239,14 +241,14 @@ def describe_axis_values(
     if axis == "nodes":
         return f"{preposition or 'with'} {joint.join(f'{value:,}' for value in values)} hosts"
     if axis != "loss_ratio":
-        return f"with {axis} = {joint.join(map(_settings.value_words, values))}"
+        return f"with {axis} = {joint.join(map(_settings.format_value, values))}"
     if len(cells) == 1:
         return _settings.describe_loss([cells[0].row])
-    noun = _settings.loss_noun([cell.row for cell in cells])
+    noun = _settings.name_loss([cell.row for cell in cells])
     return f"{preposition or 'at'} {joint.join(f'{100 * value:.4g}%' for value in values)} {noun}"
 
 
-def group(items: Iterable[_T], key: Callable[[_T], Any]) -> list[list[_T]]:
+def group_by(items: Iterable[_T], key: Callable[[_T], Any]) -> list[list[_T]]:
     """Groups the items by their key, in the order in which the keys first occur."""
     groups: dict[Any, list[_T]] = {}
     for item in items:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 
 from testbed.analysis.queries._cell_choice import has_protocol
 from testbed.analysis.summaries import _settings
-from testbed.analysis.summaries._axes import RIVALS, Grid, TableCell, group
+from testbed.analysis.summaries._axes import RIVALS, Grid, TableCell, group_by
 
 
 def find_pairs(
@@ -23,13 +23,13 @@ def find_pairs(
         axis
         for axis in grid.axes
         if axis not in grid.numeric
-        or any(len(own) > 1 for own in group(grid.series(axis, cells), lambda line: line[0]))
+        or any(len(own) > 1 for own in group_by(grid.series(axis, cells), lambda line: line[0]))
     )
     axis = RIVALS if len({cell.row["protocol"] for cell in cells}) > 1 else next(unordered, "")
     if not axis or not cells:
         return []
     shared = grid.shared_by(axis)
-    variants = group(cells, lambda c: c.values(n for n in (axis, *grid.axes) if n not in shared))
+    variants = group_by(cells, lambda c: c.values(n for n in (axis, *grid.axes) if n not in shared))
     if axis == RIVALS:
         variants.sort(
             key=lambda own: (not _is_claimed_baseline(own[0]), -len(own), sum(map(lacks, own)))

@@ -46,6 +46,6 @@ def as_caveat(text: str) -> Caveat:
     return text if isinstance(text, Caveat) else Caveat(text, otherwise=Place.LINE)
 
 
-def select(texts: Iterable[str], *places: Place) -> list[str]:
+def select_by_place(texts: Iterable[str], *places: Place) -> list[str]:
     """Returns the distinct texts whose place, unless they become footnotes, is one of `places`."""
     return [*dict.fromkeys(text for text in texts if as_caveat(text).otherwise in places)]

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from testbed.analysis import metrics
 from testbed.analysis.summaries import _equal_terms, _loads, _row, figures
-from testbed.analysis.summaries._axes import Grid, TableCell, group
+from testbed.analysis.summaries._axes import Grid, TableCell, group_by
 from testbed.analysis.summaries._measures import CLEAR, COST, Measure, make_load_measure
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.summaries.figures import Figure, Figures
@@ -39,7 +39,7 @@ def _has_undecided_bounds(row: Row) -> bool:
     return not keeps_bounds(row) and all(bound["verdict"] != REFUTED for bound in row["bounds"])
 
 
-def bound_figures(rows: Sequence[Row]) -> list[Figure]:
+def list_bound_figures(rows: Sequence[Row]) -> list[Figure]:
     """Returns the columns that the bounds add to a table: their metrics, and the load in Mbit/s if
     a bound is in seconds or Mbit/s."""
     hosts = {bound["metric"]: bound["hosts"] for row in rows for bound in row.get("bounds", ())}
@@ -54,11 +54,11 @@ def bound_figures(rows: Sequence[Row]) -> list[Figure]:
     return [figure for figure in found if any(figure.metric in row for row in rows)]
 
 
-def choose(grid: Grid, shown: Figures) -> Choice | None:
+def choose_cheapest_cell(grid: Grid, shown: Figures) -> Choice | None:
     """Returns the cheapest cell that keeps the bounds. Only cells with the same size, loss, faults
     and bounds are rivals. Of several groups, it takes the largest size, then the highest loss."""
     judged = [cell for cell in grid.cells if cell.row.get("bounds")]
-    groups = group(judged, lambda cell: _make_rivalry_key(cell.row))
+    groups = group_by(judged, lambda cell: _make_rivalry_key(cell.row))
     groups.sort(key=lambda cells: (cells[0].row["nodes"], cells[0].row["loss_ratio"]))
     prefix = "for equal faults, " if len({cell.row.get("faults") for cell in judged}) > 1 else ""
     for cells in reversed(groups):
@@ -110,7 +110,7 @@ def find_cheapest(rivals: Mapping[str, Row], shown: Figures) -> tuple[Row, str] 
 
 def _choose_load(rows: Sequence[Row], shown: Figures) -> Measure | None:
     """Returns the load at the core or between the groups, if all rows have it on equal terms."""
-    if (figure := _loads.core(rows) or _loads.choose_load_between_groups(rows)) is None:
+    if (figure := _loads.choose_core_load(rows) or _loads.choose_load_between_groups(rows)) is None:
         return None
     load = make_load_measure(figure, shown)
     return load if all(map(load.applies, rows)) and load.is_fair(rows) else None
@@ -125,15 +125,15 @@ def _choose_cost(rows: Sequence[Row], shown: Figures) -> Measure | None:
         candidates.append(Measure(COST, shown.cost, "the cost", shown))
     elif shown.topic is figures.MEMBERS or any(map(_row.is_detector, rows)):
         candidates.append(Measure(COST, figures.figure("sent_bytes_per_second"), "the cost", shown))
-    never_stop = all(_equal_terms.counted_until("traffic", row) for row in rows)
-    core = _loads.core(rows)
+    never_stop = all(_equal_terms.describe_count_end("traffic", row) for row in rows)
+    core = _loads.choose_core_load(rows)
     load = core or _loads.choose_load_between_groups(rows)
     packets, mbit = (figures.LOAD, MBIT) if core else (_loads.GROUPS_PER_ROUND, _GROUPS_MBIT)
     is_rate = load and load.metric in (packets, _loads.CROSSINGS)
     is_single = is_rate and shown.topic is figures.SINGLE
     if load and (figures.is_saturated(rows) or (is_single and never_stop)):
         rate = replace(figures.figure(packets), unit="packet{s} a round")
-        has_mbit = any(figure.metric == mbit for figure in bound_figures(rows))
+        has_mbit = any(figure.metric == mbit for figure in list_bound_figures(rows))
         if has_mbit or len({row.get("given_round_s") for row in rows}) > 1:
             rate = figures.figure(mbit)
         candidates.insert(0, replace(make_load_measure(load, shown), figure=rate))

@@ -60,7 +60,7 @@ class ChosenMeasure(Measure):
         return Measure(LOAD, self.figure, self.noun, self.shown).applies(row)
 
 
-def with_choice(tables: RunTables, names: Sequence[str]) -> RunTables:
+def with_chosen_metrics(tables: RunTables, names: Sequence[str]) -> RunTables:
     """Returns the tables with `names` as the chosen metrics of their manifest."""
     if [*names] == tables.manifest.get("metrics", []):
         return tables
@@ -76,7 +76,7 @@ def list_chosen_metrics(rows: Sequence[Row]) -> list[str]:
     return [*dict.fromkeys(name for row in rows for name in row.get("chosen_metrics", ()))]
 
 
-def available(rows: Sequence[Row]) -> list[str]:
+def list_available_metrics(rows: Sequence[Row]) -> list[str]:
     """Returns the chosen metrics that some row has. Without any, a table has its usual columns."""
     return [name for name in list_chosen_metrics(rows) if any(name in row for row in rows)]
 
@@ -89,7 +89,7 @@ def list_claimed(rows: Sequence[Row]) -> list[str]:
     return [*dict.fromkeys(each["metric"] for row, each in claims if each["metric"] in row)]
 
 
-def measures(rows: Sequence[Row], shown: Figures, usual: list[Measure]) -> list[Measure]:
+def choose_columns(rows: Sequence[Row], shown: Figures, usual: list[Measure]) -> list[Measure]:
     """Returns the columns of a table: the chosen metrics and the coverage, or else the `usual`
     ones. The metrics of claimed laws join them.
 
@@ -97,7 +97,7 @@ def measures(rows: Sequence[Row], shown: Figures, usual: list[Measure]) -> list[
     metrics share the rest.
     """
     known = {each.figure.metric: each for each in usual if each.kind != COVERAGE}
-    chosen, claimed = available(rows), list_claimed(rows)
+    chosen, claimed = list_available_metrics(rows), list_claimed(rows)
     if not chosen and known.keys() >= {*claimed}:
         return usual
     chosen = [*dict.fromkeys([*(chosen or known), *claimed])]
@@ -117,7 +117,7 @@ def make_measure(name: str, rows: Sequence[Row], shown: Figures) -> Measure:
         kind = TIME
     else:
         kind = COST if traits(name).kind in ("cost", "rate") or display(name).cost else OTHER
-    of_bounds = {each.metric: each for each in _cheapest.bound_figures(rows)}
+    of_bounds = {each.metric: each for each in _cheapest.list_bound_figures(rows)}
     return ChosenMeasure(kind, add_unit(of_bounds.get(name) or figures.figure(name)), name, shown)
 
 
@@ -162,14 +162,16 @@ def describe_omission(measure: Measure, row: Row) -> str:
 def describe_missing(rows: Sequence[Row], chosen: Sequence[Measure]) -> Iterator[str]:
     """Names the chosen metrics that get no column."""
     rows = [*filter(figures.has_result, rows)]
-    lacking = [name for name in list_chosen_metrics(rows) if name not in available(rows)]
+    lacking = [
+        name for name in list_chosen_metrics(rows) if name not in list_available_metrics(rows)
+    ]
     if lacking := [n for n in lacking if not any(_equal_terms.is_unmeasurable(n, r) for r in rows)]:
-        yield describe_lack(lacking)
+        yield describe_lacking_metrics(lacking)
     for measure in (each for each in chosen if each.figure.metric in list_chosen_metrics(rows)):
         if all(reasons := dict.fromkeys(map(measure.obstacle, rows))):
             yield f"there is no mean of {measure.figure.metric}: {' or '.join(reasons)}"
 
 
-def describe_lack(lacking: Sequence[str], subject: str = "these runs") -> str:
+def describe_lacking_metrics(lacking: Sequence[str], subject: str = "these runs") -> str:
     noun = "metrics" if len(lacking) > 1 else "metric"
     return f"{subject} lack the {noun} {join_words(lacking)}"

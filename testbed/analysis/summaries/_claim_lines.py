@@ -16,23 +16,27 @@ from testbed.analysis.verdicts.verdict import NOT_RUN, REFUTED, Verdict
 ONE_SIZE = "one size cannot show growth"
 
 
-def sentence(standing: Standing, *, brief: bool = False) -> str:
+def describe_standing(standing: Standing, *, brief: bool = False) -> str:
     """Returns the line that states the verdict on a claim. Unless the claim is judged as a whole,
     it says what was shown in place of the title. A `brief` line leaves out the assumption that
     fails, which has a line of its own."""
     if standing.holds or standing.failed:
-        text = "; ".join(_standing.findings_against(standing)) or title(standing)
+        text = "; ".join(_standing.explain_standing(standing)) or format_title(standing)
     else:
         why = (
             ([ONE_SIZE] if standing.one_size else [])
             if brief
             else explain_missing_verdict(standing)
         )
-        text = "; ".join([*shown_in_part(standing), *why])
-    return f"{_standing.subject(standing)}: {text}" if text else _standing.subject(standing)
+        text = "; ".join([*describe_partial_results(standing), *why])
+    return (
+        f"{_standing.describe_standing(standing)}: {text}"
+        if text
+        else _standing.describe_standing(standing)
+    )
 
 
-def title(standing: Standing) -> str:
+def format_title(standing: Standing) -> str:
     """Returns the claim's title. If the claim holds, it adds the sizes for which growth and
     reliability were shown."""
     if standing.claim is None:
@@ -42,10 +46,10 @@ def title(standing: Standing) -> str:
     growth = [r for r in growth if r.part in standing.title_parts and r.conditions.get("sizes")]
     if not standing.holds:
         return standing.claim.title
-    reach = reach_limit(standing)
+    reach = describe_reach_limit(standing)
     if not growth:
         return standing.claim.title + (f" ({reach})" if reach else "")
-    main = wording.on_hosts(growth) or growth
+    main = wording.select_emulated(growth) or growth
     simulated = [row for row in growth if row not in main]
     further = f"; simulated: {_format_size_ranges(simulated)}" if simulated else ""
     if reach:
@@ -53,7 +57,7 @@ def title(standing: Standing) -> str:
     return f"{standing.claim.title} ({_format_size_ranges(main)} hosts{further})"
 
 
-def reach_limit(standing: Standing) -> str:
+def describe_reach_limit(standing: Standing) -> str:
     """Returns a note on the largest size for which 95% of the runs are shown to reach every host;
     "" if no size has too few runs for that."""
     rows = [row for row in standing.held if row.reach_shown_up_to and not row.from_model]
@@ -68,22 +72,22 @@ def _format_size_ranges(rows: Sequence[Verdict]) -> str:
     return " and ".join(dict.fromkeys(f"{min(each):,} to {max(each):,}" for each in sizes))
 
 
-def shown(standing: Standing, rows: Iterable[Verdict]) -> list[str]:
+def list_shown_texts(standing: Standing, rows: Iterable[Verdict]) -> list[str]:
     """Returns the distinct sentences in which these verdicts state what they showed. A part that
     was judged under several conditions is named with them."""
     sentences = (_append_conditions(standing, row, row.shown) for row in rows if row.shown)
     return [*dict.fromkeys(sentences)]
 
 
-def shown_in_part(standing: Standing) -> list[str]:
+def describe_partial_results(standing: Standing) -> list[str]:
     """Returns sentences on the judged parts of a claim that was not judged as a whole."""
     parts = standing.claim.parts if standing.claim else {}
     held = [row for row in standing.held if not row.from_model] or standing.held
     others = [row for row in standing.rows if not row.from_model and row not in held]
-    sentences = shown(standing, others)
+    sentences = list_shown_texts(standing, others)
     for row in held:
         # A registered summary names the lecture's protocol.
-        summary = row.summary if standing.own else wording.summary(row, parts.get(row.part))
+        summary = row.summary if standing.own else wording.summarize_part(row, parts.get(row.part))
         if text := row.shown or summary:
             sentences.append(_append_conditions(standing, row, text))
     if held and not sentences:
@@ -104,7 +108,7 @@ def explain_missing_verdict(standing: Standing) -> list[str]:
     return reasons or [f"not judged: {', '.join(f'“{part}”' for part in standing.missing)}"]
 
 
-def reasons(standing: Standing) -> list[str]:
+def list_reasons(standing: Standing) -> list[str]:
     """Returns a line for each refuted or open verdict, with the deciding figure and the reasons. A
     reason that several verdicts share is given once."""
     lines, given = [], set()
@@ -115,24 +119,24 @@ def reasons(standing: Standing) -> list[str]:
     return lines
 
 
-def details(standing: Standing) -> list[str]:
+def list_detail_lines(standing: Standing) -> list[str]:
     """Returns the lines below a claim's main line: further findings, and the reasons."""
     if not (standing.holds or standing.failed):
-        return other_constants(standing)
-    said = _standing.findings_against(standing)
+        return describe_other_constants(standing)
+    said = _standing.explain_standing(standing)
     rows = [row for row in standing.rows if not row.from_model and row.shown not in said]
     one_size = [ONE_SIZE] if standing.one_size else []
-    unsaid = [reason for reason in reasons(standing) if reason not in said]
-    return [*findings(standing, rows), *unsaid, *other_constants(standing), *one_size]
+    unsaid = [reason for reason in list_reasons(standing) if reason not in said]
+    return [*list_findings(standing, rows), *unsaid, *describe_other_constants(standing), *one_size]
 
 
-def findings(standing: Standing, rows: Sequence[Verdict]) -> list[str]:
+def list_findings(standing: Standing, rows: Sequence[Verdict]) -> list[str]:
     """Returns sentences on what these verdicts showed. If a part fails only under some conditions,
     the others are named."""
     failed = {row.part for row in standing.failed}
     held = [row for row in rows if row.part in failed and row in standing.held]
     return [
-        *shown(standing, [row for row in rows if row not in held]),
+        *list_shown_texts(standing, [row for row in rows if row not in held]),
         *(
             _append_conditions(standing, row, f"it holds: {row.shown or _format_measurement(row)}")
             for row in held
@@ -140,7 +144,7 @@ def findings(standing: Standing, rows: Sequence[Verdict]) -> list[str]:
     ]
 
 
-def other_constants(standing: Standing) -> list[str]:
+def describe_other_constants(standing: Standing) -> list[str]:
     """Returns a line for each constant in which a user's protocol differs from the lecture's."""
     return [
         _append_conditions(
@@ -153,7 +157,7 @@ def other_constants(standing: Standing) -> list[str]:
     ]
 
 
-def remedy(standing: Standing, *, of_validation: bool = True) -> str:
+def suggest_remedy(standing: Standing, *, of_validation: bool = True) -> str:
     """Returns what the user can do about a claim that is refuted or open; "" if the reasons say it
     all. It asks for more runs only if nothing else stands in the way. Only a validation's remedy
     spells the option, because the runs of an experiment may come from a script."""
@@ -176,27 +180,29 @@ def remedy(standing: Standing, *, of_validation: bool = True) -> str:
     return _suggest_more_runs(failed, as_option=of_validation)
 
 
-def document(standing: Standing) -> dict[str, Any]:
+def make_json_entry(standing: Standing) -> dict[str, Any]:
     """Returns the claim's entry in the JSON document."""
     return {
         "claim": standing.id,
         "own": standing.own,
         "standing": standing.word,
         "holds": standing.holds,
-        "line": sentence(standing),
+        "line": describe_standing(standing),
         "not_judged": list(standing.missing),
-        "reasons": reasons(standing),
-        "remedy": remedy(standing),
+        "reasons": list_reasons(standing),
+        "remedy": suggest_remedy(standing),
     }
 
 
 def _format_measurement(row: Verdict) -> str:
-    return f"{row.unit}{', in a model' if row.from_model else ''}: {wording.measured(row)}"
+    return (
+        f"{row.unit}{', in a model' if row.from_model else ''}: {wording.format_measurement(row)}"
+    )
 
 
 def _append_conditions(standing: Standing, row: Verdict, text: str) -> str:
     alike = [other for other in standing.rows if other.from_model == row.from_model]
-    return wording.part(row, alike, title=text)
+    return wording.name_part(row, alike, title=text)
 
 
 def _suggest_more_sizes(standing: Standing, row: Verdict, *, as_option: bool) -> str:
@@ -204,14 +210,16 @@ def _suggest_more_sizes(standing: Standing, row: Verdict, *, as_option: bool) ->
     parts = standing.claim.parts if standing.claim else {}
     if not (row.blocked and sizes and row.part in parts and parts[row.part].needs_sizes):
         return ""
-    enough = _size_series.enough_sizes(sizes)
-    spelled = spelled_sizes(enough) if as_option else f"{', '.join(map(str, enough))} hosts"
+    enough = _size_series.extend_sizes(sizes)
+    spelled = format_sizes_setting(enough) if as_option else f"{', '.join(map(str, enough))} hosts"
     return f"add sizes: {spelled}" if enough != sorted(sizes) else ""
 
 
-def spelled_sizes(sizes: Sequence[int]) -> str:
+def format_sizes_setting(sizes: Sequence[int]) -> str:
     """Returns the setting of these sizes, as the user types it."""
-    return _spelling.either(f"--set nodes={','.join(map(str, sizes))}", f"nodes={list(sizes)}")
+    return _spelling.choose_spelling(
+        f"--set nodes={','.join(map(str, sizes))}", f"nodes={list(sizes)}"
+    )
 
 
 def _join_figure_and_reasons(row: Verdict, reasons: Sequence[str]) -> str:
@@ -226,9 +234,11 @@ def _suggest_more_runs(rows: Sequence[Verdict], *, as_option: bool) -> str:
         for setting, value in row.needs.items():
             needs[setting] = max(value, needs.get(setting, 0))
     if not as_option:
-        return _more_runs_advice.describe(needs)
+        return _more_runs_advice.describe_needed_runs(needs)
     if needs:
-        options = (_spelling.either(f"--set {k}={n}", f"{k}={n}") for k, n in needs.items())
+        options = (
+            _spelling.choose_spelling(f"--set {k}={n}", f"{k}={n}") for k, n in needs.items()
+        )
         return f"take more runs: {' '.join(options)}"
     if all(row.from_model for row in rows):
         return "a longer validation draws more samples of the model"

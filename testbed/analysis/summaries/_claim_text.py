@@ -145,7 +145,7 @@ def _name_unit(metric: str) -> str:
 
 def _name_cells(text: str, preposition: str) -> Iterator[str]:
     """Yields a phrase for each named setting: "of push", "at 50% loss", "with fan_out = 2"."""
-    for key, values in _cell_choice.parse(text).items():
+    for key, values in _cell_choice.parse_choice(text).items():
         if key == _cell_choice.PROTOCOL:
             yield f"{preposition} {join_words(values)}"
         elif key == "nodes":

@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from testbed.analysis.summaries import _law_remedies
-from testbed.analysis.summaries._axes import group
+from testbed.analysis.summaries._axes import group_by
 from testbed.analysis.summaries._claim_text import describe_claim, word_claim
 from testbed.analysis.summaries._law_remedies import Advise
 from testbed.analysis.summaries._row import Row
@@ -33,7 +33,7 @@ def add_remedies(verdicts: Sequence[Verdict], rows: Sequence[Row], advise: Advis
         alike[0].part: _describe_remedy(
             [each for row in alike for each in row.details], rows, advise
         )
-        for alike in group(verdicts, lambda verdict: verdict.part)
+        for alike in group_by(verdicts, lambda verdict: verdict.part)
     }
     return [
         replace(each, remedy=remedies[each.part]) if each.verdict == INCONCLUSIVE else each
@@ -52,7 +52,7 @@ def summarize_bounds(rows: Sequence[Row], verdicts: Sequence[Verdict]) -> Iterat
         words = word_claim(cells) if has_terms else describe_claim(stored[0]) if stored else name
         remedies = [each.remedy for each in stored]
         if not stored:
-            remedies = [_describe_remedy(cells, rows, _law_remedies.describe)]
+            remedies = [_describe_remedy(cells, rows, _law_remedies.describe_remedy)]
         elif sorted(each.verdict for each in stored) != sorted(each["verdict"] for each in cells):
             cells = [{"verdict": each.verdict} for each in stored]
         yield BoundSummary(words, cells, [*filter(None, dict.fromkeys(remedies))])

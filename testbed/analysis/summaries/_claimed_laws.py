@@ -26,7 +26,7 @@ from testbed.analysis.summaries import (
     figures,
     wording,
 )
-from testbed.analysis.summaries._axes import Grid, TableCell, group
+from testbed.analysis.summaries._axes import Grid, TableCell, group_by
 from testbed.analysis.summaries._claim_text import describe_claim
 from testbed.analysis.summaries._law_remedies import Advise
 from testbed.analysis.summaries._obstacles import Evidence
@@ -46,7 +46,7 @@ def is_law_or_comparison(verdict: Verdict) -> bool:
 
 
 def judge_laws(
-    rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = _law_remedies.describe
+    rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = _law_remedies.describe_remedy
 ) -> list[Verdict]:
     """Returns a verdict for each claimed law and each series of sizes among the summary rows."""
     verdicts = []
@@ -72,7 +72,7 @@ def _find_entry(row: Row, law: str) -> Mapping[str, Any]:
 def split_series(grid: Grid) -> Iterator[tuple[dict[str, Any], list[Row]]]:
     """Yields the settings that tell each series of sizes from the others, and its rows by size."""
     axes = ["protocol", *_list_series_axes(grid)]
-    for cells in group(grid.cells, partial(TableCell.values, names=axes)):
+    for cells in group_by(grid.cells, partial(TableCell.values, names=axes)):
         settings = {axis: cells[0].settings[axis] for axis in axes if axis in cells[0].settings}
         yield settings, sorted((cell.row for cell in cells), key=lambda row: row["nodes"])
 
@@ -186,7 +186,7 @@ def _find_obstacles(cells: Sequence[Evidence]) -> Iterator[Obstacle]:
     sizes = [cell.row["nodes"] for cell in cells]
     if len({*sizes}) < len(sizes):
         yield Obstacle("several cells have the same size and settings")
-    if lack := _growth_laws.describe_lack(sizes):
+    if lack := _growth_laws.explain_too_few_sizes(sizes):
         enough = _growth_laws.complete_sizes(sizes, cells[0].entry["law"])
         yield Obstacle(lack, Change("Add sizes", {"nodes": [n for n in enough if n not in sizes]}))
     yield from _obstacles.find_too_few_runs(cells)
@@ -218,15 +218,19 @@ def _make_law_curves(means: _laws.Means, law: str, metric: str, name: str) -> tu
         return ()
     between = dict.fromkeys(map(round, np.geomspace(min(means), max(means), 16)))
     label = f"{law} through the smaller sizes"
-    return (_curves.curve(wording.metric(metric), {**between, **means}, label, line, name=name),)
+    return (
+        _curves.make_curve(
+            wording.name_metric(metric), {**between, **means}, label, line, name=name
+        ),
+    )
 
 
 def summarize_verdicts(verdicts: Sequence[Verdict]) -> Iterator[str]:
     """Yields a sentence for each claim and range of sizes."""
-    for alike in group(verdicts, describe_claim):
+    for alike in group_by(verdicts, describe_claim):
         clauses = []
-        for same in group(alike, wording.word):
+        for same in group_by(alike, wording.word):
             word, names = wording.word(same[0]), [each.details[0]["series"] for each in same]
             verb = word if same[0].verdict in wording.HELD else f"is {word}"
-            clauses.append(f"{verb} for {wording.listed(names, 'series')}")
+            clauses.append(f"{verb} for {wording.join_or_count(names, 'series')}")
         yield f"{describe_claim(alike[0])}, {', and '.join(clauses)}"

@@ -24,7 +24,7 @@ from testbed.analysis.summaries import (
     figures,
     wording,
 )
-from testbed.analysis.summaries._axes import Grid, TableCell, group
+from testbed.analysis.summaries._axes import Grid, TableCell, group_by
 from testbed.analysis.summaries._comparability import ALIKE
 from testbed.analysis.summaries._law_remedies import Advise
 from testbed.analysis.summaries._obstacles import Evidence
@@ -78,7 +78,7 @@ class _Pair:
 
 
 def judge_comparisons(
-    rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = _law_remedies.describe
+    rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = _law_remedies.describe_remedy
 ) -> list[Verdict]:
     """Returns a verdict for each claimed comparison and each protocol that it is about."""
     verdicts = []
@@ -88,7 +88,7 @@ def judge_comparisons(
             pairs = [*_make_pairs(Grid(own, swept), name)]
             judged = [
                 _judge_protocol(alike, len(pairs), kind if len(kinds) > 1 else "")
-                for alike in group(pairs, lambda pair: pair.cells[0].row["protocol"])
+                for alike in group_by(pairs, lambda pair: pair.cells[0].row["protocol"])
             ]
             # More repeats go to all protocols, so one command serves all that lack runs.
             repeats = max(
@@ -113,7 +113,7 @@ def _make_pairs(grid: Grid, name: str) -> Iterator[_Pair]:
     own_cells = [cell for cell in entries if cell not in baselines]
     names = dict(zip(grid.cells, _name_cells(grid.cells, ["protocol", *grid.axes]), strict=True))
     table = [cell.row for cell in grid.cells]
-    for alike in group(own_cells, lambda cell: cell.row["protocol"]):
+    for alike in group_by(own_cells, lambda cell: cell.row["protocol"]):
         for cell, where in zip(alike, _name_cells(alike, grid.axes), strict=True):
             own = Evidence(cell.row, entries[cell], names[cell])
             partners = _find_baselines(grid, cell, entries[cell]["differs_in"], baselines)
@@ -133,12 +133,12 @@ def _find_baselines(
     settings. Another protocol may have other options, unless the baseline varies them too."""
     if "protocol" not in named:
         baselines = [each for each in baselines if each.row["protocol"] == cell.row["protocol"]]
-    varied = {*_settings.differing([each.settings for each in baselines])}
+    varied = {*_settings.list_differing([each.settings for each in baselines])}
     varied -= {axis for axis in varied if axis.replace(" ", ".") in named}
     options = {*cell.row.get("options", ())} if "protocol" in named else set()
     partners = []
     for other in baselines:
-        unequal = {*_settings.differing([cell.settings, other.settings])} & {*grid.axes}
+        unequal = {*_settings.list_differing([cell.settings, other.settings])} & {*grid.axes}
         further = {axis for axis in unequal if axis.removeprefix("protocol.") not in options}
         if not unequal & varied and len(further) <= len({*named} - {"protocol"}):
             partners.append(other)
@@ -147,7 +147,7 @@ def _find_baselines(
 
 def _name_cells(cells: Sequence[TableCell], axes: Sequence[str]) -> Iterator[str]:
     """Yields a phrase for each cell, with those of the axes in which the cells differ."""
-    differing = _settings.differing([cell.settings for cell in cells])
+    differing = _settings.list_differing([cell.settings for cell in cells])
     for cell in cells:
         shown = [axis for axis in axes if axis in differing and axis in cell.settings]
         words = [
@@ -208,7 +208,7 @@ def _is_clear_in_table(metric: str, pair: Sequence[Row], table: Sequence[Row]) -
     shown = figures.of(table)
     usual = _measures.choose_measures(table, shown, has_misses=False)
     measures = (
-        each for each in _chosen.measures(table, shown, usual) if each.figure.metric == metric
+        each for each in _chosen.choose_columns(table, shown, usual) if each.figure.metric == metric
     )
     measure = next(measures, None) or _chosen.make_measure(metric, table, shown)
     return measure.test(pair[0], pair[1], max(1, len(table) // 2)) == _measures.CLEAR
@@ -302,7 +302,7 @@ def _choose_more_runs(pairs: Sequence[_Pair], factor: float) -> Change | None:
         is_narrow = half_width < ALIKE * factor * pair.ratio.baseline.up.value
         if is_narrow and needed > _MAX_FACTOR and needed * runs > _MAX_RUNS:
             return None
-        wanted = _more_runs_advice.scale({"repeats": runs}, min(needed, _MAX_FACTOR))
+        wanted = _more_runs_advice.scale_settings({"repeats": runs}, min(needed, _MAX_FACTOR))
         repeats = max(repeats, wanted["repeats"])
     return Change("Add runs", {"repeats": repeats}) if repeats else None
 

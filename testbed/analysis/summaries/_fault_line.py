@@ -58,7 +58,9 @@ class _Variant(NamedTuple):
 
 def describe_runs(tables: Iterable[RunTables]) -> list[str]:
     """Returns the `faults:` line of stored runs in a list, which is empty without faults."""
-    return describe_cells([cell for each in tables for cell in cell_conditions.of(each).values()])
+    return describe_cells(
+        [cell for each in tables for cell in cell_conditions.read_conditions(each).values()]
+    )
 
 
 def describe_cells(cells: Sequence[Conditions]) -> list[str]:
@@ -124,8 +126,8 @@ def _merge_repeats(cell: Conditions) -> Iterator[_Variant]:
     """Yields the faults of a cell. Faults that differ only in their start are merged."""
     repeats: defaultdict[object, list[Fault]] = defaultdict(list)
     if cell.dead_ratio:
-        yield _Variant(cell, _dead_hosts.find(cell.faults), (0,), is_dead_ratio=True)
-    for index, fault in enumerate(_dead_hosts.list_others(cell.faults, cell.dead_ratio)):
+        yield _Variant(cell, _dead_hosts.find_fault(cell.faults), (0,), is_dead_ratio=True)
+    for index, fault in enumerate(_dead_hosts.list_other_faults(cell.faults, cell.dead_ratio)):
         has_start = fault.at_s is not None or fault.at_round is not None
         key = replace(fault, at_s=None, at_round=None), fault.at_s is None, type(fault.nodes)
         repeats[key if has_start else index].append(fault)

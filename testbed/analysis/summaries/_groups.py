@@ -19,16 +19,16 @@ def choose_group(tables: RunTables, name: str) -> Group:
         if name not in known:
             raise UsageError(f"the run has no protocol {name}; {suggest_names(name, known)}")
         return Group(name, tables, name)
-    rows = cell_summary.rows(tables)
+    rows = cell_summary.summarize_cells(tables)
     # A text such as `access` is there as a whole, and also as its numbers: `access.delay_ms`.
     settings = [
         {
             key.replace(" ", "."): value
             for key, value in (row["parameters"] | row["fault_settings"] | own).items()
         }
-        for row, own in zip(rows, _settings.all_differences(rows), strict=True)
+        for row, own in zip(rows, _settings.find_all_differences(rows), strict=True)
     ]
-    varied = _settings.differing([{key: str(own[key]) for key in own} for own in settings])
+    varied = _settings.list_differing([{key: str(own[key]) for key in own} for own in settings])
     # `--set` also takes longer keys, such as `protocol.push.fan_out` and `run.check_ms`.
     ends = (setting, ".".join(setting.split(".")[-2:]))
     key = next((end for end in ends if end in varied), setting.rpartition(".")[2])
@@ -43,6 +43,6 @@ def choose_group(tables: RunTables, name: str) -> Group:
         or (key == "faults" and text_matches_value(text, row["faults"]))
     ]
     if not cells:
-        values = dict.fromkeys(_settings.value_words(value) for _, value in having)
+        values = dict.fromkeys(_settings.format_value(value) for _, value in having)
         raise UsageError(f"{name}: the run has no such cell; choose among {', '.join(values)}")
     return Group(f"{key} = {text}", tables, cells=cells)

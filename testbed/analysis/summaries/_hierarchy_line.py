@@ -7,13 +7,13 @@ from collections.abc import Iterable, Sequence
 from itertools import starmap
 
 from testbed import _spelling
-from testbed.analysis._routed_paths import find_exits, find_returns, routed_paths
+from testbed.analysis._routed_paths import find_exits, find_returns, trace_paths
 from testbed.analysis.summaries._long_note import LongNote
 from topologies.graph import Graph
 from topologies.parts.elements import LISTED
 
 
-def hierarchy_lines(networks: Iterable[tuple[str, Graph, frozenset[str] | None]]) -> list[str]:
+def describe_hierarchies(networks: Iterable[tuple[str, Graph, frozenset[str] | None]]) -> list[str]:
     """Returns a line on the core and the groups of each network, and another one if the core counts
     some packets more than once. A radio field gets none.
 
@@ -65,7 +65,7 @@ def _find_route_counted_twice(
     none."""
     if not (graph.static_paths or graph.find_reentry()):
         return ()
-    for receivers, paths in zip(graph.receiver_groups, routed_paths(graph), strict=True):
+    for receivers, paths in zip(graph.receiver_groups, trace_paths(graph), strict=True):
         exits, returns = find_exits(graph, paths), find_returns(graph, paths, counting_returns)
         counts = exits.sum(axis=0) - returns.sum(axis=0)
         if counts.max() > 1:
@@ -81,9 +81,12 @@ def _describe_core(graph: Graph) -> str:
     nouns = ("switch", "switches") if all(each.switch for each in cores) else ("router", "routers")
     words = f"core {nouns[len(cores) > 1]} {_list_cores(graph)}"
     if graph.core_is_chosen:
-        return f"{words}, chosen from the routes (for another: {_spelling.setting('core', 'NAME')})"
+        return (
+            f"{words}, chosen from the routes (for another: "
+            f"{_spelling.spell_setting('core', 'NAME')})"
+        )
     if _counts_local_packets(graph):
-        switched = _spelling.setting("lan", "switched")
+        switched = _spelling.spell_setting("lan", "switched")
         return f"{words}, with the packets within the core's subnets (without them: {switched})"
     return words
 

@@ -13,17 +13,17 @@ CSV_VALUES = {SPREADING: "a rumor spreads", SATURATED: "all hosts gossip", IDLE:
 """For the column `while` of table.csv, which programs read."""
 
 
-def classify(row: Row) -> str:
+def classify_row(row: Row) -> str:
     return (
         IDLE if _row.is_detector(row) else SATURATED if figures.is_saturated([row]) else SPREADING
     )
 
 
-def divided(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
+def split_by_kind(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
     """Groups the rows by the phrase for their kind of run. All are under "" unless live gossip has
     mixed several kinds."""
     kinds = {
-        kind: [row for row in rows if classify(row) == kind]
+        kind: [row for row in rows if classify_row(row) == kind]
         for kind in (SPREADING, SATURATED, IDLE)
     }
     if sum(map(bool, kinds.values())) < 2 or not any(row.get("live") for row in rows):
@@ -31,10 +31,10 @@ def divided(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
     return {kind: own for kind, own in kinds.items() if own}
 
 
-def answering(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
+def split_for_answer(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
     """Groups the rows by their kind of run, without single rumors that only prepared a series of
     loads."""
-    kinds = divided(rows)
+    kinds = split_by_kind(rows)
     rumors = sum(row["runs"] for row in kinds.get(SPREADING, ()))
     if 2 < rumors == len(kinds.get(SATURATED, ())):
         del kinds[SPREADING]
@@ -44,5 +44,5 @@ def answering(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
 def select_kinds_with_metric(rows: Sequence[Row], metric: str) -> dict[str, Sequence[Row]]:
     """Returns the rows by kind of run, for the kinds that have the metric; all kinds if none has
     it."""
-    kinds = answering(rows)
+    kinds = split_for_answer(rows)
     return {kind: own for kind, own in kinds.items() if any(metric in row for row in own)} or kinds

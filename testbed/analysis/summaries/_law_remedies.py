@@ -18,7 +18,7 @@ Advise = Callable[[Change, Sequence[Row]], str]
 """Words a change to the cells with these rows as a remedy."""
 
 
-def describe(change: Change, rows: Sequence[Row]) -> str:
+def describe_remedy(change: Change, rows: Sequence[Row]) -> str:
     """Returns the remedy for a series whose command is not known, as in a sweep or a script."""
     sizes, is_live = change.settings.get("nodes"), rows[0].get("live")
     if sizes and (is_live or has_size_in_parameters(rows)):
@@ -32,9 +32,9 @@ def describe(change: Change, rows: Sequence[Row]) -> str:
         return f"{change.action}: use {_METHODS[change.experiment] if is_live else other}{claim}"
     if change.claim:
         return f'{change.action}: claim "{change.claim}" instead'
-    settings = with_all_sizes(change, rows)
+    settings = merge_sizes(change, rows)
     options = shlex.join(_spelling.format_options(settings))
-    words = _spelling.either(options, _spelling.format_keywords(settings))
+    words = _spelling.choose_spelling(options, _spelling.format_keywords(settings))
     return f"{change.action}: run it again with {words}"
 
 
@@ -42,7 +42,7 @@ def has_size_in_parameters(rows: Sequence[Row]) -> bool:
     return any(rows[0][key] != rows[-1][key] for key in ("parameters", "topology"))
 
 
-def with_all_sizes(change: Change, rows: Sequence[Row], *, always: bool = False) -> dict[str, Any]:
+def merge_sizes(change: Change, rows: Sequence[Row], *, always: bool = False) -> dict[str, Any]:
     """Returns the settings of a change. If it adds sizes, or `always`, `nodes` includes those of
     the rows."""
     settings = {**change.settings}

@@ -15,7 +15,7 @@ from testbed.analysis.queries._core_counts import SPARES_CORE
 from testbed.analysis.queries._costs import UNTIL_LAST
 from testbed.analysis.summaries import _equal_terms, _row, figures, wording
 from testbed.analysis.summaries._row import Row
-from testbed.analysis.summaries.cell_summary import in_ms
+from testbed.analysis.summaries.cell_summary import is_shown_in_ms
 from testbed.analysis.summaries.figures import Figure
 
 CROSSINGS = "core_crossings_per_round"
@@ -67,7 +67,7 @@ def choose_loads(rows: Sequence[Row]) -> list[Load]:
     """Returns the loads that describe some rows: the core's, or without a core the load between the
     top-level groups; and the busiest router's if a network has no core or a doubtful one."""
     loads = (
-        core(rows),
+        choose_core_load(rows),
         choose_load_between_groups(rows),
         choose_busiest_load(rows) if needs_busiest_router(rows) else None,
     )
@@ -88,7 +88,7 @@ def _is_core_idle(rows: Sequence[Row]) -> bool:
     return is_idle and figures.is_saturated(rows)
 
 
-def core(rows: Sequence[Row]) -> Load | None:
+def choose_core_load(rows: Sequence[Row]) -> Load | None:
     """Returns the core's load; None if no row has a count of it."""
     if figures.has_detection_only(rows):
         return _choose_load_metric(
@@ -129,7 +129,7 @@ def _choose_load_metric(
     has one. A rate per round says nothing about protocols that forward at once, or about programs,
     whose periods differ."""
     has_streams = any(map(_row.is_stream, rows))
-    has_rounds = not (has_streams or figures.has_programs(rows) or all(map(in_ms, rows)))
+    has_rounds = not (has_streams or figures.has_programs(rows) or all(map(is_shown_in_ms, rows)))
     has_rounds |= figures.is_saturated(rows) or figures.has_detection_only(rows)
     counts = {
         metric: sum(metric in row or _equal_terms.is_unmeasurable(metric, row) for row in rows)
@@ -176,7 +176,7 @@ def get_busier_router(row: Row) -> str:
     return str(row.get("busier_than_core", ""))
 
 
-def notes(rows: Sequence[Row]) -> list[str]:
+def explain_busiest_router(rows: Sequence[Row]) -> list[str]:
     """Returns a note that says why the busiest router's load is shown, and names that router; none
     if it is not shown."""
     if not (needs_busiest_router(rows) and choose_busiest_load(rows)):
@@ -193,7 +193,7 @@ def notes(rows: Sequence[Row]) -> list[str]:
             cause = f"{SPARES_CORE} spares the chosen core"
             own = [row for row in rows if row["protocol"] == SPARES_CORE]
         some = "" if all(map(get_busier_router, own)) else "in some cells, "
-        routers = wording.listed(busier, "others")
+        routers = wording.join_or_count(busier, "others")
         reason = f"{cause}: {some}{routers} carried more of the packets between subnets"
     elif _is_core_idle(rows):
         reason = "no packet crossed the core"

@@ -18,6 +18,6 @@ class LongNote(str):
         return note
 
 
-def shorten(notes: Iterable[str]) -> list[str]:
+def shorten_notes(notes: Iterable[str]) -> list[str]:
     """Replaces each long note by its short form, if it has one."""
     return [*filter(None, (each.short if isinstance(each, LongNote) else each for each in notes))]

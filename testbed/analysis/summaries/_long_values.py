@@ -22,10 +22,10 @@ _MAX_CHARS = 40
 def list_settings(cells: Sequence[Conditions]) -> list[dict[str, Any]]:
     """Returns the settings of each cell, with readable names in place of the digests of long
     values."""
-    return without_digests([cell.settings for cell in cells], [cell.parameters for cell in cells])
+    return replace_digests([cell.settings for cell in cells], [cell.parameters for cell in cells])
 
 
-def without_digests(
+def replace_digests(
     settings: Sequence[Mapping[str, Any]], parameters: Sequence[Mapping[str, Any]]
 ) -> list[dict[str, Any]]:
     """Returns copies of the settings of some cells, with readable names for their long values.

@@ -11,12 +11,12 @@ from testbed.analysis.metrics._registry import display, traits
 from testbed.analysis.stats._laws import MIN_RUNS
 from testbed.analysis.summaries import _chosen, _measures, figures
 from testbed.analysis.summaries._comparability import ALIKE, Mismatch, find_mismatches
-from testbed.analysis.summaries._equal_terms import in_seconds
+from testbed.analysis.summaries._equal_terms import is_in_seconds
 from testbed.analysis.summaries._loads import CROSSINGS
 from testbed.analysis.summaries._row import Row
-from testbed.analysis.summaries.cell_summary import at_once
+from testbed.analysis.summaries.cell_summary import forwards_on_receipt
 from testbed.analysis.verdicts._remedies import Change, Obstacle, change_metric
-from testbed.experiment._bound import Bound, format_typed
+from testbed.experiment._bound import Bound, format_expect_argument
 
 _DETAILS = (
     "metric",
@@ -119,7 +119,7 @@ def _check_runs(
 
 
 def _make_missed_host_obstacle(reason: str, bound: Bound, rows: Sequence[Row]) -> Obstacle:
-    weaker = "seconds_to_half" if in_seconds(bound.metric) else "rounds_to_half"
+    weaker = "seconds_to_half" if is_in_seconds(bound.metric) else "rounds_to_half"
     if not all(math.isfinite(figures.figure(weaker).mean(row).value) for row in rows):
         return Obstacle(f"{reason}, and some runs did not reach half of the hosts")
     return Obstacle(reason, change_metric("Judge a weaker claim", bound, weaker))
@@ -136,15 +136,15 @@ def _check_timers(cells: Sequence[Evidence], bound: Bound) -> Iterator[Obstacle]
 
 def _suggest_steady_load(bound: Bound) -> Change:
     metric = figures.LOAD if bound.metric == CROSSINGS else bound.metric  # core_load lacks it
-    claim = format_typed(replace(bound, metric=metric))
+    claim = format_expect_argument(replace(bound, metric=metric))
     return Change("Measure the steady load", {}, "core_load", claim)
 
 
 def _check_comparability(rows: Sequence[Row], bound: Bound) -> Iterator[Obstacle]:
     """Yields the reasons why the means of the rows are not comparable."""
     mismatches = [*find_mismatches(bound.metric, rows)]
-    is_in_rounds = traits(bound.metric).kind == "time" and not in_seconds(bound.metric)
-    if is_in_rounds and len({row["round_s"] for row in rows if at_once(row)}) > 1:
+    is_in_rounds = traits(bound.metric).kind == "time" and not is_in_seconds(bound.metric)
+    if is_in_rounds and len({row["round_s"] for row in rows if forwards_on_receipt(row)}) > 1:
         mismatches.append(Mismatch.ROUND_LENGTHS)  # the same time is fewer of the longer rounds
     longest_s = max(row["round_s"] or 0 for row in rows)
     changes = {Mismatch.ROUND_LENGTHS: Change("Use one length", {"round_s": longest_s})}

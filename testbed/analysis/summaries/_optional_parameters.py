@@ -14,7 +14,9 @@ def find_levels(parameters: Sequence[Mapping[str, Any]]) -> list[str]:
     return sorted({name for own in parameters for name in own if impairs_level(name, own[name])})
 
 
-def complete(settings: Sequence[dict[str, Any]], parameters: Sequence[Mapping[str, Any]]) -> None:
+def fill_in_parameters(
+    settings: Sequence[dict[str, Any]], parameters: Sequence[Mapping[str, Any]]
+) -> None:
     """Adds to each cell's `settings` the parameters that only other cells were given. A level that
     it lacks becomes "". Beside a hierarchy with `branches`, its `depth` and `fan_out` are written
     as `branches` too."""

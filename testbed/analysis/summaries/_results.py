@@ -75,7 +75,7 @@ def describe_result(
             _describe_mistakes(row),
             *_describe_bandwidth(row),
         ]
-        text = wording.listed(parts[:1] if has_missed and len(among) > 1 else parts)
+        text = wording.join_or_count(parts[:1] if has_missed and len(among) > 1 else parts)
     elif has_missed:
         text = describe_achievement(row, shown) + _describe_costs(row, measures)
     else:
@@ -264,7 +264,9 @@ def _describe_remaining(row: Row, *, with_cut_off: bool = False) -> str:
     """Returns the state of the hosts that count, such as `up and connected`. A host that drops
     packets is up, but does not count."""
     states = {"dropping": "forwarding"} | ({} if with_cut_off else {"cut_off": "connected"})
-    return wording.listed(["up", *(word for s, word in states.items() if figures.hosts(s, row))])
+    return wording.join_or_count(
+        ["up", *(word for s, word in states.items() if figures.hosts(s, row))]
+    )
 
 
 def _describe_time(row: Row, shown: Figures) -> str:

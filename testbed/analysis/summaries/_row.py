@@ -1,9 +1,9 @@
 """The summary of one cell, which all tables, sentences and general plots are made from.
 
-`cell_summary.rows` makes the rows. They are plain dictionaries, which users' programs read, too.
-Besides the fields of `Row`, a row has an `Entry` under the name of each metric that applies to its
-cell. Users choose the names of their settings, so these are never keys of a row. Only `flatten`
-joins the two, for the forms that users read.
+`cell_summary.summarize_cells` makes the rows. They are plain dictionaries, which users' programs
+read, too. Besides the fields of `Row`, a row has an `Entry` under the name of each metric that
+applies to its cell. Users choose the names of their settings, so these are never keys of a row.
+Only `flatten` joins the two, for the forms that users read.
 """
 
 from __future__ import annotations

@@ -11,7 +11,7 @@ from testbed.analysis.summaries._row import Row
 _SIMULATED, _ON_HOSTS = "simulated", "on emulated hosts"
 
 
-def describe(grid: Grid, cells: Sequence[TableCell] = ()) -> str:
+def describe_sample(grid: Grid, cells: Sequence[TableCell] = ()) -> str:
     """Says which runs the means are of, as in `means of 10 simulated runs with 16 hosts and fan-out
     2 at 5% loss`. Without `cells`, it is about the whole grid, and leaves out the size, the loss
     and other shared settings."""
@@ -50,8 +50,8 @@ def _describe_fan_out(rows: Sequence[Row], *, is_named: bool) -> str:
     """Returns `fan-out 2`, or `fan-out 2 for push` if other protocols have none. Unequal fan-outs
     are in a column or in the line `settings:`, so they give ""."""
     own = [row for row in rows if isinstance(row.get("fan_out"), int | float)]
-    values = {_settings.value_words(row["fan_out"]) for row in own}
+    values = {_settings.format_value(row["fan_out"]) for row in own}
     if len(values) != 1 or is_named:
         return ""
-    protocols = wording.listed([*dict.fromkeys(row["protocol"] for row in own)], "protocols")
+    protocols = wording.join_or_count([*dict.fromkeys(row["protocol"] for row in own)], "protocols")
     return f"fan-out {values.pop()}{f' for {protocols}' if len(own) < len(rows) else ''}"

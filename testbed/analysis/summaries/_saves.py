@@ -28,22 +28,22 @@ def advise_label(rows: Sequence[Row]) -> str:
     return f"; {_ADVICE}" if any(row.get("live") for row in rows) else ""
 
 
-def describe(tables: RunTables) -> Iterator[str]:
+def describe_saves(tables: RunTables) -> Iterator[str]:
     """Yields a line with the label that all saves of a script share, and a warning if saves in one
     row differ clearly. Yields nothing for an experiment."""
     if not (runs_before := tables.manifest.get("script", {}).get("runs_before")):
         return
-    cells = cell_conditions.of(tables)
+    cells = cell_conditions.read_conditions(tables)
     label, *other_labels = {cell.label for cell in cells.values()}
     if label is not None and not other_labels:  # then the table has no column for it
         yield f"label:   {label}"
     tests = [*_test_cells(tables, runs_before)] if len(runs_before) > 1 else []
     if tests and min(tests)[0] < _ALPHA / len(tests):
         _, index, metric, saves = min(tests)
-        settings = _settings.find_varied([*map(_settings.as_row, cells.values())])
+        settings = _settings.find_varied([*map(_settings.make_naming_row, cells.values())])
         own = settings[[*cells].index(index)]
-        row = _settings.phrases(
-            {name: own[name] for name in _settings.differing(settings) if name in own}
+        row = _settings.format_settings(
+            {name: own[name] for name in _settings.list_differing(settings) if name in own}
         )
         yield (
             f"saves {saves[0]} and {saves[1]} differ clearly in {figures.figure(metric).head}, but "

@@ -2,7 +2,7 @@
 
 Each row has the settings of its `Conditions`. A setting that the user varied is in the row's name,
 spelled as the user types it. Settings that come with a protocol or a topology stand once, in
-`fixed_line`. Tables, answers and legends take their names from this module.
+`format_fixed_settings`. Tables, answers and legends take their names from this module.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import CELL
-from topologies.parts._setting_names import level_number
+from topologies.parts._setting_names import parse_level_number
 
 Settings = Mapping[str, Any]
 """The settings of one row, by the names that users give them."""
@@ -52,12 +52,12 @@ def find_varied(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict[str
     return [{name: own[name] for name in own if name not in fixed} for own in settings]
 
 
-def fixed(rows: Sequence[Row], swept: Sequence[str] = ()) -> dict[str, str]:
+def describe_fixed_settings(rows: Sequence[Row], swept: Sequence[str] = ()) -> dict[str, str]:
     """Returns the settings in which protocols or topologies differ, although nobody varied them.
     Each name has its words: `fan_out = 2 for push, 1 for pull and push_pull`."""
     settings = _find_readable_differences(rows, swept)
     owner_of = _find_fixed(rows, settings, swept)
-    if "retention" not in differing(settings):
+    if "retention" not in list_differing(settings):
         for row, own in zip(rows, settings, strict=True):
             if _collect_settings(row).get("retention") == STOPS:
                 own["retention"], owner_of["retention"] = STOPS, "protocol"
@@ -65,22 +65,22 @@ def fixed(rows: Sequence[Row], swept: Sequence[str] = ()) -> dict[str, str]:
     for name, owner in owner_of.items():
         owners: dict[str, list[str]] = {}
         for own in (own for own in settings if name in own):
-            owners.setdefault(value_words(own[name]), []).append(own.get(owner, ""))
+            owners.setdefault(format_value(own[name]), []).append(own.get(owner, ""))
         values = (f"{value} for {join_words(each)}" for value, each in owners.items())
         stated[name] = f"{name} = {', '.join(values)}"
     return stated
 
 
-def fixed_line(rows: Sequence[Row], swept: Sequence[str] = ()) -> str:
+def format_fixed_settings(rows: Sequence[Row], swept: Sequence[str] = ()) -> str:
     """Returns the `settings:` line below an answer, with the settings that come with a protocol or
     topology; "" if there are none."""
-    stated = fixed(rows, swept).values()
+    stated = describe_fixed_settings(rows, swept).values()
     return f"settings: {'; '.join(stated)}" if stated else ""
 
 
 def _find_readable_differences(rows: Sequence[Row], swept: Sequence[str]) -> list[dict[str, Any]]:
     parameters = [row.get("parameters", {}) for row in rows]
-    return _long_values.without_digests(all_differences(rows, swept), parameters)
+    return _long_values.replace_digests(find_all_differences(rows, swept), parameters)
 
 
 def _find_fixed(
@@ -94,13 +94,13 @@ def _find_fixed(
     return {
         name: owner
         for owner, own_names in (("protocol", options), ("topology", parameters))
-        for name in differing(settings)
+        for name in list_differing(settings)
         if name.removeprefix(f"{owner}.") in own_names and name.rpartition(".")[2] not in asked
         if not varies_within(settings, name, (own.get(owner) for own in settings))
     }
 
 
-def all_differences(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict[str, Any]]:
+def find_all_differences(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict[str, Any]]:
     """Returns, for each row, its protocol, size and loss, and all other settings in which the rows
     differ.
 
@@ -109,14 +109,14 @@ def all_differences(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict
     """
     settings = [_collect_settings(row) for row in rows]
     _qualify_parameters(rows, settings)
-    _optional_parameters.complete(settings, [row.get("parameters", {}) for row in rows])
+    _optional_parameters.fill_in_parameters(settings, [row.get("parameters", {}) for row in rows])
     _split_impairments(rows, settings)
     _choose_fault_settings(rows, settings)
     _add_unequal_rounds(rows, settings)
     _drop_program_defaults(settings)
     networks = [repr([r.get(key) for key in ("topology", "nodes", "loss_ratio")]) for r in rows]
     networks = [key + repr(row.get("parameters")) for key, row in zip(networks, rows, strict=True)]
-    shown = {*IN_COLUMNS, *differing(settings)}
+    shown = {*IN_COLUMNS, *list_differing(settings)}
     shown -= {name for name in _GRAPHS if not varies_within(settings, name, networks)}
     shown -= {"warmup_rounds"} if all(row.get("has_default_warm_up") for row in rows) else set()
     # A topology from a file repeats the number of hosts as a parameter.
@@ -124,7 +124,9 @@ def all_differences(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict
     words_in_names = {word for name in shown for word in re.split(r"[. ]", name)}
     for key in swept:
         *owners, name = key.split(".")
-        is_field = any(each in UNIMPAIRED or level_number(each) is not None for each in owners[-1:])
+        is_field = any(
+            each in UNIMPAIRED or parse_level_number(each) is not None for each in owners[-1:]
+        )
         if name not in words_in_names and not is_field:  # `repeats` is no condition
             shown.add(name)
             for own, row in zip(settings, rows, strict=True):
@@ -132,7 +134,7 @@ def all_differences(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict
     return [{name: value for name, value in own.items() if name in shown} for own in settings]
 
 
-def differing(settings: Sequence[Settings]) -> list[str]:
+def list_differing(settings: Sequence[Settings]) -> list[str]:
     """Returns the names of the settings that have more than one value."""
     values: dict[str, set[Any]] = {}
     for own in settings:
@@ -151,10 +153,10 @@ def varies_within(settings: Sequence[Settings], name: str, groups: Iterable[Any]
 def list_varied_within_protocol(settings: Sequence[Settings]) -> list[str]:
     """Returns the settings in which two rows of one protocol differ."""
     protocols = [own["protocol"] for own in settings]
-    return [name for name in differing(settings) if varies_within(settings, name, protocols)]
+    return [name for name in list_differing(settings) if varies_within(settings, name, protocols)]
 
 
-def paired(settings: Sequence[Settings]) -> list[str]:
+def list_paired_with_size(settings: Sequence[Settings]) -> list[str]:
     """Returns the settings that change only together with the size, as a list in `[run]` does."""
     sizes = [(own["protocol"], own["nodes"]) for own in settings]
     return [
@@ -167,36 +169,42 @@ def paired(settings: Sequence[Settings]) -> list[str]:
 def name_rows(settings: Sequence[Settings], but: Collection[str] = ()) -> list[str]:
     """Returns the protocol of each row, with the settings in which it differs from the others:
     `push (fan_out = 2, sync)`. Size and loss are left out, and so are the settings `but`."""
-    shown = {*differing(settings)} - {*IN_COLUMNS, *but}
+    shown = {*list_differing(settings)} - {*IN_COLUMNS, *but}
     return [
-        label(own["protocol"], phrases({name: own[name] for name in own if name in shown}))
+        format_label(
+            own["protocol"], format_settings({name: own[name] for name in own if name in shown})
+        )
         for own in settings
     ]
 
 
 def name_arms(arms: Sequence[Arm]) -> list[str]:
     """Returns the name of each arm: its protocol, and how it differs from the others."""
-    return [*map(label, (arm.protocol for arm in arms), variants(arms))]
+    return [*map(format_label, (arm.protocol for arm in arms), name_variants(arms))]
 
 
-def variants(arms: Sequence[Arm]) -> list[str]:
+def name_variants(arms: Sequence[Arm]) -> list[str]:
     """Returns, for each arm, a text with the settings that were varied, and with its loss if arms
     differ in it. Arms are compared at the sizes that all have."""
     shared_sizes = {cell.nodes for cell in arms[0].cells} if arms else set()
     shared_sizes.intersection_update(*({cell.nodes for cell in arm.cells} for arm in arms))
     rows = []
     for arm in arms:
-        series = [as_row(c) for c in arm.cells if c.nodes in shared_sizes or not shared_sizes]
+        series = [
+            make_naming_row(c) for c in arm.cells if c.nodes in shared_sizes or not shared_sizes
+        ]
         first, *_ = along_sizes = [row["settings"] for row in series]
-        for name in differing(along_sizes):
-            first[name] = ",".join(dict.fromkeys(value_words(own.get(name)) for own in along_sizes))
+        for name in list_differing(along_sizes):
+            first[name] = ",".join(
+                dict.fromkeys(format_value(own.get(name)) for own in along_sizes)
+            )
         rows.append(_row.merge(series[0], {"nodes": 0, "faults": arm.conditions.get("faults")}))
     settings = find_varied(rows)
-    shown = {*differing(settings)} - {"protocol"}
-    return [phrases({name: own[name] for name in own if name in shown}) for own in settings]
+    shown = {*list_differing(settings)} - {"protocol"}
+    return [format_settings({name: own[name] for name in own if name in shown}) for own in settings]
 
 
-def as_row(cell: Conditions) -> Row:
+def make_naming_row(cell: Conditions) -> Row:
     """Returns a partial summary row for a cell, with the fields from which its name is made. It
     lacks the text of the faults."""
     settings = cell.effective_settings
@@ -214,12 +222,12 @@ def describe_script(cell: Conditions) -> dict[str, Any]:
     return label | ({"faults_in_words": _fault_line.name_live_faults(cell)} if has_faults else {})
 
 
-def label(protocol: str, variant: str) -> str:
+def format_label(protocol: str, variant: str) -> str:
     """Returns a protocol's name, followed by its variant in parentheses if it has one."""
     return f"{protocol} ({variant})" if variant else protocol
 
 
-def phrases(settings: Settings) -> str:
+def format_settings(settings: Settings) -> str:
     """Formats settings as they stand in a name: `fan_out = 2, adaptive`."""
     return ", ".join(
         format_setting(n, value, bare=is_choice(n, value)) for n, value in settings.items()
@@ -236,14 +244,14 @@ def format_setting(name: str, value: Any, *, bare: bool = False) -> str:
     if name == "faults" and not value:
         return "no faults"
     stand_in = _long_values.find_stand_in(value)
-    text = stand_in or value_words(value)
+    text = stand_in or format_value(value)
     if bare or name in SELF_EXPLAINING:
         return text
     has_fields = "=" in str(value)
     return f"{name} {text}" if stand_in or has_fields else f"{name} = {text}"
 
 
-def value_words(value: Any) -> str:
+def format_value(value: Any) -> str:
     """Formats a value as a user would type it."""
     if isinstance(value, bool):
         return str(value).lower()
@@ -252,7 +260,7 @@ def value_words(value: Any) -> str:
     return str(value) or '""'
 
 
-def loss_noun(rows: Sequence[Row]) -> str:
+def name_loss(rows: Sequence[Row]) -> str:
     """Returns the noun for `loss_ratio` in these rows, such as "loss" or "added loss". Links and
     faults may lose packets of their own."""
     is_added = any(
@@ -270,7 +278,7 @@ def loss_noun(rows: Sequence[Row]) -> str:
 def describe_loss(rows: Sequence[Row]) -> str:
     """Returns `at 20% loss` or `without loss`, for rows with one `loss_ratio`."""
     ratio = rows[0]["loss_ratio"]
-    return f"at {100 * ratio:.4g}% {loss_noun(rows)}" if ratio else f"without {loss_noun(rows)}"
+    return f"at {100 * ratio:.4g}% {name_loss(rows)}" if ratio else f"without {name_loss(rows)}"
 
 
 def describe_shared_loss(rows: Sequence[Row], grid: Sequence[Row]) -> str:
@@ -290,7 +298,7 @@ def describe_path_loss(rows: Sequence[Row]) -> str:
     if others or not is_lossy or all(math.isclose(end, 100 * ratio) for end in ends):
         return ""
     shares = dict.fromkeys(f"{end:.3g}%" for end in (min(ends), max(ends)))
-    return f"({' to '.join(shares)} between hosts)" if loss_noun(rows) in _PARTIAL_LOSSES else ""
+    return f"({' to '.join(shares)} between hosts)" if name_loss(rows) in _PARTIAL_LOSSES else ""
 
 
 def _has_lossy_links(row: Row) -> bool:
@@ -339,7 +347,7 @@ def _qualify_parameters(rows: Sequence[Row], settings: Sequence[dict[str, Any]])
 def _split_impairments(rows: Sequence[Row], settings: Sequence[dict[str, Any]]) -> None:
     """Makes a setting of each number, such as `links r0-r1 rate_mbit`, if texts such as
     `r0-r1 rate_mbit=10` differ only in their numbers."""
-    for name in differing(settings):
+    for name in list_differing(settings):
         texts = [row.get("parameters", {}).get(name, "") for row in rows]
         if not all(isinstance(text, str) and _NUMERIC_FIELD.search(text) for text in texts):
             continue

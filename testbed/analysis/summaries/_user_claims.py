@@ -19,7 +19,7 @@ from testbed.records.tables import RunTables
 
 
 def judge_means(
-    rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = _law_remedies.describe
+    rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = _law_remedies.describe_remedy
 ) -> list[Verdict]:
     """Returns the verdicts on laws and comparisons, which span several summary rows."""
     return [
@@ -29,7 +29,7 @@ def judge_means(
 
 
 def judge_all(
-    tables: RunTables, rows: Sequence[Row], advise: Advise = _law_remedies.describe
+    tables: RunTables, rows: Sequence[Row], advise: Advise = _law_remedies.describe_remedy
 ) -> list[Verdict]:
     """Returns the verdicts on all claims of a run directory, whose summary the `rows` are. A claim
     on cells that are not there stays open."""

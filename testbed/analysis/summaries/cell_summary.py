@@ -33,10 +33,10 @@ from testbed.analysis.queries import (
     spread,
     streams,
 )
-from testbed.analysis.queries.by_run import events_of, of_run
+from testbed.analysis.queries.by_run import get_run_column, select_event_columns
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.networks import path_loss
-from testbed.analysis.queries.spread import of_correct
+from testbed.analysis.queries.spread import select_correct_nodes
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import _intervals, _settings
 from testbed.analysis.summaries._row import Row
@@ -54,7 +54,7 @@ STOPS = _settings.STOPS
 stops."""
 
 
-def rows(tables: RunTables) -> list[Row]:
+def summarize_cells(tables: RunTables) -> list[Row]:
     """Returns a summary row for each cell of a run directory, in the order of the cells.
 
     A row has an entry for each metric that applies to the cell. In the entry, `n` is the number of
@@ -62,7 +62,7 @@ def rows(tables: RunTables) -> list[Row]:
     the time to reach all nodes is if a node was missed. If any value is infinite, the mean is None:
     a mean of the other runs would hide the failure.
     """
-    return deepcopy(_computed.result(tables, "summary", lambda: _compute_rows(tables)))
+    return deepcopy(_computed.memoize_result(tables, "summary", lambda: _compute_rows(tables)))
 
 
 def _compute_rows(tables: RunTables) -> list[Row]:
@@ -72,8 +72,8 @@ def _compute_rows(tables: RunTables) -> list[Row]:
     manifest_cells = {
         cell["index"]: cell for cell in tables.manifest.get("experiment", {}).get("cells", ())
     }
-    busiest_labels = {kind: loads.busiest(tables, kind)["label"] for kind in loads.KINDS}
-    busiest_routers = loads.busiest(tables, "router")["name"]
+    busiest_labels = {kind: loads.find_busiest(tables, kind)["label"] for kind in loads.KINDS}
+    busiest_routers = loads.find_busiest(tables, "router")["name"]
     bound_verdicts, missed_patterns = (
         _judge_bounds_by_cell(tables),
         _missed_hosts.describe_by_cell(tables),
@@ -83,7 +83,7 @@ def _compute_rows(tables: RunTables) -> list[Row]:
         valid_runs = runs[~runs["voided"].astype(bool)]
         batches = per_batch[(per_batch["cell"] == cell) & ~per_batch["voided"].astype(bool)]
         row = _start_row(int(str(cell)), runs, manifest_cells.get(cell, {}))
-        conditions = cell_conditions.of(tables)[row["cell"]]
+        conditions = cell_conditions.read_conditions(tables)[row["cell"]]
         _add_conditions(row, conditions)
         for kind, labels in busiest_labels.items():
             if row["cell"] in labels:
@@ -98,8 +98,8 @@ def _compute_rows(tables: RunTables) -> list[Row]:
         if chosen := tables.manifest.get("metrics"):
             row["chosen_metrics"] = [*chosen]
         _add_polling_delays(row, tables, waits.loc[valid_runs["run"]])
-        row["about_load"] = _added_load.is_asked(tables)
-        row["load_not_measurable"] = _added_load.reason(tables, row["cell"])
+        row["about_load"] = _added_load.is_load_experiment(tables)
+        row["load_not_measurable"] = _added_load.get_unmeasurable_reason(tables, row["cell"])
         row["only_detects"] = bool(streams.is_detection_only(tables)[runs["run"]].any())
         _remove_false_rate_scatter(row)
         for name, values in samples.items():
@@ -110,7 +110,9 @@ def _compute_rows(tables: RunTables) -> list[Row]:
         row["duration_s"] = conditions.run.duration_s
         row |= _summarise_endings(tables, valid_runs, conditions)
         row["bounds"] = bound_verdicts.get(row["cell"], [])
-        for entry in _law_evidence.list_laws(tables, row["cell"], forwards_at_once=at_once(row)):
+        for entry in _law_evidence.list_laws(
+            tables, row["cell"], forwards_at_once=forwards_on_receipt(row)
+        ):
             row.setdefault("laws" if entry["law"] else "comparisons", []).append(entry)
         row["missed_pattern"] = missed_patterns.get(row["cell"])
         _add_receive_lag(row, tables, valid_runs)
@@ -166,13 +168,13 @@ def _add_metrics(
         if len(values := column[~np.isnan(column)]):
             draws = _fault_draws.count_shared(tables, run_numbers[~np.isnan(column)])
             if level == "batch" and not draws:
-                values = _independent_runs.samples(tables, table.index, column)
+                values = _independent_runs.make_samples(tables, table.index, column)
             counts = {"n": len(values), "infinite": int(np.isinf(values).sum())}
             if draws:
                 merged = _independent_runs.merge_draws(tables, run_numbers, column)
-                row[name] = describe(merged) | counts | {"draws": draws}
+                row[name] = summarize_values(merged) | counts | {"draws": draws}
             else:
-                row[name] = describe(values) | counts
+                row[name] = summarize_values(values) | counts
             samples[name] = values
     return samples
 
@@ -195,7 +197,7 @@ def _add_load_fields(
         row["measured_rounds"] = [min(lengths), max(lengths)]
         if timer := _independent_runs.find_biasing_timer(tables, row["cell"], batches):
             row["slow_timer"] = timer
-    if omissions := _independent_runs.omissions(tables, row["cell"], batches):
+    if omissions := _independent_runs.list_interval_omissions(tables, row["cell"], batches):
         row["interval_omits"] = omissions
 
 
@@ -204,7 +206,7 @@ def _add_polling_delays(row: dict[str, Any], tables: RunTables, waits: pd.DataFr
     mean_waits = waits.mean()
     if late := {name: float(x) for name, x in mean_waits.items() if x > 0 and name in row}:
         row["late_by_polling"] = late
-        row["ask_s"] = program_runs.programs(tables)[row["protocol"]]["ask_s"]
+        row["ask_s"] = program_runs.get_programs(tables)[row["protocol"]]["ask_s"]
 
 
 def _remove_false_rate_scatter(row: dict[str, Any]) -> None:
@@ -222,7 +224,7 @@ def _remove_false_rate_scatter(row: dict[str, Any]) -> None:
 
 
 def _add_receive_lag(row: dict[str, Any], tables: RunTables, valid_runs: pd.DataFrame) -> None:
-    if in_ms(row) and "receive_p99_s" in tables.runs:
+    if is_shown_in_ms(row) and "receive_p99_s" in tables.runs:
         receive_lag_s = tables.runs["receive_p99_s"][
             tables.runs["run"].isin(valid_runs["run"])
         ].mean()
@@ -260,11 +262,11 @@ def _widen_load_interval(tables: RunTables, row: Mapping[str, Any]) -> dict[str,
         if cell in _added_load.measure_at_core(tables)
         else _between_groups.PER_MULTICAST
     )
-    if not program_runs.programs(tables) or (load := row.get(name, {})).get("sd") is None:
+    if not program_runs.get_programs(tables) or (load := row.get(name, {})).get("sd") is None:
         return {}
     count = load.get("draws", load["n"])
     mean = estimates.Estimate(load["mean"], load["sd"] / math.sqrt(count), count - 1)
-    low, high = _between_groups.with_idle_error(mean, name, tables, cell).interval(LEVEL)
+    low, high = _between_groups.add_idle_error(mean, name, tables, cell).interval(LEVEL)
     return {name: load | {"low": max(0.0, float(low)), "high": float(high)}}
 
 
@@ -282,24 +284,26 @@ def _summarise_endings(
 ) -> dict[str, Any]:
     """Returns the fields of a row that say how the cell's runs ended, such as the number of runs
     that were stopped at the horizon, or that ended before a fault began."""
-    run_outcomes = outcomes.by_run(tables).loc[valid_runs["run"]]
-    rounds_until_stop = outcomes.watched_rounds(tables)[
+    run_outcomes = outcomes.tabulate_outcomes(tables).loc[valid_runs["run"]]
+    rounds_until_stop = outcomes.count_watched_rounds(tables)[
         run_outcomes.index[run_outcomes["ended"] == outcomes.HORIZON]
     ]
     stalled_rounds = (
-        outcomes.stalled_rounds(tables)[rounds_until_stop.index].min(skipna=False)
+        outcomes.count_stalled_rounds(tables)[rounds_until_stop.index].min(skipna=False)
         if len(rounds_until_stop)
         else 0
     )
-    awaits_failure_report = valid_runs["run"].isin(membership.seconds_waited(tables, FAILED).index)
+    awaits_failure_report = valid_runs["run"].isin(
+        membership.compute_seconds_waited(tables, FAILED).index
+    )
     planned_multicasts = (
-        streams.should_send(valid_runs).max() if conditions.run.kind == "stream" else 1
+        streams.count_planned_multicasts(valid_runs).max() if conditions.run.kind == "stream" else 1
     )
     harmful_faults = [fault for fault in conditions.faults if not fault.record.lifts]
     are_faults_temporary = harmful_faults and all(
         fault.for_s or fault.for_rounds for fault in harmful_faults
     )
-    late_faults = outcomes.late_faults(tables)
+    late_faults = outcomes.tabulate_late_faults(tables)
     late_faults = late_faults[late_faults["run"].isin(run_outcomes.index)]
     # On hosts, a run is stopped some milliseconds after its horizon.
     horizons = [math.floor(rounds + 1e-6) for rounds in rounds_until_stop.dropna()]
@@ -308,7 +312,7 @@ def _summarise_endings(
         "stopped_after_rounds": min(horizons, default=None),
         "last_stopped_after_rounds": max(horizons, default=None),
         "stalled_rounds": math.floor(stalled_rounds + 1e-6) if stalled_rounds > 0 else None,
-        "cost_until": _costs.counted_until(tables, valid_runs, conditions),
+        "cost_until": _costs.describe_count_end(tables, valid_runs, conditions),
         "ends_at_last_delivery": _costs.describe_planned_end(tables, valid_runs, conditions)
         == _costs.UNTIL_LAST,
         "runs_cut_short": int(_costs.is_cut_short(valid_runs).sum()),
@@ -346,9 +350,9 @@ def _summarise_endings(
 @cached_frame
 def _find_runs_with_failed_source(tables: RunTables) -> pd.Series[Any]:
     """Returns the numbers of the runs in which a source was down or cut off at the end."""
-    run, host = events_of(tables, "multicast", "run", "host")
+    run, host = select_event_columns(tables, "multicast", "run", "host")
     sources = pd.DataFrame({"run": run, "host": host})
-    return sources["run"].drop(of_correct(tables, sources).index)
+    return sources["run"].drop(select_correct_nodes(tables, sources).index)
 
 
 @cached_frame
@@ -362,7 +366,7 @@ def _find_runs_with_restarted_receiver(tables: RunTables) -> pd.Series[Any]:
     """
     restarts = [
         (absence.run, absence.node, absence.from_ns)
-        for absence in membership.away(tables, overlapping=True)
+        for absence in membership.list_absences(tables, overlapping=True)
         if absence.how in ("kill", "leave") and absence.until_ns < math.inf
     ]
     if not restarts or tables.deliveries.empty:
@@ -370,12 +374,12 @@ def _find_runs_with_restarted_receiver(tables: RunTables) -> pd.Series[Any]:
     protocols_with_known_memory = {*tables.manifest.get("memory", ())} - {
         *tables.manifest.get("programs", ())
     }
-    is_in_doubt = ~of_run(tables, "protocol").isin(protocols_with_known_memory)
-    is_in_doubt |= spread.forgets_on_restart(tables) & ~spread.no_stream(tables)
+    is_in_doubt = ~get_run_column(tables, "protocol").isin(protocols_with_known_memory)
+    is_in_doubt |= spread.forgets_on_restart(tables) & ~spread.is_not_stream(tables)
     last_delivery_ns = tables.deliveries.groupby(["run", "host", "origin", "sequence"])[
         "time_ns"
     ].max()
-    oldest_deliveries = of_correct(
+    oldest_deliveries = select_correct_nodes(
         tables, last_delivery_ns.groupby(["run", "host"]).min().reset_index()
     )
     deliveries_and_restarts = oldest_deliveries.merge(
@@ -394,7 +398,7 @@ def _describe_routers(
     routers the network has, and which router puts a chosen core in doubt."""
     if cell.get("topology", "two_subnets") == "two_subnets":  # most cells: no need to build them
         return {"busiest_is_switch": False, "core_routers": 1}
-    graph = networks.graph(cell)
+    graph = networks.rebuild_graph(cell)
     core_fields: dict[str, Any] = {"core_routers": len(graph.cores)} if graph.cores else {}
     if graph.core_is_chosen:
         from testbed.analysis.queries._core_rivals import (
@@ -407,7 +411,7 @@ def _describe_routers(
     return {"busiest_is_switch": graph.router(busiest_router).switch, **core_fields}
 
 
-def at_once(row: Mapping[str, Any]) -> bool:
+def forwards_on_receipt(row: Mapping[str, Any]) -> bool:
     """Returns whether the protocol of a row forwards a multicast on receipt, instead of in its next
     round. Times in rounds are then meaningless."""
     return bool(row.get("forwarded_at_once", {"mean": 0})["mean"] > 0.5)
@@ -419,12 +423,12 @@ def has_large_messages(row: Mapping[str, Any]) -> bool:
     return "sent_bytes" in row and row.get("data_bytes", {"mean": 0})["mean"] > _MTU
 
 
-def in_ms(row: Mapping[str, Any]) -> bool:
+def is_shown_in_ms(row: Mapping[str, Any]) -> bool:
     """Returns whether the times of a row are shown in milliseconds instead of rounds."""
-    return at_once(row) or has_large_messages(row)
+    return forwards_on_receipt(row) or has_large_messages(row)
 
 
-def describe(values: Iterable[float]) -> dict[str, float | None]:
+def summarize_values(values: Iterable[float]) -> dict[str, float | None]:
     """Returns the mean, the standard deviation and the ends of Student's 95% confidence interval.
     All are None if a value is not finite; all but the mean are None for a single value."""
     sample = np.asarray(list(values), float)
@@ -455,10 +459,10 @@ def names(rows: Sequence[Row]) -> list[str]:
     show them in columns of their own.
     """
     settings = _settings.find_varied(rows)
-    return _settings.name_rows(settings, but=_settings.paired(settings))
+    return _settings.name_rows(settings, but=_settings.list_paired_with_size(settings))
 
 
-def names_in_trials(rows: Sequence[Row]) -> list[str]:
+def label_sweep_rows(rows: Sequence[Row]) -> list[str]:
     """Returns a label for each row of a sweep, as `names` does. Settings that change only from
     trial to trial are also left out, because tables show them in columns of their own."""
     settings = _settings.find_varied(rows)
@@ -468,4 +472,6 @@ def names_in_trials(rows: Sequence[Row]) -> list[str]:
         for name in _settings.list_varied_within_protocol(settings)
         if not _settings.varies_within(settings, name, trials)
     ]
-    return _settings.name_rows(settings, but=[*swept_settings, *_settings.paired(settings)])
+    return _settings.name_rows(
+        settings, but=[*swept_settings, *_settings.list_paired_with_size(settings)]
+    )

@@ -19,7 +19,7 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
 from testbed.analysis.summaries import _equal_terms, _row, wording
 from testbed.analysis.summaries._row import Row as Row
-from testbed.analysis.summaries.cell_summary import LEVEL, has_large_messages, in_ms
+from testbed.analysis.summaries.cell_summary import LEVEL, has_large_messages, is_shown_in_ms
 
 
 @dataclass(frozen=True)
@@ -122,7 +122,7 @@ class Figure:
             return "until the last delivery"
         if self.metric in (_TO_LAST, "core_crossings_per_round"):
             return UNTIL_LAST
-        return _equal_terms.cost_words(self.metric, rows)
+        return _equal_terms.qualify_costs(self.metric, rows)
 
     def say(self, numbers: str) -> str:
         """Returns the formatted `numbers` followed by the unit."""
@@ -139,7 +139,7 @@ _IN_MS = {"rounds_to_all": "seconds_to_all", "t_last": "seconds_to_last"}
 def figure(metric: str) -> Figure:
     """Returns the heading, unit and scale with which a metric is shown, also a user's own."""
     shown = display(metric)
-    return Figure(metric, shown.head or wording.metric(metric), shown.shown_as, shown.factor)
+    return Figure(metric, shown.head or wording.name_metric(metric), shown.shown_as, shown.factor)
 
 
 _REACHED, _MISSED, _DEAD, _ = HOSTS = tuple(
@@ -242,7 +242,7 @@ class Figures:
         if self.topic is None:
             return list(rows)
         if (cost := self.cost) and _equal_terms.mixes_costs(cost.metric, rows):
-            totals = [row for row in rows if not _equal_terms.counted_until(cost.metric, row)]
+            totals = [row for row in rows if not _equal_terms.describe_count_end(cost.metric, row)]
             best = self.best(totals) + self.best([row for row in rows if row not in totals])
             return [row for row in rows if row in best]
         sign = 1 if self.topic.best is None else -1
@@ -286,7 +286,7 @@ def _choose_time(topic: Topic, rows: Sequence[Row]) -> Figure | None:
     rounds_differ = len(periods) > len(dict(periods)) and not by_rounds
     if time and rounds_differ and time.metric == "rounds_to_agreement":
         return None
-    if time and time.metric in _IN_MS and (rounds_differ or all(map(in_ms, rows))):
+    if time and time.metric in _IN_MS and (rounds_differ or all(map(is_shown_in_ms, rows))):
         return time if by_rounds else _find_shared([_IN_MS[time.metric], time.metric], rows)
     return time
 
@@ -296,7 +296,7 @@ def _choose_cost(topic: Topic, rows: Sequence[Row]) -> Figure | None:
     counted = cost and cost.metric in ("traffic", "core_packets_per_multicast")
     # A count would weigh all messages alike. Beside a time in ms, the table has bytes anyway.
     large = counted and any(map(has_large_messages, rows))
-    if large or (topic is SINGLE and all(map(in_ms, rows))):
+    if large or (topic is SINGLE and all(map(is_shown_in_ms, rows))):
         cost = _find_shared(["sent_bytes"], rows) or cost
     if cost and cost.metric == "sent_bytes":
         cost = _bytes(rows)

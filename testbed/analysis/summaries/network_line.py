@@ -10,16 +10,16 @@ from typing import Any
 from numpy import format_float_positional
 
 from testbed.analysis.queries import cell_conditions, networks
-from testbed.analysis.queries.cell_conditions import ENGINES_WITHOUT_NETWORK, from_cell
+from testbed.analysis.queries.cell_conditions import ENGINES_WITHOUT_NETWORK, parse_conditions
 from testbed.analysis.summaries import _fault_line, _saves
-from testbed.analysis.summaries._hierarchy_line import hierarchy_lines, name_cores
+from testbed.analysis.summaries._hierarchy_line import describe_hierarchies, name_cores
 from testbed.analysis.summaries._long_note import LongNote
 from testbed.experiment._path_ranges import (
     DELAY_MS,
     LOSS_RATIO,
     RATE_MBIT,
     Quantity,
-    over_paths,
+    compute_path_range,
 )
 from testbed.experiment.cells import build_graph
 from testbed.records.tables import RunTables
@@ -27,30 +27,34 @@ from topologies.graph import Graph, GraphError
 from topologies.parts import _rule_version
 
 
-def of_runs(tables: Sequence[RunTables]) -> list[str]:
+def describe_run_networks(tables: Sequence[RunTables]) -> list[str]:
     """Returns the lines on the networks of stored runs of one experiment; none if their topology is
     not known here. Those on a script's saves come first."""
-    saves = [line for each in tables for line in _saves.describe(each)]
+    saves = [line for each in tables for line in _saves.describe_saves(each)]
     manifests = [each.manifest for each in tables]
     cells = (
         {**cell, "counting_returns": own.counting_returns, "is_live": own.is_live}
         for each in tables
         for cell in each.manifest["experiment"]["cells"]
-        for own in [cell_conditions.of(each)[cell["index"]]]
+        for own in [cell_conditions.read_conditions(each)[cell["index"]]]
     )
     try:
-        return saves + of_cells(cells, manifests[0].get("engine", "")) if manifests else []
+        return (
+            saves + describe_cell_networks(cells, manifests[0].get("engine", ""))
+            if manifests
+            else []
+        )
     except GraphError:
         return saves
 
 
-def of_cells(cells: Iterable[Mapping[str, Any]], engine: str = "") -> list[str]:
+def describe_cell_networks(cells: Iterable[Mapping[str, Any]], engine: str = "") -> list[str]:
     """Returns a line for each topology of a manifest's cells, with ranges over all its cells.
     Further lines name its core and groups, and what a script's network has lost. The line on the
     faults comes first."""
     cells, by_topology = [*cells], defaultdict(list)
     has_faults = any(cell.get("faults") for cell in cells)
-    lines = _fault_line.describe_cells([*map(from_cell, cells)]) if has_faults else []
+    lines = _fault_line.describe_cells([*map(parse_conditions, cells)]) if has_faults else []
     if engine in ENGINES_WITHOUT_NETWORK:
         return [*lines, "network: none, because a model of rounds has no routers, delays or rates"]
     for cell in cells:
@@ -63,7 +67,7 @@ def of_cells(cells: Iterable[Mapping[str, Any]], engine: str = "") -> list[str]:
         graphs = [*map(_load_graph, distinct.values())]
         lines.append(_describe_network(name, graphs))
         if name != "two_subnets" or own[0].get("network"):  # the lecture's network needs none
-            lines += hierarchy_lines(
+            lines += describe_hierarchies(
                 (name, graph, cell.get("counting_returns"))
                 for graph, cell in zip(graphs, distinct.values(), strict=True)
             )
@@ -80,7 +84,7 @@ def _locate_fault_subnets(cells: Sequence[Mapping[str, Any]]) -> str:
     size."""
     sizes: defaultdict[str, defaultdict[str, set[int]]] = defaultdict(lambda: defaultdict(set))
     for cell in (cell for cell in cells if cell.get("network") and cell.get("faults")):
-        graph = networks.graph(cell)
+        graph = networks.rebuild_graph(cell)
         for fault in cell["faults"]:
             named = fault.get("nodes"), fault.get("within"), *(fault.get("sets") or ())
             for subnet in (each for each in graph.subnets if each.name in named):
@@ -99,7 +103,7 @@ def _describe_transport(cells: Sequence[Mapping[str, Any]]) -> list[str]:
     """Returns a line on the cells that went over the model of TCP; none if there are none."""
     if all(cell.get("run", {}).get("transport") != "tcp" for cell in cells):
         return []
-    every = [from_cell(cell) for cell in cells]
+    every = [parse_conditions(cell) for cell in cells]
     tcp, others = ([cell for cell in every if cell.over_tcp == wanted] for wanted in (True, False))
     if not tcp or not others:
         return ["transport: a model of TCP with CUBIC"] if tcp else []
@@ -113,8 +117,8 @@ def _describe_transport(cells: Sequence[Mapping[str, Any]]) -> list[str]:
 def _load_graph(cell: Mapping[str, Any]) -> Graph:
     """Returns a cell's network. It reuses the graph that the run has built, because a large one
     takes seconds."""
-    if cell.get("network") or networks.impairment_rule(cell) != _rule_version.LATEST:
-        return networks.graph(cell)
+    if cell.get("network") or networks.get_impairment_rule(cell) != _rule_version.LATEST:
+        return networks.rebuild_graph(cell)
     stored = sorted(cell["parameters"].items())
     parameters = tuple((key, tuple(v) if isinstance(v, list) else v) for key, v in stored)
     return build_graph(cell["topology"], cell["nodes"], cell["loss_ratio"], parameters)
@@ -134,7 +138,7 @@ def _describe_network(name: str, graphs: Sequence[Graph]) -> LongNote:
         counts["switch", "switches"].append(switches)
         counts["link", "links"].append(graph.nodes + len(graph.links))
         for quantity in (DELAY_MS, LOSS_RATIO, RATE_MBIT):
-            ends[quantity] += over_paths(graph, quantity)
+            ends[quantity] += compute_path_range(graph, quantity)
         corrupts |= any(link.corrupt_ratio for link in graph.impairments())
         link_loss = max([link_loss, *(link.loss_ratio for link in graph.impairments())])
         radio |= bool(graph.near)

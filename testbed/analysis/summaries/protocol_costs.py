@@ -41,9 +41,10 @@ OF_RUN = {
     "source_heard_control": ("source_heard_control",),
     "member_heard_control": ("member_heard_control",),
 }
-"""Columns of the table, each with the columns of `streams_of` that it is the sum of. Counts are per
-multicast: `source` is what the sender sends, `source_heard_control` what it receives without data,
-and `member_heard_control` what each of the others receives without data, on average."""
+"""Columns of the table, each with the columns of `select_comparable_streams` that it is the sum of.
+Counts are per multicast: `source` is what the sender sends, `source_heard_control` what it receives
+without data, and `member_heard_control` what each of the others receives without data, on
+average."""
 OF_BATCH = {
     "core": ("core_packets_per_message",),
     "core_data": ("core_data_per_message",),
@@ -55,7 +56,7 @@ GROWING = ("t_last_s", *tuple(OF_RUN)[3:], "core")
 """Columns that have an exponent in the table."""
 
 
-def streams_of(tables: Sequence[RunTables]) -> list[pd.DataFrame]:
+def select_comparable_streams(tables: Sequence[RunTables]) -> list[pd.DataFrame]:
     """Returns the runs of each directory that can be compared, with `variant`, `evidence` and
     metrics."""
     frames = []
@@ -66,7 +67,7 @@ def streams_of(tables: Sequence[RunTables]) -> list[pd.DataFrame]:
         }
         t_last_s = runs["seconds_to_last"]
         frames.append(runs.assign(t_last_s=t_last_s, **control)[~runs["voided"].astype(bool)])
-    return variant_names.named(tables, frames, beside=BESIDE)
+    return variant_names.add_variant_column(tables, frames, beside=BESIDE)
 
 
 def _count_control_datagrams(tables: RunTables) -> dict[str, pd.Series[float]]:
@@ -74,19 +75,21 @@ def _count_control_datagrams(tables: RunTables) -> dict[str, pd.Series[float]]:
 
     Unknown for programs, because they write no trace.
     """
-    untold = program_runs.runs(tables)
+    untold = program_runs.is_program_run(tables)
     counts = {
-        "control": streams.per_message(tables, "send", data=False, sending=True),
-        "source_control": streams.per_message(
+        "control": streams.count_per_multicast(tables, "send", data=False, sending=True),
+        "source_control": streams.count_per_multicast(
             tables, "send", data=False, by_sources=True, sending=True
         ),
-        "source_heard_control": streams.control_heard(tables, by_sources=True, sending=True),
-        "member_heard_control": streams.control_heard_per_member(tables, sending=True),
+        "source_heard_control": streams.count_control_received(
+            tables, by_sources=True, sending=True
+        ),
+        "member_heard_control": streams.count_control_per_member(tables, sending=True),
     }
     return {name: count.where(~untold) for name, count in counts.items()}
 
 
-def table(tables: Sequence[RunTables]) -> pd.DataFrame:
+def tabulate_costs(tables: Sequence[RunTables]) -> pd.DataFrame:
     """Returns one row for each `ARM`: means over runs, and growth over the sizes of its line.
 
     `*_low` and `*_high` of a share and a time are Student's interval over runs. They are missing
@@ -118,27 +121,27 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     return pd.concat([costs, pd.DataFrame(growth)], axis=1)
 
 
-def types(tables: Sequence[RunTables]) -> pd.DataFrame:
+def tabulate_message_types(tables: Sequence[RunTables]) -> pd.DataFrame:
     """Returns one row for each `ARM`, place and message type: datagrams per multicast, over all
     runs together.
 
     Places: `core` (packets that it forwarded, one for each way out, to the end of the runs),
-    `sender sends` and `sender hears`, where control is counted as in `table`. If a type does not
-    occur in a place, it has no row there.
+    `sender sends` and `sender hears`, where control is counted as in `tabulate_costs`. If a type
+    does not occur in a place, it has no row there.
     """
     rows = []
     for one, runs in _pair_tables_with_streams(tables):
         sent, core, batches = (
-            streams.multicasts(one),
-            streams.core_packets(one),
+            streams.tabulate_multicasts(one),
+            streams.tabulate_core_packets(one),
             _select_valid_batches(one),
         )
-        events = streams.of_sources(one.events[one.events["time_ns"] >= 0], sent)
-        carries = streams.with_data(one, events)
-        events = pd.concat([events[carries], streams.while_sending(events[~carries], sent)])
+        events = streams.select_source_events(one.events[one.events["time_ns"] >= 0], sent)
+        carries = streams.is_data_event(one, events)
+        events = pd.concat([events[carries], streams.select_while_sending(events[~carries], sent)])
         sends = events[events["event"] == "send"]
         heard = events[events["event"].isin(["receive", "duplicate"])]
-        before_last = streams.while_sending(sent, sent, "sent_ns")
+        before_last = streams.select_while_sending(sent, sent, "sent_ns")
         names, data = one.manifest.get("message_types", {}), one.manifest.get("data_types", ())
         for cell, cell_runs in runs.groupby("cell"):
             own = batches[batches["cell"] == cell]["batch"]
@@ -158,10 +161,10 @@ def types(tables: Sequence[RunTables]) -> pd.DataFrame:
     return pd.DataFrame(rows, columns=[*ARM, "place", "type", "data", "per_multicast"])
 
 
-def unjudged(tables: Sequence[RunTables]) -> pd.DataFrame:
+def find_voided_cells(tables: Sequence[RunTables]) -> pd.DataFrame:
     """Returns the first run of each cell that is not compared only because all of its runs are
     voided."""
-    named = variant_names.named(
+    named = variant_names.add_variant_column(
         tables, [_select_faultless_streams(one.runs) for one in tables], beside=BESIDE
     )
     runs = pd.concat(named, keys=range(len(tables)), names=["place"])
@@ -180,7 +183,7 @@ def _pair_tables_with_streams(
     tables: Sequence[RunTables],
 ) -> Iterator[tuple[RunTables, pd.DataFrame]]:
     """Yields each run directory that has streams to compare, together with these runs."""
-    for one, runs in zip(tables, streams_of(tables), strict=True):
+    for one, runs in zip(tables, select_comparable_streams(tables), strict=True):
         if len(runs):
             yield one, runs
 
@@ -196,8 +199,8 @@ def _count_by_type(events: pd.DataFrame, runs: pd.DataFrame) -> pd.Series[int]:
 
 def _summarize_cells(tables: RunTables, runs: pd.DataFrame) -> Iterator[dict[str, Any]]:
     """Yields one row for each cell, in which measured values are `Estimate`s."""
-    batches, pairs = _select_valid_batches(tables), streams.pairs(tables)
-    conditions = cell_conditions.of(tables)
+    batches, pairs = _select_valid_batches(tables), streams.tabulate_first_deliveries(tables)
+    conditions = cell_conditions.read_conditions(tables)
     for cell, cell_runs in runs.groupby("cell"):
         own = batches[batches["cell"] == cell]
         waited = pairs[pairs["run"].isin(cell_runs["run"])]["delay_s"]
@@ -205,7 +208,7 @@ def _summarize_cells(tables: RunTables, runs: pd.DataFrame) -> Iterator[dict[str
             **{name: cell_runs.iloc[0][name] for name in ARM},
             "runs": len(cell_runs),
             "multicasts": int(cell_runs.iloc[0]["messages"]),
-            "cost_until": _costs.counted_until(tables, cell_runs, conditions[int(str(cell))]),
+            "cost_until": _costs.describe_count_end(tables, cell_runs, conditions[int(str(cell))]),
             "median_s": waited.median(),
             "p95_s": waited.quantile(0.95),
             **{name: _estimate_mean_of_sum(cell_runs, parts) for name, parts in OF_RUN.items()},

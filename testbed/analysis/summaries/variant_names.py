@@ -50,7 +50,7 @@ class _DirectoryCell:
         return {cell.nodes: cell.settings[setting] for cell in self.siblings}
 
 
-def named(
+def add_variant_column(
     tables: Sequence[RunTables],
     frames: Sequence[pd.DataFrame],
     *,
@@ -66,7 +66,7 @@ def named(
     """
     groups: dict[Any, list[_DirectoryCell]] = {}
     for directory, (one, frame) in enumerate(zip(tables, frames, strict=True)):
-        conditions = cell_conditions.of(one)
+        conditions = cell_conditions.read_conditions(one)
         for index, group in dict(zip(frame["cell"], frame[among], strict=True)).items():
             own = conditions[index]
             siblings = [
@@ -86,7 +86,7 @@ def named(
     ]
 
 
-def of(frame: pd.DataFrame, arm: tuple[str, str]) -> pd.DataFrame:
+def select_variant(frame: pd.DataFrame, arm: tuple[str, str]) -> pd.DataFrame:
     """Returns the rows that belong to one (protocol, variant)."""
     return frame[(frame["protocol"] == arm[0]) & (frame["variant"] == arm[1])]
 
@@ -110,7 +110,9 @@ def _name_cells(cells: Sequence[_DirectoryCell], beside: Collection[str]) -> lis
 
 def _format_variant(differing: Mapping[str, Sequence[Any]], position: int) -> str:
     own = {setting: values[position] for setting, values in differing.items()}
-    return _settings.phrases({name: own[name] for name in own if own[name] not in (None, "")})
+    return _settings.format_settings(
+        {name: own[name] for name in own if own[name] not in (None, "")}
+    )
 
 
 def _find_differences(
@@ -120,7 +122,7 @@ def _find_differences(
     conditions = [cell.conditions for cell in cells]
     parameters = _list_plain_parameters(conditions)
     differing = {}
-    for setting, values in cell_conditions.differences(
+    for setting, values in cell_conditions.find_differences(
         conditions, (*_NEVER_NAMED, *beside)
     ).items():
         if setting in _MAY_FOLLOW_SIZE:
@@ -134,7 +136,7 @@ def _find_differences(
             differing[setting] = values
     differing = _merge_live_fault_fields(differing, conditions)
     by_cell = [{name: differing[name][at] for name in differing} for at in range(len(cells))]
-    by_cell = _long_values.without_digests(by_cell, [each.parameters for each in conditions])
+    by_cell = _long_values.replace_digests(by_cell, [each.parameters for each in conditions])
     return {name: [own[name] for own in by_cell] for name in differing}
 
 

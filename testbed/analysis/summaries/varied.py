@@ -35,10 +35,12 @@ class Varied:
     """The loss of all rows in words; empty if they differ in it, or if no cell has any."""
 
 
-def of(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | None:
+def find_main_cells(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | None:
     """Returns the cells that differ only in the main varied setting; None if no cell has a result,
     or if the cells have no conditions in common. Rows of a sweep also have the `swept` settings."""
-    named = [pair for pair in zip(labels(rows, swept), rows, strict=True) if has_result(pair[1])]
+    named = [
+        pair for pair in zip(label_rows(rows, swept), rows, strict=True) if has_result(pair[1])
+    ]
     if not named:
         return None
     named = _hold_size_and_loss(named)
@@ -49,7 +51,7 @@ def of(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | None:
         return series
     if len({name for name, _ in named}) < len(kept) or (differ and len(kept) > 2):
         return None
-    values = [" ".join(words(key, row) for key in differ) for row in kept]
+    values = [" ".join(describe_setting(key, row) for key in differ) for row in kept]
     return Varied(kept, [name for name, _ in named], values, loss=loss)
 
 
@@ -69,24 +71,28 @@ def _find_numeric_series(rows: Sequence[Row], swept: Sequence[str], loss: str) -
     """Returns the rows sorted by the one numeric setting that tells them apart; None if there is no
     such setting."""
     settings = _settings.find_varied(rows, swept)
-    keys = [key for key in _settings.differing(settings) if key not in _settings.paired(settings)]
+    keys = [
+        key
+        for key in _settings.list_differing(settings)
+        if key not in _settings.list_paired_with_size(settings)
+    ]
     if len(keys) != 1 or not all(type(each.get(keys[0])) in (int, float) for each in settings):
         return None
     (key,) = keys
     pairs = sorted(zip(settings, rows, strict=True), key=lambda pair: pair[0][key])
     if len({each[key] for each in settings}) != len(rows):
         return None
-    values = [words(key, _row.merge(row, each)) for each, row in pairs]
+    values = [describe_setting(key, _row.merge(row, each)) for each, row in pairs]
     return Varied([row for _, row in pairs], names(rows[:1]) * len(rows), values, key, loss)
 
 
-def labels(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[str]:
+def label_rows(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[str]:
     """Returns the protocol of each row, with the settings, also swept ones, that tell it apart."""
     settings = _settings.find_varied(rows, swept)
-    return _settings.name_rows(settings, but=_settings.paired(settings))
+    return _settings.name_rows(settings, but=_settings.list_paired_with_size(settings))
 
 
-def words(key: str, *rows: Row) -> str:
+def describe_setting(key: str, *rows: Row) -> str:
     """Returns a phrase for the value of a numeric setting that these rows share, such as
     `with 8 hosts`."""
     row = rows[0]

@@ -55,7 +55,7 @@ METRICS = {"t_last": "rounds to last"}
 """Metrics whose own name says too little."""
 
 
-def metric(name: str) -> str:
+def name_metric(name: str) -> str:
     """Returns a metric in words, for the head of a column."""
     return METRICS.get(name, name.replace("_", " "))
 
@@ -63,13 +63,13 @@ def metric(name: str) -> str:
 def name(row: Verdict, rows: Sequence[Verdict]) -> str:
     """Returns the name of a row among others: `C1 form`, or for a bound
     `seconds_to_all at most 10`."""
-    named = part(row, rows)
+    named = name_part(row, rows)
     if row.own:
         return f"{row.own}, as {row.claim} {named}"
     return named if row.claim == BOUND else f"{row.claim} {named}"
 
 
-def part(row: Verdict, rows: Sequence[Verdict], *, title: str | None = None) -> str:
+def name_part(row: Verdict, rows: Sequence[Verdict], *, title: str | None = None) -> str:
     """Returns the name of a part. If it has several rows, the name also says how this one differs:
     first by its kind of evidence, then by its conditions. A `title` replaces the part's own
     name."""
@@ -94,25 +94,25 @@ def _align_conditions(row: Verdict, other: Verdict) -> Mapping[str, Any]:
     return {**row.conditions, **shared}
 
 
-def number(value: float | Interval) -> str:
+def format_number(value: float | Interval) -> str:
     """Formats a number or an interval with three digits; "" for NaN."""
     if isinstance(value, Interval):
         if value.low == -math.inf:
-            return f"at most {number(value.high)}"
-        return f"{number(value.low)}..{number(value.high)}"
+            return f"at most {format_number(value.high)}"
+        return f"{format_number(value.low)}..{format_number(value.high)}"
     return "" if math.isnan(value) else f"{value:.3g}"
 
 
-def measured(row: Verdict) -> str:
+def format_measurement(row: Verdict) -> str:
     """Formats the measured value of a verdict with its interval."""
     if math.isnan(row.measured):
         return "not run" if not row.runs and row.verdict != NOT_RUN else ""
     if row.low == row.high:
-        return number(row.measured)
-    return f"{number(row.measured)} [{number(row.low)}, {number(row.high)}]"
+        return format_number(row.measured)
+    return f"{format_number(row.measured)} [{format_number(row.low)}, {format_number(row.high)}]"
 
 
-def decisive(rows: Sequence[Verdict], says: Mapping[str, str]) -> Verdict | None:
+def choose_decisive_verdict(rows: Sequence[Verdict], says: Mapping[str, str]) -> Verdict | None:
     """Returns the worst measured verdict of a claim, if possible on a part that `says` has a
     sentence for. None if nothing was measured."""
     measurements = [row for row in rows if not (row.check or math.isnan(row.measured))]
@@ -124,7 +124,7 @@ def decisive(rows: Sequence[Verdict], says: Mapping[str, str]) -> Verdict | None
     )
 
 
-def fact(row: Verdict, words: str) -> str:
+def describe_measurement(row: Verdict, words: str) -> str:
     """Returns a sentence on what a claim is about, with the number that was measured and those that
     are allowed. `words` is `Part.says`."""
     words = "" if row.summary else words
@@ -138,7 +138,7 @@ def fact(row: Verdict, words: str) -> str:
     return f"{text[0].upper()}{text[1:]}."
 
 
-def summary(row: Verdict, registered: Part | None) -> str:
+def summarize_part(row: Verdict, registered: Part | None) -> str:
     """Returns the line for a part that holds, see `Part.summary`; "" if it has none or does not
     hold."""
     if registered is None or row.verdict not in HELD:
@@ -151,7 +151,7 @@ def summary(row: Verdict, registered: Part | None) -> str:
     return row.summary or registered.summary.format(**figures)
 
 
-def by_size(row: Verdict) -> dict[str, str]:
+def format_means_by_size(row: Verdict) -> dict[str, str]:
     """Returns the means of the smallest, a middle and the largest size, by the size."""
     means = {each["nodes"]: each["mean"] for each in row.details if "mean" in each}
     if not means:
@@ -162,16 +162,19 @@ def by_size(row: Verdict) -> dict[str, str]:
     return {f"{n:,}": f"{means[n]:,.{0 if means[n] >= 10 else 1}f}" for n in shown}
 
 
-def explain(row: Verdict, registered: Part | None, name: str) -> str:
+def explain_verdict(row: Verdict, registered: Part | None, name: str) -> str:
     """Returns sentences on what a verdict found. `name` tells its part from others."""
     if row.verdict not in HELD or registered is None:
         # `Part.says` is worded for a part that holds, and the reason may be another number.
-        return " ".join([f"{name}. {fact(row, '')}", *map(_make_sentence, row.reasons)])
-    text = fact(row, registered.says)
+        return " ".join(
+            [f"{name}. {describe_measurement(row, '')}", *map(_make_sentence, row.reasons)]
+        )
+    text = describe_measurement(row, registered.says)
     text = f"{_make_sentence(row.shown)} {text}" if row.shown and registered.needs_sizes else text
-    if registered.by_size and (means := by_size(row)):
+    if registered.by_size and (means := format_means_by_size(row)):
         sizes_text = (
-            f"{registered.by_size}: {listed([*means.values()])} for {listed([*means])} hosts"
+            f"{registered.by_size}: {join_or_count([*means.values()])} for "
+            f"{join_or_count([*means])} hosts"
         )
         return f"{_make_sentence(sizes_text)} {text}"
     return text
@@ -183,7 +186,7 @@ def _make_sentence(text: str) -> str:
     return f"{text[0].upper()}{text[1:]}." if first.isalpha() else f"{text}."
 
 
-def rule(row: Verdict) -> str:
+def describe_margin(row: Verdict) -> str:
     """Returns the values for which a part holds: `at most 1.4`, `within 25% of 1`, `53.1 to 56.9`.
     If the part fails although its figure keeps that rule, another rule has decided."""
     if row.margin is None:
@@ -193,13 +196,13 @@ def rule(row: Verdict) -> str:
     if row.claim != BOUND and row.verdict in (REFUTED, INCONCLUSIVE) and keeps_rule:
         return "see the reason"
     if math.isinf(low):
-        return f"at most {number(high)}"
+        return f"at most {format_number(high)}"
     if math.isinf(high):
-        return f"at least {number(low)}"
+        return f"at least {format_number(low)}"
     middle = (low + high) / 2
     if low > 0 and isinstance(row.predicted, float) and math.isclose(middle, row.predicted):
-        return f"within {100 * (high / middle - 1):.2g}% of {number(middle)}"
-    return f"{number(low)} to {number(high)}"
+        return f"within {100 * (high / middle - 1):.2g}% of {format_number(middle)}"
+    return f"{format_number(low)} to {format_number(high)}"
 
 
 def _describe_allowed_values(margin: Interval | None, place: str) -> str:
@@ -226,17 +229,17 @@ def claim_status(rows: Sequence[Verdict]) -> str:
     return _registry.standing(rows).word if rows else _standing.WAS_NOT_RUN
 
 
-def judged(rows: Sequence[Verdict]) -> tuple[int, int]:
+def count_judged_parts(rows: Sequence[Verdict]) -> tuple[int, int]:
     """Returns how many parts of one claim were judged, of how many. Checks do not count."""
     parts = {row.part for row in rows if not row.check and row.verdict != NOT_RUN}
     return len(parts), max(len(parts), *(row.parts for row in rows))
 
 
-def missing(rows: Sequence[Verdict]) -> str:
+def describe_partly_judged(rows: Sequence[Verdict]) -> str:
     """Returns the claims of which only some parts were judged: `C2 (2 of 3), C15 (2 of 10)`."""
     reasons = {}
     for claim in dict.fromkeys(row.claim for row in rows):
-        part, whole = judged([row for row in rows if row.claim == claim])
+        part, whole = count_judged_parts([row for row in rows if row.claim == claim])
         if 0 < part < whole:
             reasons[claim] = f"{claim} ({part} of {whole})"
     return ", ".join(reasons.values())
@@ -248,7 +251,7 @@ def undecided_claims(rows: Sequence[Verdict]) -> list[str]:
     return [claim for claim, parts in claims.items() if claim_status(parts) == OPEN]
 
 
-def judgeable(rows: Sequence[Verdict]) -> list[Verdict]:
+def select_judgeable(rows: Sequence[Verdict]) -> list[Verdict]:
     """Returns the verdicts that an experiment shows: its bounds, and the claims that its runs
     judge."""
     hidden = {
@@ -277,7 +280,7 @@ def _is_too_sparse_to_show(standing: Standing) -> bool:
     )
 
 
-def sum_up(rows: Sequence[Verdict]) -> str:
+def summarize_claims(rows: Sequence[Verdict]) -> str:
     """Returns one sentence on all claims: `12 claims hold; C2 and C5 were judged in part; C7 is
     still open.` If there is only one claim, it also says what the runs showed against its title."""
     standings = _registry.standings(rows)
@@ -285,18 +288,18 @@ def sum_up(rows: Sequence[Verdict]) -> str:
     clauses = [_summarize_bounds(bounds)] if bounds else []
     for one, several in STANDINGS.items():
         if names := [each.id for each in standings if each.word == one and not each.own]:
-            clauses.append(f"{listed(names)} {several if len(names) > 1 else one}")
-    clauses += [_standing.subject(each) for each in standings if each.own]
-    against = _standing.findings_against(standings[0]) if len(standings) == 1 else []
+            clauses.append(f"{join_or_count(names)} {several if len(names) > 1 else one}")
+    clauses += [_standing.describe_standing(each) for each in standings if each.own]
+    against = _standing.explain_standing(standings[0]) if len(standings) == 1 else []
     return f"{'; '.join(clauses)}{': ' if against else ''}{'; '.join(against)}."
 
 
-def count_up(rows: Sequence[Verdict]) -> str:
+def summarize_validation(rows: Sequence[Verdict]) -> str:
     """Returns the answer of a validation: `Of 23 claims about gossip, 20 hold, none is refuted, and
-    3 were not run.` A few claims, or a user's protocols, are named as in `sum_up`."""
+    3 were not run.` A few claims, or a user's protocols, are named as in `summarize_claims`."""
     standings = _registry.standings(rows)
     if len(standings) <= NAMED or any(row.own or row.claim == BOUND for row in rows):
-        return sum_up(rows)
+        return summarize_claims(rows)
     counted_as = {
         _standing.HOLDS_IN_SIMULATION: _standing.HOLDS,
         _standing.ONLY_IN_MODEL: _standing.JUDGED_IN_PART,
@@ -309,23 +312,23 @@ def count_up(rows: Sequence[Verdict]) -> str:
         if counts[one] or one in always
     )
     answer = f"Of {len(standings)} claims about gossip, {', '.join(others)}, and {last}."
-    simulated = sum(bool(each.deciding) and not on_hosts(each.rows) for each in standings)
+    simulated = sum(bool(each.deciding) and not select_emulated(each.rows) for each in standings)
     if not simulated:
         return answer
-    if not on_hosts(rows):
+    if not select_emulated(rows):
         return f"{answer} No hosts were emulated."
     return f"{answer} {simulated} {'were' if simulated > 1 else 'was'} judged only in simulation."
 
 
-def on_hosts(rows: Sequence[Verdict]) -> list[Verdict]:
+def select_emulated(rows: Sequence[Verdict]) -> list[Verdict]:
     """Returns the verdicts from runs on hosts."""
     return [row for row in rows if row.evidence == "emulated" and row.verdict != NOT_RUN]
 
 
-def of_own(rows: Sequence[Verdict]) -> str:
+def describe_own_protocol(rows: Sequence[Verdict]) -> str:
     """Returns one sentence on a user's protocol, judged by one claim:
     `your mine does what C1 says`."""
-    return _standing.subject(_registry.standing(rows))
+    return _standing.describe_standing(_registry.standing(rows))
 
 
 def _summarize_bounds(bounds: Sequence[Verdict]) -> str:
@@ -346,7 +349,7 @@ def _summarize_bounds(bounds: Sequence[Verdict]) -> str:
     return ", ".join(clauses)
 
 
-def listed(claims: Sequence[str], kind: str = "claims") -> str:
+def join_or_count(claims: Sequence[str], kind: str = "claims") -> str:
     """Joins names as `C1, C2 and C3`, or gives their number and `kind` if there are many."""
     if len(claims) > NAMED:
         return f"{len(claims)} {kind}"

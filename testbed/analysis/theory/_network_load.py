@@ -18,8 +18,8 @@ from functools import lru_cache
 
 import numpy as np
 
-from testbed.analysis._routed_paths import find_exits, find_returns, routed_paths
-from testbed.analysis.theory.target_laws import Floats, chances
+from testbed.analysis._routed_paths import find_exits, find_returns, trace_paths
+from testbed.analysis.theory.target_laws import Floats, target_probabilities
 from topologies.graph import Graph
 
 
@@ -41,12 +41,12 @@ def network_load(
     graph: Graph, law: str, fan_out: int, counting_returns: frozenset[str] | None = None
 ) -> ExpectedLoad:
     """Returns the expected packets a round at the core, each router and each link while all hosts
-    gossip. `law` is "uniform" or "nested", see `target_laws.chances`. For `counting_returns`, see
-    `Conditions`."""
+    gossip. `law` is "uniform" or "nested", see `target_laws.target_probabilities`. For
+    `counting_returns`, see `Conditions`."""
     # The last entries are for -1, beyond the end of a path.
     loads, core, returned = np.zeros(len(graph.places) + 1), 0.0, 0.0
     senders_subnets = np.array([graph.hosts[nodes[0]].subnet for nodes in graph.sender_groups])
-    by_receivers = graph.receiver_groups, routed_paths(graph), _compute_traffic_matrix(graph, law).T
+    by_receivers = graph.receiver_groups, trace_paths(graph), _compute_traffic_matrix(graph, law).T
     for receivers, paths, sent in zip(*by_receivers, strict=True):
         packets = fan_out * sent * paths.arriving
         np.add.at(loads, paths.routers.ravel(), packets.ravel())
@@ -72,7 +72,7 @@ def _compute_traffic_matrix(graph: Graph, law: str) -> Floats:
     sent = np.empty((len(graph.sender_groups), len(graph.receiver_groups)))
     for place, senders in enumerate(graph.sender_groups):
         groups = graph.groups(senders[0])
-        shares = chances(law, senders[0], groups)
+        shares = target_probabilities(law, senders[0], groups)
         if graph.lan == "switched":
             shares[groups[0].start : groups[0].stop] = 0
         passing = sum(1 - graph.hosts[node].send.loss_ratio for node in senders)

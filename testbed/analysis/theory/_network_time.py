@@ -13,8 +13,8 @@ from functools import lru_cache
 
 import numpy as np
 
-from testbed.analysis._routed_paths import routed_paths
-from testbed.analysis.theory.target_laws import NESTED, Floats, Ints, chances
+from testbed.analysis._routed_paths import trace_paths
+from testbed.analysis.theory.target_laws import NESTED, Floats, Ints, target_probabilities
 from topologies.graph import Graph
 from topologies.parts import _effects
 
@@ -101,7 +101,9 @@ def find_longest_wait(
     inflow = {group: 0.0 for groups in nested for group in groups if group != groups[-1]}
     for groups in nested:
         subnet = groups[0]
-        sent = np.append(0, np.cumsum(len(subnet) * chances(NESTED, subnet.start, groups)))
+        sent = np.append(
+            0, np.cumsum(len(subnet) * target_probabilities(NESTED, subnet.start, groups))
+        )
         for group in inflow.keys() - groups:
             inflow[group] += fan_out * float(sent[group.stop] - sent[group.start])
     return max(((1 / rate, len(group)) for group, rate in inflow.items() if rate), default=(0.0, 0))
@@ -148,11 +150,11 @@ class _HostPaths:
 
     def __init__(self, graph: Graph) -> None:
         self._routed = np.empty((len(graph.sender_groups), len(graph.receiver_groups), 2))
-        for place, paths in enumerate(routed_paths(graph)):
+        for place, paths in enumerate(trace_paths(graph)):
             self._routed[:, place] = np.transpose([paths.arriving[-1], paths.delay_ms])
         self._from, self._to = np.array([graph.sender_group, graph.receiver_group])
         self._send, self._receive = (
-            np.array([(1 - way.loss_ratio, _effects.fixed_delay_ms(way)) for way in ways])
+            np.array([(1 - way.loss_ratio, _effects.compute_fixed_delay_ms(way)) for way in ways])
             for ways in zip(*((host.send, host.receive) for host in graph.hosts), strict=True)
         )
 

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from math import ceil, exp, floor, inf, log, log1p, log2
 
-from testbed.analysis.theory.pull_chain import answered
+from testbed.analysis.theory.pull_chain import pull_success_probability
 from testbed.simulator.rounds.distinct_hits import check_ratio
 
 
@@ -33,7 +33,7 @@ def pull_slope(fan_out: int = 1, loss_ratio: float = 0.0, legs: int = 2) -> floa
     Without loss the second half takes O(ln ln N), which adds nothing to the slope.
     pull_slope() = 1.443, pull_slope(1, 0.5, legs=1) = 3.909
     """
-    success = answered(loss_ratio, legs)
+    success = pull_success_probability(loss_ratio, legs)
     if success == 0.0:
         return inf
     tail = 0.0 if success == 1.0 else -1.0 / (fan_out * log1p(-success))
@@ -45,7 +45,7 @@ def push_pull_slope(loss_ratio: float = 0.0, legs: int = 2) -> float:
 
     push_pull_slope() = 0.910 = 1/ln 3 [Karp et al. 2000], push_pull_slope(0.5, legs=1) = 2.281
     """
-    kept, success = _compute_arrival_ratio(loss_ratio), answered(loss_ratio, legs)
+    kept, success = _compute_arrival_ratio(loss_ratio), pull_success_probability(loss_ratio, legs)
     if kept == 0.0:
         return inf
     tail = 0.0 if success == 1.0 else 1.0 / (kept - log1p(-success))

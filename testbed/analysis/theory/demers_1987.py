@@ -45,7 +45,7 @@ PUBLISHED = (
 )
 
 
-def rows(table: int) -> tuple[Row, ...]:
+def get_table_rows(table: int) -> tuple[Row, ...]:
     """Returns the rows of the paper's table 1, 2 or 3, by k: rows(1)[4].residue = 0.0012
 
     ValueError for another table.

@@ -20,7 +20,7 @@ def depth(nodes: int, arity: int) -> int:
     return hops
 
 
-def bound(nodes: int, arity: int) -> int:
+def depth_bound(nodes: int, arity: int) -> int:
     """Returns the lecture's bound on the depth, ceil(log_K N): bound(1000, 2) = 10, bound(8, 2) = 3
 
     By multiplying, since a rounded logarithm may be a whole number off at powers of K.
@@ -41,7 +41,7 @@ def most_children(nodes: int, arity: int) -> int:
     return min(nodes - 1, arity)
 
 
-def cut_off(nodes: int, arity: int, failed: int = 1) -> int:
+def count_cut_off(nodes: int, arity: int, failed: int = 1) -> int:
     """Returns how many nodes miss a multicast when `failed` does not forward: itself and all below
     it.
 
@@ -57,7 +57,7 @@ def cut_off(nodes: int, arity: int, failed: int = 1) -> int:
     return total
 
 
-def below(nodes: int, arity: int, top: int) -> list[int]:
+def list_descendants(nodes: int, arity: int, top: int) -> list[int]:
     """Returns the descendants of `top`, level by level: below(15, 2, 1) = [3, 4, 7, 8, 9, 10]
 
     Domain: 0 <= top < nodes.

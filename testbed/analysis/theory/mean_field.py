@@ -13,8 +13,12 @@ from __future__ import annotations
 import numpy as np
 from numpy.typing import NDArray
 
-from testbed.analysis.theory.pull_chain import answered
-from testbed.simulator.rounds.distinct_hits import check_fan_out, check_ratio, missed
+from testbed.analysis.theory.pull_chain import pull_success_probability
+from testbed.simulator.rounds.distinct_hits import (
+    check_fan_out,
+    check_ratio,
+    compute_miss_probability,
+)
 
 Floats = NDArray[np.float64]
 
@@ -43,7 +47,7 @@ def mean_field(
         check_fan_out(nodes - 1, fan_out)
     check_ratio("loss_ratio", loss_ratio)
     others, alive = nodes - 1, nodes - crashed
-    success = answered(loss_ratio, legs)
+    success = pull_success_probability(loss_ratio, legs)
     draws, sends = (1, fan_out) if replacement else (fan_out, 1)
     unhit_by_one = (1.0 - draws * (1.0 - loss_ratio) / others) ** sends
     curve = np.empty(rounds + 1)
@@ -55,7 +59,9 @@ def mean_field(
             left *= unhit_by_one**infected
         if protocol != "push":
             asked = min(infected, others)
-            left *= missed(others, asked, fan_out, success, replacement=replacement)[0]
+            left *= compute_miss_probability(
+                others, asked, fan_out, success, replacement=replacement
+            )[0]
         curve[number + 1] = alive - left
     return curve
 

@@ -28,7 +28,9 @@ def exchange_loss(loss_ratio: float) -> float:
     return float(1.0 - (1.0 - loss_ratio) ** 3)
 
 
-def first_phase(nodes: int, loss_ratio: float = 0.0, shared_loss_ratio: float = 0.0) -> Floats:
+def first_phase_distribution(
+    nodes: int, loss_ratio: float = 0.0, shared_loss_ratio: float = 0.0
+) -> Floats:
     """Returns the probabilities that 0, 1, ... `nodes` nodes, counting the source, have the
     multicast before any gossip.
 
@@ -44,7 +46,7 @@ def first_phase(nodes: int, loss_ratio: float = 0.0, shared_loss_ratio: float = 
     return have
 
 
-def delivered(
+def delivery_distribution(
     nodes: int,
     rounds: int,
     *,
@@ -64,7 +66,7 @@ def delivered(
     lost = 1.0 - (1.0 - loss_ratio) * (1.0 - send_loss_ratio)
     chain = push_chain(nodes, fan_out, loss_ratio=exchange_loss(lost))
     shared = 1.0 - (1.0 - shared_loss_ratio) * (1.0 - send_loss_ratio)
-    have = first_phase(nodes, loss_ratio, shared)
+    have = first_phase_distribution(nodes, loss_ratio, shared)
     for _ in range(rounds):
         have = have @ chain.kernel
     return have

@@ -12,7 +12,7 @@ import scipy
 from numpy.typing import NDArray
 
 from testbed.analysis.theory.chain import Chain, check_nodes
-from testbed.simulator.rounds.distinct_hits import check_ratio, missed
+from testbed.simulator.rounds.distinct_hits import check_ratio, compute_miss_probability
 
 Floats = NDArray[np.float64]
 
@@ -33,23 +33,23 @@ def pull_chain(
     mean(pull_chain(64).rounds_to_all()) = 8.96, mean(pull_chain(64).rounds_to_half()) = 6.29
     """
     alive = check_nodes(nodes, crashed)
-    table = unpulled(
+    table = susceptible_after_pulls(
         nodes, alive, fan_out, replacement=replacement, loss_ratio=loss_ratio, legs=legs
     )
     return Chain(table[:, ::-1].copy())
 
 
-def unpulled(
+def susceptible_after_pulls(
     nodes: int, alive: int, fan_out: int, *, replacement: bool, loss_ratio: float, legs: int
 ) -> Floats:
     """Returns a table whose row i is the distribution of the number of susceptible nodes after a
     round of pulls that began with i infected nodes."""
     infected = np.arange(alive + 1)
-    miss = missed(
+    miss = compute_miss_probability(
         nodes - 1,
         np.minimum(infected, nodes - 1),
         fan_out,
-        answered(loss_ratio, legs),
+        pull_success_probability(loss_ratio, legs),
         replacement=replacement,
     )
     table: Floats = scipy.stats.binom.pmf(
@@ -58,7 +58,7 @@ def unpulled(
     return table
 
 
-def answered(loss_ratio: float, legs: int) -> float:
+def pull_success_probability(loss_ratio: float, legs: int) -> float:
     """Returns the probability that a pull from an infected node succeeds: answered(0.5, 2) =
     0.25"""
     check_ratio("loss_ratio", loss_ratio)

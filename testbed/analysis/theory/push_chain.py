@@ -34,11 +34,11 @@ def push_chain(
     table = np.zeros((alive + 1, alive + 1))
     for infected in range(alive + 1):
         table[infected, alive - infected] = 1.0
-    spread(table, nodes, fan_out, replacement=replacement, loss_ratio=loss_ratio)
+    apply_pushes(table, nodes, fan_out, replacement=replacement, loss_ratio=loss_ratio)
     return Chain(table[:, ::-1].copy())
 
 
-def spread(
+def apply_pushes(
     table: Floats, nodes: int, fan_out: int, *, replacement: bool, loss_ratio: float
 ) -> None:
     """Applies one round of pushes to a table of probabilities, in place.

@@ -9,8 +9,8 @@ pulls of the susceptible and the pushes of the infected are independent given th
 from __future__ import annotations
 
 from testbed.analysis.theory.chain import Chain, check_nodes
-from testbed.analysis.theory.pull_chain import unpulled
-from testbed.analysis.theory.push_chain import spread
+from testbed.analysis.theory.pull_chain import susceptible_after_pulls
+from testbed.analysis.theory.push_chain import apply_pushes
 
 
 def push_pull_chain(
@@ -29,9 +29,9 @@ def push_pull_chain(
     mean(push_pull_chain(64).rounds_to_all()) = 5.99
     """
     alive = check_nodes(nodes, crashed)
-    table = unpulled(
+    table = susceptible_after_pulls(
         nodes, alive, fan_out, replacement=replacement, loss_ratio=loss_ratio, legs=legs
     )
     # Nodes that a pull has infected count first; the pushes then hit the remaining ones.
-    spread(table, nodes, fan_out, replacement=replacement, loss_ratio=loss_ratio)
+    apply_pushes(table, nodes, fan_out, replacement=replacement, loss_ratio=loss_ratio)
     return Chain(table[:, ::-1].copy())

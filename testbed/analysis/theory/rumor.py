@@ -33,7 +33,7 @@ def blind_coin_residue(k: float) -> float:
     return _solve_final_size(k)
 
 
-def infective(susceptible: float, k: float) -> float:
+def infective_fraction(susceptible: float, k: float) -> float:
     """Returns the infective fraction when `susceptible` are left, for feedback and coin.
 
     i(s) = (k+1)/k (1-s) + (1/k) ln s. infective(0.5, 1) = 0.3069, which is its maximum for k=1

@@ -14,7 +14,7 @@ from math import comb
 from testbed.simulator.rounds.distinct_hits import check_ratio
 
 
-def requests(group: int, c2: float) -> float:
+def expected_requests(group: int, c2: float) -> float:
     """Returns the expected number of requests, exact: 1 + n w - w^n, n = group - 1 receivers, w =
     1/C2.
 
@@ -46,7 +46,7 @@ def request_delay(group: int, c1: float, c2: float) -> float:
     return c1 + c2 / (receivers + 1)
 
 
-def provoked(group: int, loss_ratio: float) -> float:
+def request_probability(group: int, loss_ratio: float) -> float:
     """Returns the probability that a packet is lost by some receiver, each with `loss_ratio`.
 
     1 - (1-p)^(group-1): provoked(1000, loss_ratio=0.01) = 0.99996, so nearly every packet costs
@@ -58,19 +58,21 @@ def provoked(group: int, loss_ratio: float) -> float:
     return float(1.0 - (1.0 - loss_ratio) ** (group - 1))
 
 
-def messages(group: int, loss_ratio: float, c2: float, d2: float) -> float:
+def expected_messages(group: int, loss_ratio: float, c2: float, d2: float) -> float:
     """Returns the expected number of requests and repairs for a packet that each receiver loses by
     itself.
 
     Those that lost it request it, and then the others repair it, with timers uniform in a window of
-    D2 d. Both follow `requests`. Requests and repairs themselves are not lost here.
+    D2 d. Both follow `expected_requests`. Requests and repairs themselves are not lost here.
     messages(32, loss_ratio=0.1, c2=2, d2=8) = 6.768
     """
     check_ratio("loss_ratio", loss_ratio)
     receivers, total = group - 1, 0.0
     for lost in range(1, receivers + 1):
         chance = comb(receivers, lost) * loss_ratio**lost * (1 - loss_ratio) ** (receivers - lost)
-        total += chance * (requests(lost + 1, c2) + requests(receivers - lost + 2, d2))
+        total += chance * (
+            expected_requests(lost + 1, c2) + expected_requests(receivers - lost + 2, d2)
+        )
     return total
 
 

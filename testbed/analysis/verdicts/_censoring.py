@@ -36,8 +36,10 @@ def mark_missing_reports(bound: Bound, rows: pd.DataFrame, tables: RunTables) ->
     if bound.metric == "seconds_to_first_notice":
         missing = rows["noticed"] == 0
     elif bound.metric == "seconds_to_last_notice":
-        timed = [i for i, cell in cell_conditions.of(tables).items() if cell.run.duration_s]
-        fixed = rows["run"].map(outcomes.by_run(tables)["ended"]) == outcomes.FIXED
+        timed = [
+            i for i, cell in cell_conditions.read_conditions(tables).items() if cell.run.duration_s
+        ]
+        fixed = rows["run"].map(outcomes.tabulate_outcomes(tables)["ended"]) == outcomes.FIXED
         missing = (rows["noticed"] < 1) & (fixed | rows["cell"].isin(timed))
     else:
         return rows
@@ -57,14 +59,14 @@ def _find_lower_limits(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> p
     for the final values."""
     values, run = rows[bound.metric], rows["run"]
     if bound.metric in _REPORTS:
-        waited_s = run.map(membership.seconds_waited(tables, _REPORTS[bound.metric]))
+        waited_s = run.map(membership.compute_seconds_waited(tables, _REPORTS[bound.metric]))
         return waited_s.where(values == math.inf)
     if bound.metric in _NOTICES:
-        waited_s = run.map(membership.seconds_waited(tables, FAILED))
+        waited_s = run.map(membership.compute_seconds_waited(tables, FAILED))
         waiting = waited_s.notna() & (rows["noticed"] < 1)
         early = values.where(waiting & run.map(outcomes.ended_before_horizon(tables)))
         return early.mask(values == math.inf, waited_s)
-    watched = run.map(outcomes.watched_rounds(tables))
+    watched = run.map(outcomes.count_watched_rounds(tables))
     if metrics.load(bound.metric).UNIT == "seconds":
         watched = watched * rows["round_s"]
     grows = (rows["censored"] > 0) & (bound.metric in (*outcomes.ARRIVAL_TIMES, "traffic_to_last"))

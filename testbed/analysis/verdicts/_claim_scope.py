@@ -26,7 +26,7 @@ _OF_LIVE_HOSTS = ("residue", "coverage", "reached_all", "delivery_ratio")
 def describe_scope(bound: Bound, tables: RunTables, index: int) -> dict[str, Any]:
     """Returns a user's claim and its scope in one cell, as plain values. The scope says when the
     metric was counted, over which hosts, and the length of a round if that decides the figure."""
-    cell, runs = cell_conditions.of(tables)[index], metrics.per_run(tables)
+    cell, runs = cell_conditions.read_conditions(tables)[index], metrics.per_run(tables)
     runs = runs[(runs["cell"] == index) & ~runs["voided"].astype(bool)]
     scope = {"claim": to_fields(bound), "window": "", "counted_hosts": "", "round_s": None}
     if runs.empty or bound.metric not in metrics.names() or find_missing_metric(bound, cell):
@@ -50,7 +50,7 @@ def _describe_window(metric: str, tables: RunTables, runs: pd.DataFrame, cell: C
         return SATURATED
     if is_rate(metric):
         return DURING_SPREAD if cell.run.kind == "dissemination" else ""
-    until = _costs.counted_until(tables, runs, cell) if display(metric).cost else ""
+    until = _costs.describe_count_end(tables, runs, cell) if display(metric).cost else ""
     until = _costs.UNTIL_LAST if metric == "traffic_to_last" else until
     return until and _costs.COUNTED + until
 

@@ -18,17 +18,19 @@ _FLAT = 0.1
 """The highest predicted exponent that counts as O(1). log N has 0.25 over 16..256 nodes."""
 
 
-def assess(claim: Claim, part: str, arm: Arm) -> Finding:
+def assess_constant_load(claim: Claim, part: str, arm: Arm) -> Finding:
     """Returns the finding on whether the core's load is O(1) in a series of saturated runs. It
     states the law of the load even without a verdict."""
-    expected = _predicted_load.core_by_size(arm, target_laws.NESTED)
+    expected = _predicted_load.predict_core_load_by_size(arm, target_laws.NESTED)
     if blocks := _predicted_load.list_blocks(arm, expected):
         return claim.finding(part, arm, blocks=blocks)
     growth = _predicted_load.measured_growth(arm)
     finding = (
         _skip_if_network_raises_load(claim, part, arm, growth)
         or _size_series.report_too_few_sizes(claim, part, arm, rules.LEAST_SPAN)
-        or assess_exponent(claim, part, arm, growth, _predicted_load.exponent(expected))
+        or assess_exponent(
+            claim, part, arm, growth, _predicted_load.fit_predicted_exponent(expected)
+        )
     )
     return replace(finding, shown=_predicted_load.describe_core_load(growth))
 
@@ -51,7 +53,7 @@ def assess_exponent(claim: Claim, part: str, arm: Arm, growth: Growth, predicted
         doubts=(rising,) if growth.still_rises else (),
         refutation="the load is not O(1)",
         notes=(", ".join(f"N={n}: {load.value:.2f}" for n, load in growth.means.items()),),
-        details=rules.by_size(growth.means),
+        details=rules.tabulate_by_size(growth.means),
     )
 
 

@@ -14,7 +14,7 @@ from testbed.analysis.stats.estimates import Measured
 from testbed.analysis.verdicts.verdict import CURVE_LEVEL, Curve
 
 
-def curve(
+def make_curve(
     y: str,
     means: Mapping[Any, Measured | None],
     prediction: str,

@@ -13,15 +13,15 @@ from typing import Any
 
 import numpy as np
 
-from testbed.analysis.queries.cell_conditions import Conditions, loss_in_words
+from testbed.analysis.queries.cell_conditions import Conditions, describe_loss
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
 from testbed.analysis.theory._network_time import sample_infection_times
 from testbed.analysis.theory.target_laws import UNIFORM, Floats
 from testbed.analysis.verdicts import _predicted_time, _size_series, infection_curves, rules
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts.selection import Arm, dissemination
-from testbed.analysis.verdicts.user_protocols import like_push
+from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
+from testbed.analysis.verdicts.user_protocols import fill_push_defaults
 from testbed.analysis.verdicts.verdict import Finding
 from testbed.records.tables import RunTables
 
@@ -37,7 +37,7 @@ ADDED_LOSS = assume.Assumption(
     "every path loses the share loss_ratio of its packets, besides the loss of its links",
     _loses_on_every_path,
     lambda cell: (
-        "loss = per_link" if cell.settings["loss"] == "per_link" else loss_in_words([cell])
+        "loss = per_link" if cell.settings["loss"] == "per_link" else describe_loss([cell])
     ),
 )
 NETWORK = (
@@ -53,7 +53,12 @@ def select_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     """Returns a protocol's arms of disseminations. A network is one arm, also if its subnets vary
     with N. The factors need no fan-out, so a protocol without one is compared with the lecture's
     push."""
-    return [*map(like_push, _size_series.join_size_series(dissemination(tables, protocol)))]
+    return [
+        *map(
+            fill_push_defaults,
+            _size_series.join_size_series(select_dissemination_arms(tables, protocol)),
+        )
+    ]
 
 
 def find_counterpart(arm: Arm, arms: Sequence[Arm], **changed: Any) -> Arm | None:
@@ -66,7 +71,7 @@ def find_counterpart(arm: Arm, arms: Sequence[Arm], **changed: Any) -> Arm | Non
     return None
 
 
-def uniform_choice(arm: Arm) -> dict[str, Any]:
+def make_reference_conditions(arm: Arm) -> dict[str, Any]:
     """Returns an arm's conditions for the reference that has no network. They have two subnets,
     because the subnets do not matter to push."""
     return {**arm.conditions, "subnets": 2}
@@ -76,7 +81,7 @@ def predict_time_to_all(arm: Arm, nodes: int, crashed: int = 0) -> Estimate:
     """Returns the predicted mean rounds until all living hosts have the multicast, on the arm's
     network; nan if some never get it."""
     if arm.meets(*assume.LOSS_RATIO_ONLY):
-        return rules.expected_time(nodes, uniform_choice(arm), crashed)
+        return rules.expected_time(nodes, make_reference_conditions(arm), crashed)
     times = _sample_on_network(arm, nodes, crashed)[:, -1]
     return estimates.mean(times) if np.isfinite(times).all() else Estimate(math.nan, math.nan)
 
@@ -84,9 +89,11 @@ def predict_time_to_all(arm: Arm, nodes: int, crashed: int = 0) -> Estimate:
 def predict_rounds_until(left: float, arm: Arm, nodes: int, crashed: int = 0) -> float:
     """Returns the predicted rounds until `left` living hosts lack the multicast on average."""
     if arm.meets(*assume.LOSS_RATIO_ONLY):
-        missing = rules.expected_missing(nodes, uniform_choice(arm), PERIODS, crashed)
+        missing = rules.expected_missing(nodes, make_reference_conditions(arm), PERIODS, crashed)
     else:
-        missing = infection_curves.missing(_sample_on_network(arm, nodes, crashed), PERIODS).mean(0)
+        missing = infection_curves.count_missing(
+            _sample_on_network(arm, nodes, crashed), PERIODS
+        ).mean(0)
     return interpolate_rounds(left, missing)
 
 

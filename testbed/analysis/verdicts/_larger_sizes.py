@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from testbed.analysis.verdicts import _size_series
 from testbed.analysis.verdicts.claim import Claim
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.records.tables import RunTables
 
 EXPERIMENT, CONTINUES = "larger_sizes", "latency"
@@ -32,11 +32,11 @@ def select_series(claim: Claim, part: str, tables: Sequence[RunTables], protocol
     assumption of the part. For example, a horizon that the user has set may be too short for
     them."""
     usual = drop_larger_sizes(tables)
-    arms = _size_series.join_size_series(dissemination(tables, protocol))
+    arms = _size_series.join_size_series(select_dissemination_arms(tables, protocol))
     larger = [place for place, each in enumerate(tables) if all(each is not t for t in usual)]
     extended = [arm for arm in arms if arm.rows["directory"].isin(larger).any()]
     if any(claim.outside(part, arm) for arm in extended):
-        return _size_series.join_size_series(dissemination(usual, protocol))
+        return _size_series.join_size_series(select_dissemination_arms(usual, protocol))
     return [
         replace(arm, rows=arm.rows.assign(**{EXPERIMENT: arm.rows["directory"].isin(larger)}))
         for arm in arms

@@ -23,8 +23,8 @@ from testbed.analysis.queries import (
 )
 from testbed.analysis.verdicts import _claim_scope, _load_samples, _remedies
 from testbed.analysis.verdicts.selection import Arm, arm_rows
-from testbed.analysis.verdicts.user_protocols import unchecked
-from testbed.experiment._bound import Bound, is_number, read_bounds
+from testbed.analysis.verdicts.user_protocols import list_payload_blocks
+from testbed.experiment._bound import Bound, has_numeric_limit, read_bounds
 from testbed.records.tables import RunTables
 
 _INSTANT_HOPS = "it forwards at once, so a hop without delay takes no time; set access_delay_ms"
@@ -41,19 +41,22 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
     """Yields the evidence of a cell for each claimed law or comparison that is about the cell, or
     has it as a baseline. No claim is about the protocol that ran beside a program, unless nothing
     else ran."""
-    conditions, extra = cell_conditions.of(tables)[cell], _remedies.get_extra_protocol(tables)
+    conditions, extra = (
+        cell_conditions.read_conditions(tables)[cell],
+        _remedies.get_extra_protocol(tables),
+    )
     protocol, kind = conditions.protocol, conditions.run.kind
     laws = [
         bound
         for bound in read_bounds(tables.manifest)
-        if not is_number(bound)
+        if not has_numeric_limit(bound)
         if _cell_choice.is_about(bound, conditions, extra)
         or _cell_choice.is_baseline(bound, conditions)
     ]
     if not laws:
         return
     runs = arm_rows(tables.runs[tables.runs["cell"] == cell], tables, 0)
-    blocks = [*unchecked([tables], protocol), *Arm(protocol, {}, runs).blocks(least=1)]
+    blocks = [*list_payload_blocks([tables], protocol), *Arm(protocol, {}, runs).blocks(least=1)]
     periods = [timer.period_rounds(runs["round_s"].min()) for timer in conditions.timers]
     round_s = float(runs["round_s"].max())
     late = _remedies.suggest_skipping_clock(conditions, runs) if blocks else None
@@ -69,7 +72,7 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
             "law": bound.grows,
             "hosts": bound.hosts,
             "evidence": tables.evidence,
-            "clock": _host_clock.name_for_cells([conditions]),
+            "clock": _host_clock.name_cell_clocks([conditions]),
             "during_spread": is_rate and kind == "dissemination",
             "unfired_timer": "",
             "timer_rounds": math.ceil(max(periods, default=0)),
@@ -81,7 +84,7 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
             **_claim_scope.describe_scope(bound, tables, cell),
         }
         if bound.baseline:
-            entry["differs_in"] = _cell_choice.list_unmet(bound.baseline, conditions)
+            entry["differs_in"] = _cell_choice.list_unmet_settings(bound.baseline, conditions)
         if kind == "saturated" and len(tables.batches):
             _add_load_omissions(entry, bound, metric_kind, tables, cell)
         elif is_rate or is_counted:
@@ -115,8 +118,10 @@ def _add_load_omissions(
 
 def _is_stuck(tables: RunTables, runs: pd.DataFrame, timer_rounds: float) -> bool:
     """Whether the spread had stopped long before the horizon, in each of these runs that met it."""
-    ended = outcomes.by_run(tables).loc[runs["run"][~runs["voided"].astype(bool)], "ended"]
-    watched = outcomes.watched_rounds(tables)[ended.index[ended == outcomes.HORIZON]]
+    ended = outcomes.tabulate_outcomes(tables).loc[
+        runs["run"][~runs["voided"].astype(bool)], "ended"
+    ]
+    watched = outcomes.count_watched_rounds(tables)[ended.index[ended == outcomes.HORIZON]]
     idle = watched - metrics.per_run(tables).set_index("run")["t_last"][watched.index]
     least = max(_STUCK_ROUNDS, 2 * timer_rounds)
     return len(idle) > 0 and bool(((idle >= least) & (idle >= watched / 2)).all())
@@ -132,7 +137,7 @@ def _may_fill_link(tables: RunTables, cell: int) -> bool:
     """Whether some link of a cell may have been used to its capacity. Behind a full link, every
     load is constant. Without recorded sends, only the counters of the links between routers show
     it."""
-    if use := cell_conditions.of(tables)[cell].link_use:
+    if use := cell_conditions.read_conditions(tables)[cell].link_use:
         return use.busy_ratio >= 1 or use.may_overflow
-    links = (load for load in loads.by_cell(tables, "link") if load.cell == cell)
+    links = (load for load in loads.read_cell_loads(tables, "link") if load.cell == cell)
     return any(load.backlog_bytes().any() for load in links)

@@ -116,14 +116,14 @@ def annotate_batches(tables: RunTables) -> pd.DataFrame:
     """
     rows, with_memory = metrics.per_batch(tables), []
     omissions, of_load, timers = {}, {}, {}
-    for index, cell in cell_conditions.of(tables).items():
+    for index, cell in cell_conditions.read_conditions(tables).items():
         if cell.run.kind != "saturated":
             continue
         if not cell.is_steady or cell.has_bursts or cell.has_queues:
             with_memory.append(index)
         if len(valid := rows[(rows["cell"] == index) & ~rows["voided"].astype(bool)]):
-            keys = _independent_runs.omissions(tables, index, valid)
-            if _independent_runs.is_divided_too_far(tables, index, valid):
+            keys = _independent_runs.list_interval_omissions(tables, index, valid)
+            if _independent_runs.has_outdated_short_runs(tables, index, valid):
                 keys.append("divided")
             if timer := _independent_runs.find_biasing_timer(tables, index, valid):
                 reason = "; ".join(_timers.describe_bias(timer))
@@ -136,7 +136,7 @@ def annotate_batches(tables: RunTables) -> pd.DataFrame:
             omissions[index] = " ".join(keys)
             of_load[index] = " ".join(_find_missed_load(cell, valid, _CORE))
     return rows.assign(
-        sample=_independent_runs.numbers(tables).to_numpy(),
+        sample=_independent_runs.number_samples(tables).to_numpy(),
         has_memory=rows["cell"].isin(with_memory),
         timer=pd.Series([timers.get(index) for index in rows["cell"]], rows.index, object),
         omissions=[omissions.get(index, "") for index in rows["cell"]],
@@ -200,7 +200,7 @@ def list_doubts(rows: pd.DataFrame) -> tuple[str, ...]:
 def suggest_settings(tables: RunTables, cell: int, rows: pd.DataFrame) -> dict[str, int]:
     """Returns the settings with which to measure a cell's load again without its omissions. `rows`
     are the cell's valid rows of `annotate_batches`."""
-    longer = 4 * cell_conditions.of(tables)[cell].run.warmup_rounds
+    longer = 4 * cell_conditions.read_conditions(tables)[cell].run.warmup_rounds
     return {
         name: max(value, longer) if omission.settings is _WARM_UP else value
         for omission in reversed(list_omissions(rows))
@@ -229,7 +229,7 @@ def mark_metric_omissions(tables: RunTables, rows: pd.DataFrame, metric: str) ->
     keys: list[str] = []
     load = _find_load(metric)
     for index in rows["cell"].unique():
-        cell, valid = cell_conditions.of(tables)[index], rows[rows["cell"] == index]
+        cell, valid = cell_conditions.read_conditions(tables)[index], rows[rows["cell"] == index]
         if cell.run.kind != "saturated" or cell.is_steady:
             continue
         keys += _find_missed_load(cell, valid, load) if load else ()
@@ -248,11 +248,11 @@ def mark_short_runs(rows: pd.DataFrame) -> pd.DataFrame:
 def estimate_rate(rows: pd.DataFrame, counts: ArrayLike, exposures: ArrayLike) -> Estimate:
     """Returns the events per unit of exposure, from a count for each row of `annotate_batches`."""
     if any(rows.get("has_memory", ())) and (runs := _assign_run_numbers(rows)).nunique() > 1:
-        return estimates.mean(_independent_runs.rates_by_run(counts, exposures, runs))
-    return estimates.rate(counts, exposures)
+        return estimates.mean(_independent_runs.compute_run_rates(counts, exposures, runs))
+    return estimates.estimate_rate(counts, exposures)
 
 
-def core_rate(rows: pd.DataFrame) -> Estimate:
+def estimate_core_rate(rows: pd.DataFrame) -> Estimate:
     """Returns the packets through the core in a round of one multicast."""
     rows = select_measured(rows)
     return estimate_rate(rows, rows["core_packets"], rows["rounds"] * rows["runs"])

@@ -37,7 +37,7 @@ def choose_factor(
     return min(estimate, (2 * (interval.high - interval.low) / width) ** 2) if width else 0.0
 
 
-def scale(settings: Mapping[str, int], factor: float) -> dict[str, int]:
+def scale_settings(settings: Mapping[str, int], factor: float) -> dict[str, int]:
     """Returns the settings times the factor, rounded up to two digits; none if that adds no
     runs."""
     scaled = {}
@@ -47,7 +47,7 @@ def scale(settings: Mapping[str, int], factor: float) -> dict[str, int]:
     return scaled
 
 
-def describe(settings: Mapping[str, int]) -> str:
+def describe_needed_runs(settings: Mapping[str, int]) -> str:
     """Returns advice such as "about 80 repeats at each size would decide"; "" without settings."""
     amounts = " and ".join(f"{value:,} {name}" for name, value in settings.items())
     return amounts and f"about {amounts} at each size would decide"

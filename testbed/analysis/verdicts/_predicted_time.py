@@ -44,7 +44,7 @@ def reference_time(arm: Arm, nodes: int, law: str) -> Estimate:
     arm's network; nan if an epidemic does not finish."""
     if _can_use_two_subnet_reference(arm, law):
         return _estimate_time_on_two_subnets(arm, nodes, law)
-    stated, cell = user_protocols.like_push(arm).conditions, arm.cell(nodes)
+    stated, cell = user_protocols.fill_push_defaults(arm).conditions, arm.cell(nodes)
     runs = int(np.clip(100_000 // nodes, 50, 2000))  # the times of large groups scatter less
     choice = law, int(stated["fan_out"]), bool(stated["replacement"])
     times = sample_rounds_to_all(
@@ -88,13 +88,14 @@ def _can_use_two_subnet_reference(arm: Arm, law: str) -> bool:
 
 
 def _estimate_time_on_two_subnets(arm: Arm, nodes: int, law: str) -> Estimate:
-    stated = {**user_protocols.like_push(arm).conditions, "subnets": 2}
+    stated = {**user_protocols.fill_push_defaults(arm).conditions, "subnets": 2}
     drawn = rules.reference_sample(nodes, stated, topology_aware=law == NESTED)
     return estimates.mean(drawn.rounds_to_all)
 
 
 def report_time_growth(arm: Arm, law: str) -> dict[str, Any]:
-    """Returns the fields of a finding on whether the time is O(log N), by `rules.log_growth`.
+    """Returns the fields of a finding on whether the time is O(log N), by
+    `rules.assess_log_growth`.
 
     The bounds of that rule are for two equal subnets. With more subnets, the smallest groups have
     few hosts in each, and the exponent is higher although T = a + c ln N: over 8..256 hosts it is
@@ -102,7 +103,7 @@ def report_time_growth(arm: Arm, law: str) -> dict[str, Any]:
     reference does. There is no verdict if sqrt N would then pass.
     """
     rival = FOURTH_ROOT if _larger_sizes.must_rule_out_fourth_root(arm) else SQRT
-    log_growth = partial(rules.log_growth, arm, rule_out=rival)
+    log_growth = partial(rules.assess_log_growth, arm, rule_out=rival)
     sizes, plain = arm.sizes, _can_use_two_subnet_reference(arm, law)
     modelled, registered = arm.meets(*MODELLED), plain or arm.meets(*LECTURES_NETWORK)
     # A model of rounds has no network, and its groups may be too large for a reference.
@@ -146,7 +147,7 @@ def _find_starved_group(arm: Arm) -> str:
     others grow gets an ever smaller share of them.
     """
     smallest, largest = arm.sizes[0], arm.sizes[-1]
-    fan_out = int(user_protocols.like_push(arm).conditions["fan_out"])
+    fan_out = int(user_protocols.fill_push_defaults(arm).conditions["fan_out"])
     (first, _), (last, hosts) = (
         find_longest_wait(map(arm.cell(nodes).graph.groups, range(nodes)), fan_out)
         for nodes in (smallest, largest)

@@ -48,7 +48,7 @@ class Comparison:
         return f"{self.quantity} {self.skipped:.2f} (real {self.real:.2f})"
 
 
-def is_copy(tables: RunTables) -> bool:
+def is_real_time_copy(tables: RunTables) -> bool:
     return bool(tables.manifest["experiment"]["name"] == EXPERIMENT)
 
 
@@ -57,13 +57,13 @@ def compare(tables: Sequence[RunTables]) -> list[Comparison]:
     time."""
     return [
         _compare_cell(real, index, tables)
-        for real in filter(is_copy, tables)
-        for index in cell_conditions.of(real)
+        for real in filter(is_real_time_copy, tables)
+        for index in cell_conditions.read_conditions(real)
     ]
 
 
 def _compare_cell(real: RunTables, index: int, tables: Sequence[RunTables]) -> Comparison:
-    cells = cell_conditions.of(real)
+    cells = cell_conditions.read_conditions(real)
     cell = cells[index]
     saturated = cell.run.kind == "saturated"
     subject = cell.protocol, cell.nodes, "core load" if saturated else "rounds"
@@ -85,8 +85,8 @@ def _find_originals(
     the conditions of this cell. A copy may have a number for the round that is "auto" in its
     original."""
     for each in tables:
-        for index, other in cell_conditions.of(each).items():
-            differences = cell_conditions.differences([cell, other], ["clock"])
+        for index, other in cell_conditions.read_conditions(each).items():
+            differences = cell_conditions.find_differences([cell, other], ["clock"])
             if cell.run.round_s == other.run.planned_round_s:
                 differences.pop("round_s", None)
             if other.skips_idle_time and not differences and _is_healthy(each, index):
@@ -125,5 +125,5 @@ def _compare_core_loads(
         rows = rows[(rows["cell"] == cell) & ~rows["voided"]]
         if rows.empty or rows["core_packets"].isna().any():  # a network without a core
             return None
-        rates.append(_load_samples.core_rate(rows))
+        rates.append(_load_samples.estimate_core_rate(rows))
     return rates[0].value, estimates.combine([-1.0, 1.0], rates)

@@ -15,7 +15,7 @@ from testbed.analysis.metrics._registry import traits
 from testbed.analysis.queries import _cell_choice, cell_conditions, spread, streams
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.experiment import void_reasons
-from testbed.experiment._bound import Bound, format_typed, is_number
+from testbed.experiment._bound import Bound, format_expect_argument, has_numeric_limit
 from testbed.records.tables import RunTables
 
 _OF_STREAMS = {
@@ -54,7 +54,7 @@ def serialize_change(change: Change | None) -> dict[str, Any] | None:
 
 def change_metric(action: str, bound: Bound, metric: str) -> Change:
     """Returns the change that judges the same claim on another metric."""
-    claim = format_typed(replace(bound, metric=metric, hosts=None))
+    claim = format_expect_argument(replace(bound, metric=metric, hosts=None))
     return Change(action, {}, claim=claim, replaces=str(bound))
 
 
@@ -64,14 +64,14 @@ def change_to_per_multicast(
     """Returns the change from a claim on a rate to one on the metric `per_multicast`; None if the
     limit cannot be converted. `packets` is the packets a round in one unit of the rate."""
     action, other = "Judge the packets a multicast", replace(bound, metric=per_multicast)
-    if is_number(bound):
+    if has_numeric_limit(bound):
         if not (other.of_mean and 0 < packets < math.inf):
             return None
         limits = (bound.least, bound.most)
         least, most = (x and float(f"{_SPREAD_ROUNDS * packets * x:.3g}") for x in limits)
         action += f", here against {_SPREAD_ROUNDS} rounds at your limit"
         other = replace(other, least=least, most=most)
-    return Change(action, {}, claim=format_typed(other), replaces=str(bound))
+    return Change(action, {}, claim=format_expect_argument(other), replaces=str(bound))
 
 
 def change_to_latency_experiment(
@@ -104,7 +104,7 @@ def get_extra_protocol(tables: RunTables) -> str:
 
 def find_obstacle(bound: Bound, tables: RunTables, index: int) -> Obstacle | None:
     """Returns why a cell cannot decide a claim, however its runs went; None if it can."""
-    cell = cell_conditions.of(tables)[index]
+    cell = cell_conditions.read_conditions(tables)[index]
     extra = tables.manifest.get("experiment", {}).get("baseline", "")
     is_wanted = _cell_choice.is_about(bound, cell, extra) or _cell_choice.is_baseline(bound, cell)
     if not is_wanted:
@@ -130,7 +130,7 @@ def find_missing_metric(bound: Bound, cell: Conditions) -> Obstacle | None:
         )
     if kind == "saturated" and (of_spread or needs is streams.has_streams):
         settings = {} if of_spread else {"kind": "stream"}
-        change = Change("Measure the spread", settings, "latency", format_typed(bound))
+        change = Change("Measure the spread", settings, "latency", format_expect_argument(bound))
         return Obstacle(f"{reason}, because they measure only the load", change)
     if kind == "saturated" and bound.metric == "core_crossings_per_round":
         change = change_metric("Judge the routers' count", bound, "core_packets_per_round")
@@ -139,11 +139,13 @@ def find_missing_metric(bound: Bound, cell: Conditions) -> Obstacle | None:
         change = Change("Send a stream", {"kind": "stream"})
         return Obstacle(f"{reason}, because only a stream has it", change)
     if kind == "stream" and bound.metric == "reached_all":
-        claim = format_typed(replace(bound, metric="delivery_ratio", least=1.0, strict=False))
+        claim = format_expect_argument(
+            replace(bound, metric="delivery_ratio", least=1.0, strict=False)
+        )
         change = Change("Judge the stream", {}, claim=claim, replaces=str(bound))
         return Obstacle(
             f"{reason}, because they are streams",
-            change if bound.most is None and is_number(bound) else None,
+            change if bound.most is None and has_numeric_limit(bound) else None,
         )
     if kind == "stream" and needs is spread.has_single_multicast:
         twin = _OF_STREAMS.get(bound.metric)

@@ -48,7 +48,9 @@ def _find_sizing_parameters(arm: Arm, arms: Sequence[Arm]) -> set[str]:
 
 
 def _continues_series(arm: Arm, other: Arm, free: set[str]) -> bool:
-    return {*arm.sizes}.isdisjoint(other.sizes) and len(selection.alike([arm, other], free)) == 1
+    return {*arm.sizes}.isdisjoint(other.sizes) and len(
+        selection.group_comparable_arms([arm, other], free)
+    ) == 1
 
 
 def _merge_arms(arms: Sequence[Arm]) -> Arm:
@@ -79,7 +81,7 @@ def list_size_blocks(arm: Arm, span: int = 1, sizes: int = rules.LEAST_SIZES) ->
     return (f"sizes {arm.sizes}: needs {sizes} or more{largest}",)
 
 
-def enough_sizes(sizes: Sequence[int]) -> list[int]:
+def extend_sizes(sizes: Sequence[int]) -> list[int]:
     """Returns these sizes, with as few doublings added as a verdict on growth needs."""
     enough = sorted(sizes)
     while enough[-1] < rules.LEAST_SPAN * enough[0]:

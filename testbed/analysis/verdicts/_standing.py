@@ -158,7 +158,7 @@ def exit_statuses(standings: Sequence[Standing], *, named: bool) -> list[int]:
     return [each.status if each.failed else OK for each in standings]
 
 
-def against_expectation(row: Verdict) -> Verdict:
+def invert_expected_refutation(row: Verdict) -> Verdict:
     """Swaps support and refutation in a verdict whose part is expected to be refuted. Other
     verdicts are returned unchanged."""
     if row.expected != REFUTED or row.verdict in (INCONCLUSIVE, NOT_RUN):
@@ -166,12 +166,12 @@ def against_expectation(row: Verdict) -> Verdict:
     return replace(row, verdict=SUPPORTED if row.verdict == REFUTED else REFUTED)
 
 
-def worst(statuses: Sequence[int]) -> int:
+def choose_worst_status(statuses: Sequence[int]) -> int:
     """Returns the worst exit status. A refutation is worse than an open claim."""
     return FAILED if FAILED in statuses else max(statuses, default=OK)
 
 
-def subject(standing: Standing) -> str:
+def describe_standing(standing: Standing) -> str:
     """Returns the standing as a clause: "C1 holds", or "your mine does what C1 says"."""
     claim, yours = standing.id, f"your {standing.own}"
     if not standing.own:
@@ -189,7 +189,7 @@ def subject(standing: Standing) -> str:
     }.get(standing.word, f"{yours} {standing.word} by {claim}")
 
 
-def findings_against(standing: Standing) -> list[str]:
+def explain_standing(standing: Standing) -> list[str]:
     """Returns sentences on why a claim does not hold: what the runs showed of the title's refuted
     or unjudged parts, if each part has one verdict. For an open claim it says what is missing,
     because the best guess of its runs may well be the claim itself."""

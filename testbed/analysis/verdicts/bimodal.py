@@ -61,7 +61,7 @@ class Histogram:
         return estimates.g_test(self.counts[1:], self.exact[1:])
 
 
-def histograms(tables: RunTables, protocol: str = PROTOCOL) -> list[Histogram]:
+def make_histograms(tables: RunTables, protocol: str = PROTOCOL) -> list[Histogram]:
     """Returns a histogram for each cell of the protocol that the theory models and that has a
     healthy run."""
     reached = tables.deliveries.groupby("run")["host"].nunique()
@@ -69,7 +69,7 @@ def histograms(tables: RunTables, protocol: str = PROTOCOL) -> list[Histogram]:
     for cell in tables.manifest["experiment"].get("cells", ()):
         runs = tables.runs[tables.runs["cell"] == cell["index"]]
         healthy = runs.loc[~runs["voided"].astype(bool), "run"]
-        conditions = cell_conditions.of(tables)[cell["index"]]
+        conditions = cell_conditions.read_conditions(tables)[cell["index"]]
         if len(healthy) and _is_modelled(cell, protocol) and assume.hold(REQUIRES, [conditions]):
             host = conditions.graph.hosts[0]
             losses = host.receive.loss_ratio, host.send.loss_ratio
@@ -85,7 +85,7 @@ def _compute_exact_distribution(
     cell: Mapping[str, Any], loss_ratio: float, send_loss_ratio: float
 ) -> Floats:
     options = cell["options"]
-    return pbcast.delivered(
+    return pbcast.delivery_distribution(
         cell["nodes"],
         options["buffer_rounds"],
         fan_out=options["fan_out"],

@@ -43,10 +43,10 @@ from testbed.analysis.verdicts import (
     _remedies,
 )
 from testbed.analysis.verdicts._remedies import Change
-from testbed.analysis.verdicts.selection import Arm, arm_rows, arms
-from testbed.analysis.verdicts.user_protocols import unchecked
+from testbed.analysis.verdicts.selection import Arm, arm_rows, group_into_arms
+from testbed.analysis.verdicts.user_protocols import list_payload_blocks
 from testbed.analysis.verdicts.verdict import ALPHA, BOUND, INCONCLUSIVE, Finding, Verdict, decide
-from testbed.experiment._bound import Bound, count_needed_runs, is_number, read_bounds
+from testbed.experiment._bound import Bound, count_needed_runs, has_numeric_limit, read_bounds
 from testbed.experiment._timers import fit_periods
 from testbed.records.tables import RunTables
 
@@ -69,15 +69,19 @@ def judge(tables: RunTables) -> list[Verdict]:
     The experiment's baseline is not judged. If nothing else ran, the bounds stay open. The
     `details` of a verdict have a row for each of its cells.
     """
-    bounds = [*filter(is_number, read_bounds(tables.manifest))]
+    bounds = [*filter(has_numeric_limit, read_bounds(tables.manifest))]
     if not bounds:
         return []
     runs, extra = arm_rows(metrics.per_run(tables), tables, 0), _remedies.get_extra_protocol(tables)
-    selected = [arm for protocol in runs["protocol"].unique() for arm in arms([runs], protocol)]
+    selected = [
+        arm for protocol in runs["protocol"].unique() for arm in group_into_arms([runs], protocol)
+    ]
     cells = [arm.at_size(nodes) for arm in selected for nodes in arm.sizes]
     verdicts = []
     for bound, cell in product(bounds, cells):
-        if _cell_choice.is_about(bound, cell_conditions.of(tables)[_get_cell_index(cell)], extra):
+        if _cell_choice.is_about(
+            bound, cell_conditions.read_conditions(tables)[_get_cell_index(cell)], extra
+        ):
             verdict = _judge_cell(bound, cell, tables)
             has_namesake = any(str(each) == str(bound) for each in bounds[: bounds.index(bound)])
             share = f" in {100 * bound.share:.10g}% of the runs" if has_namesake else ""
@@ -94,11 +98,13 @@ def _judge_cell(bound: Bound, cell: Arm, tables: RunTables) -> Verdict:
     index = _get_cell_index(cell)
     finding, change = (_judge_mean if bound.of_mean else _judge_runs)(bound, cell, tables)
     if cell.blocks(least=1):
-        change = _remedies.suggest_skipping_clock(cell_conditions.of(tables)[index], cell.rows)
+        change = _remedies.suggest_skipping_clock(
+            cell_conditions.read_conditions(tables)[index], cell.rows
+        )
     scope = _claim_scope.describe_scope(bound, tables, index)
     finding = replace(
         finding,
-        blocks=(*unchecked([tables], cell.protocol), *finding.blocks),
+        blocks=(*list_payload_blocks([tables], cell.protocol), *finding.blocks),
         notes=(*finding.notes, *_list_hints(bound, scope)),
     )
     if obstacle := _remedies.find_obstacle(bound, tables, index):
@@ -141,7 +147,7 @@ def _suggest_runs_for_mean(verdict: Verdict) -> Change | None:
     factor = _more_runs_advice.choose_factor(
         verdict.runs, verdict.more_runs, interval, verdict.margin
     )
-    settings = _more_runs_advice.scale({"repeats": verdict.runs}, factor)
+    settings = _more_runs_advice.scale_settings({"repeats": verdict.runs}, factor)
     return Change("Add runs", settings) if settings else None
 
 
@@ -178,7 +184,7 @@ def _judge_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
     if trials and p_refute > ALPHA and alone.all():
         blocks += ("no run had a receiver that was up and connected",)
     broken = kept.trials - kept.successes
-    conditions = cell_conditions.of(tables)[rows["cell"].iloc[0]]
+    conditions = cell_conditions.read_conditions(tables)[rows["cell"].iloc[0]]
     stated, on_counting = _qualify_bound(bound, healthy, conditions, tables)
     left_out += on_counting
     is_decided = blocks or min(p_support, p_refute) <= ALPHA
@@ -199,7 +205,7 @@ def _judge_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
         part=str(bound),
         statement=f"{stated}, in at least {bound.share:.4g} of the runs",
         source="the experiment",
-        clock=_host_clock.name_for_cells([conditions]),
+        clock=_host_clock.name_cell_clocks([conditions]),
         expected="supported",
         conditions={
             "protocol": cell.protocol,
@@ -237,7 +243,7 @@ def _list_data_gaps(
         (f"{lacking}, and are left out",) if 0 < trials < len(healthy) else ()
     )
     if bound.metric in _LATENESS and kept.successes < kept.trials:
-        carried = healthy[healthy["run"].isin(program_runs.of_maelstrom(tables))]
+        carried = healthy[healthy["run"].isin(program_runs.list_maelstrom_runs(tables))]
         if carried[_LATENESS[bound.metric]].isna().any():
             left_out += ("the times include the testbed's lateness, which this network hides",)
     return left_out
@@ -262,7 +268,9 @@ def _qualify_bound(
     """Returns the bound in words that say how its metric was counted, and notes on that."""
     stated = str(bound)
     notes: tuple[str, ...] = ()
-    if display(bound.metric).cost and (until := _costs.counted_until(tables, healthy, conditions)):
+    if display(bound.metric).cost and (
+        until := _costs.describe_count_end(tables, healthy, conditions)
+    ):
         stated += f" {until}"
         notes += (f"{_costs.COUNTED}{until}",)
     if bound.metric in _claim_scope.FROM_SENDERS:
@@ -286,7 +294,7 @@ def _suggest_runs_for_share(bound: Bound, kept: Proportion, runs: int) -> Change
     if kept.successes == kept.trials:
         return Change("Add runs", {"repeats": math.ceil(needed * runs / kept.trials)})
     factor = _more_runs_advice.RESERVE * needed / kept.trials
-    return Change("Add runs", _more_runs_advice.scale({"repeats": runs}, factor))
+    return Change("Add runs", _more_runs_advice.scale_settings({"repeats": runs}, factor))
 
 
 def _explain_early_end(
@@ -294,9 +302,12 @@ def _explain_early_end(
 ) -> tuple[str, Change]:
     """Returns the reason that `short` runs ended too early, and the change that makes the runs in
     `rows` longer. A time is known to be over its limit once a run has lasted that long."""
-    run, round_s = cell_conditions.of(tables)[rows["cell"].iloc[0]].run, rows["round_s"].min()
+    run, round_s = (
+        cell_conditions.read_conditions(tables)[rows["cell"].iloc[0]].run,
+        rows["round_s"].min(),
+    )
     rounds = 4 * math.ceil(
-        max(run.horizon_rounds, rows["run"].map(outcomes.watched_rounds(tables)).max())
+        max(run.horizon_rounds, rows["run"].map(outcomes.count_watched_rounds(tables)).max())
     )
     limit = bound.least if bound.most is None else bound.most
     if traits(bound.metric).is_infinite_if_missed and math.isfinite(limit or 0):
@@ -351,7 +362,7 @@ def _judge_mean(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
         serial = Change("Run them one by one", {"concurrent": 1, "repeats": max(cell.runs, 10)})
         return (replace(missing, blocks=(once,)), serial) if values else (missing, None)
     mean = estimates.mean(values)
-    mean = _between_groups.with_idle_error(mean, bound.metric, tables, cell.rows["cell"].iloc[0])
+    mean = _between_groups.add_idle_error(mean, bound.metric, tables, cell.rows["cell"].iloc[0])
     # The highest of many means is high by chance, so "above" needs Bonferroni's correction.
     p_support = max(min(1.0, among * mean.p_above(margin.low)), mean.p_below(margin.high))
     p_refute = min(1.0, 2 * mean.p_below(margin.low), 2 * among * mean.p_above(margin.high))
@@ -369,7 +380,7 @@ def _judge_mean(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
             bound, cut_short, len(cut_short), len(cell.healthy), tables
         )
         blocks += (reason,)
-    conditions = cell_conditions.of(tables)[cell.rows["cell"].iloc[0]]
+    conditions = cell_conditions.read_conditions(tables)[cell.rows["cell"].iloc[0]]
     run = conditions.run
     # Advice with fewer rounds would cut the periods of a timer.
     rounds = fit_periods(run.rounds, conditions.timers, cell.rows["round_s"].min())
@@ -419,11 +430,11 @@ def _collect_load_samples(
     if not metric.startswith("busiest"):
         batches = _select_batches(cell, tables)
         place = "the core" if metric.startswith("core") else "the links between groups"
-        return [*_independent_runs.samples(tables, batches.index, batches[metric])], place, 1
-    busiest = loads.busiest(tables, "link" if "link" in metric else "router")
+        return [*_independent_runs.make_samples(tables, batches.index, batches[metric])], place, 1
+    busiest = loads.find_busiest(tables, "link" if "link" in metric else "router")
     busiest = busiest[busiest.index.isin(cell.rows["cell"])]
     rates = {row: rate for by_row in busiest["rates"] for row, rate in by_row.items()}
-    values = [*_independent_runs.samples(tables, [*rates], [*rates.values()])]
+    values = [*_independent_runs.make_samples(tables, [*rates], [*rates.values()])]
     return values, next(iter(busiest["label"]), ""), max(busiest["among"], default=1)
 
 

@@ -342,7 +342,7 @@ def _make_arm_fields(arm: Arm) -> dict[str, Any]:
         "evidence": arm.conditions["evidence"],
         "from_model": any(cell.engine for cell in arm.cells),
         "length": _find_run_length_settings(arm),
-        "clock": _host_clock.name_for_cells(arm.cells),
+        "clock": _host_clock.name_cell_clocks(arm.cells),
     }
 
 

@@ -21,17 +21,17 @@ LONGEST = 160
 """The most characters of a value: two lines of the terminal. A longer one becomes a digest."""
 
 
-def parameters(tables: RunTables) -> dict[int, dict[str, Any]]:
+def format_parameters_by_cell(tables: RunTables) -> dict[int, dict[str, Any]]:
     """Returns the topology's parameters, by cell; empty if the manifest has no cells."""
-    return {cell["index"]: worded_parameters(cell["parameters"]) for cell in _cells(tables)}
+    return {cell["index"]: format_parameters(cell["parameters"]) for cell in _cells(tables)}
 
 
-def worded_parameters(values: Mapping[str, Any]) -> dict[str, Any]:
+def format_parameters(values: Mapping[str, Any]) -> dict[str, Any]:
     """Returns the parameters of one topology, as names of cells show them."""
     return _worded(pair for pair in values.items() if pair not in _ALL_LATER)
 
 
-def qualified(parameters: Mapping[str, Any], taken: Collection[str]) -> dict[str, Any]:
+def qualify_parameters(parameters: Mapping[str, Any], taken: Collection[str]) -> dict[str, Any]:
     """Returns the parameters, with the prefix "topology." on each name that is in `taken`. The
     `fan_out` of a hierarchy is not that of the protocol."""
     return {

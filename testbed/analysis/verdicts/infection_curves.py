@@ -14,7 +14,7 @@ from testbed.analysis.stats.estimates import Estimate
 Floats = NDArray[np.float64]
 
 
-def missing(infected_at: Floats, times: Floats) -> Floats:
+def count_missing(infected_at: Floats, times: Floats) -> Floats:
     """Returns the number of nodes without the multicast, by run and time.
 
     A row of `infected_at` has the times at which the nodes of a run got it, in ascending order.
@@ -27,8 +27,9 @@ def missing(infected_at: Floats, times: Floats) -> Floats:
 def time_until(left: Floats, times: Floats, level: float) -> Estimate:
     """The time when the mean number of missing nodes has fallen to `level`, which is above 0.
 
-    `left` is what `missing` returns. Between two times the logarithm of the mean is interpolated
-    linearly. The result is nan if the mean never falls to that level, and for fewer than two runs.
+    `left` is what `count_missing` returns. Between two times the logarithm of the mean is
+    interpolated linearly. The result is nan if the mean never falls to that level, and for fewer
+    than two runs.
     """
     if len(left) < 2:
         return Estimate(math.nan, math.nan)

@@ -83,7 +83,7 @@ class ModelSampler:
             }
             frames.append(pd.DataFrame({"nodes": nodes, **columns}))
         rows = pd.concat(frames, ignore_index=True).assign(voided=False, unhealthy="")
-        stated = conditions(protocol, **given, evidence="simulated")
+        stated = make_conditions(protocol, **given, evidence="simulated")
         if crashed:
             stated["crashed_ratio"] = crashed
         return Arm(str(stated.pop("protocol")), stated, rows)
@@ -132,7 +132,7 @@ class ModelSampler:
         return sample
 
 
-def conditions(
+def make_conditions(
     protocol: str = "push",
     *,
     timing: str = "sync",
@@ -154,7 +154,7 @@ def conditions(
     }
 
 
-def arm(stated: Mapping[str, Any], times: Mapping[int, Floats]) -> Arm:
+def make_arm(stated: Mapping[str, Any], times: Mapping[int, Floats]) -> Arm:
     """Returns an arm from times by size, for the rules about growth. A time is infinite if the run
     left out a node."""
     frames = [

@@ -25,22 +25,24 @@ from topologies.parts._setting_names import impairs_level
 
 
 @selection.cached_arms
-def arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+def select_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     """Returns the arms of a protocol, for single multicasts and streams, with a row for each
     run."""
     frames = [
         selection.arm_rows(metrics.per_run(t), t, i)
         for i, t in selection.tables_with_protocol(tables, protocol)
     ]
-    return selection.arms(frames, protocol)
+    return selection.group_into_arms(frames, protocol)
 
 
-def with_fault(tables: Sequence[RunTables], protocol: str, kind: str) -> list[Arm]:
+def select_arms_with_fault(tables: Sequence[RunTables], protocol: str, kind: str) -> list[Arm]:
     """Returns the arms of a protocol that have a fault of this kind, and healthy runs."""
-    return [arm for arm in arms(tables, protocol) if arm.has_fault(kind) and len(arm.healthy)]
+    return [
+        arm for arm in select_arms(tables, protocol) if arm.has_fault(kind) and len(arm.healthy)
+    ]
 
 
-def cell_of(tables: Sequence[RunTables], arm: Arm) -> Mapping[str, Any]:
+def find_manifest_cell(tables: Sequence[RunTables], arm: Arm) -> Mapping[str, Any]:
     """Returns the manifest's entry for the first cell of an arm."""
     first = arm.rows.iloc[0]
     cells = tables[first["directory"]].manifest["experiment"]["cells"]
@@ -48,7 +50,7 @@ def cell_of(tables: Sequence[RunTables], arm: Arm) -> Mapping[str, Any]:
     return match
 
 
-def by_evidence(arms: Sequence[Arm]) -> list[list[Arm]]:
+def group_by_evidence(arms: Sequence[Arm]) -> list[list[Arm]]:
     """Groups arms by their evidence: on hosts, or simulated."""
     groups: dict[str, list[Arm]] = {}
     for arm in arms:
@@ -56,17 +58,17 @@ def by_evidence(arms: Sequence[Arm]) -> list[list[Arm]]:
     return list(groups.values())
 
 
-def by_conditions(arms: Sequence[Arm]) -> list[list[Arm]]:
+def group_by_conditions(arms: Sequence[Arm]) -> list[list[Arm]]:
     """Groups the arms that have the same evidence, timing, links and settings of `[run]`. Within a
     group are the variants that a claim names together: protocols, options, topologies, faults,
     losses."""
     shared = {"timing", "network", *networks.UNIMPAIRED, *(f.name for f in fields(RunSettings))}
     settings = [pair for arm in arms for cell in arm.cells for pair in cell.settings.items()]
     shared |= {name for name, value in settings if impairs_level(name, value)}
-    return selection.alike(arms, but={name for name, _ in settings} - shared)
+    return selection.group_comparable_arms(arms, but={name for name, _ in settings} - shared)
 
 
-def findings(
+def assess_share(
     claim: Claim,
     part: str,
     arms: Sequence[Arm],
@@ -79,7 +81,7 @@ def findings(
     comparable arms, and a skipped one for each arm outside the part's assumptions."""
     arms, outside = claim.split(arms, part)
     results = []
-    for group in by_conditions(arms):
+    for group in group_by_conditions(arms):
         each = {_label_arm(arm, group): happened(arm.healthy) for arm in group}
         total = Proportion(
             sum(int(values.sum()) for values in each.values()), sum(map(len, each.values()))
@@ -93,13 +95,13 @@ def findings(
                 measured=total,
                 unit=unit,
                 notes=(", ".join(words),),
-                **pooled(group),
+                **pool_arm_fields(group),
             )
         )
     return results + outside
 
 
-def pooled(arms: Sequence[Arm]) -> dict[str, Any]:
+def pool_arm_fields(arms: Sequence[Arm]) -> dict[str, Any]:
     """Returns the `runs`, `voided` and `blocks` of a finding about several arms together."""
     return {
         "runs": sum(arm.runs for arm in arms),

@@ -69,7 +69,7 @@ class LogGrowth:
     refutation: str
     notes: tuple[str, ...]
     details: tuple[Mapping[str, Any], ...] = ()
-    """The mean time of each size, see `by_size`."""
+    """The mean time of each size, see `tabulate_by_size`."""
     shown: str = ""
     remedy: str = ""
     """These two are for the finding."""
@@ -99,12 +99,12 @@ class LogGrowth:
         }
 
 
-def by_size(means: Mapping[int, estimates.Estimate]) -> tuple[Mapping[str, Any], ...]:
+def tabulate_by_size(means: Mapping[int, estimates.Estimate]) -> tuple[Mapping[str, Any], ...]:
     """Returns the `details` of a finding on growth: the mean at each size, see `Part.by_size`."""
     return tuple({"nodes": int(n), "mean": float(mean.value)} for n, mean in means.items())
 
 
-def log_growth(
+def assess_log_growth(
     arm: Arm,
     column: str = "rounds_to_all",
     higher_by: float = 0.0,
@@ -164,7 +164,7 @@ def log_growth(
         doubts=tuple(doubts),
         refutation=reach.refutation if incomplete else _FASTER,
         notes=tuple(notes),
-        details=by_size(means) if measured else (),
+        details=tabulate_by_size(means) if measured else (),
         shown=shown,
         remedy="" if blocks else _log_law.suggest_remedy(growth),
         reach=of_reach,
@@ -218,7 +218,7 @@ def has_reference(arm: Arm) -> bool:
     return modelled and arm.protocol == "push"
 
 
-def mean_of(arm: Arm, column: str, nodes: int) -> estimates.Estimate:
+def estimate_column_mean(arm: Arm, column: str, nodes: int) -> estimates.Estimate:
     """Returns the mean of a column over the runs of a size; nan for fewer than two."""
     values = arm.values(column, nodes)
     return estimates.mean(values) if len(values) > 1 else estimates.Estimate(math.nan, math.nan)
@@ -226,7 +226,7 @@ def mean_of(arm: Arm, column: str, nodes: int) -> estimates.Estimate:
 
 def mean_time(arm: Arm, nodes: int) -> estimates.Estimate:
     """The mean time until a multicast has reached every node; infinite if a run left one out."""
-    return mean_of(arm, "rounds_to_all", nodes)
+    return estimate_column_mean(arm, "rounds_to_all", nodes)
 
 
 def expected_time(
@@ -250,7 +250,9 @@ def expected_missing(
         _, missing = _solve_push_chain(nodes, crashed, *(conditions[name] for name in _OF_CHAIN))
         return np.asarray(missing[times.astype(int)])
     drawn = reference_sample(nodes, conditions, topology_aware=False, crashed=crashed)
-    return np.asarray(infection_curves.missing(drawn.infected_at, times).mean(axis=0) - crashed)
+    return np.asarray(
+        infection_curves.count_missing(drawn.infected_at, times).mean(axis=0) - crashed
+    )
 
 
 _OF_CHAIN = ("fan_out", "replacement", "loss_ratio")
@@ -297,7 +299,7 @@ def pooled_ratio(ratios: Sequence[estimates.Estimate]) -> estimates.Estimate:
     return estimates.Estimate(value, value * middle.se, middle.df)
 
 
-def against_oracle(
+def compute_oracle_ratios(
     arm: Arm, column: str, oracle: Callable[[int], estimates.Estimate]
 ) -> dict[int, estimates.Estimate]:
     """Returns the ratio of a column's measured mean to the oracle's, for each size in which at

@@ -21,8 +21,8 @@ from numpy.typing import NDArray
 
 from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions, faults, networks
-from testbed.analysis.queries.cell_conditions import Conditions, differences
-from testbed.analysis.queries.spread import curves
+from testbed.analysis.queries.cell_conditions import Conditions, find_differences
+from testbed.analysis.queries.spread import compute_infection_curves
 from testbed.analysis.stats import estimates
 from testbed.analysis.verdicts import _load_samples, conditions
 from testbed.analysis.verdicts.assumptions import (
@@ -35,7 +35,7 @@ from testbed.analysis.verdicts.assumptions import (
 )
 from testbed.experiment.faults import Fault
 from testbed.experiment.settings import RunSettings
-from testbed.records.fidelity.health import MAX_VOIDED_SHARE, first_reasons
+from testbed.records.fidelity.health import MAX_VOIDED_SHARE, shorten_reasons
 from testbed.records.tables import RunTables, cached_frame
 
 CONDITIONS = (
@@ -156,7 +156,7 @@ class Arm:
         """Returns the packets through the core in a round of one multicast, at one size or over
         all."""
         rows = self.healthy if nodes is None else self.healthy[self.healthy["nodes"] == nodes]
-        return _load_samples.core_rate(rows)
+        return _load_samples.estimate_core_rate(rows)
 
     def matches(self, other: Arm, but: Collection[str] = ()) -> bool:
         """Whether the two arms differ only in the protocol, its own options, and the sizes. `but`
@@ -199,7 +199,7 @@ def _list_free_settings(*arms: Arm) -> set[str]:
     return {name for cell in cells for name in cell.settings} - {*run, *labels, "network"}
 
 
-def alike(arms: Sequence[Arm], but: Collection[str]) -> list[list[Arm]]:
+def group_comparable_arms(arms: Sequence[Arm], but: Collection[str]) -> list[list[Arm]]:
     """Groups the arms that differ only in the settings `but`, in their sizes, and in how long their
     runs were observed."""
     free = (*but, *cell_conditions.WINDOW)
@@ -220,7 +220,9 @@ def _describe_void_reason(cell: pd.DataFrame) -> str:
     """Returns the end of a sentence on voided runs, with the first recorded reason if there is
     one."""
     reasons = [text for text in cell.get("reasons", ()) if text]
-    return f", e.g. {first_reasons(reasons[0])}" if reasons else ", more than 5% allows no verdict"
+    return (
+        f", e.g. {shorten_reasons(reasons[0])}" if reasons else ", more than 5% allows no verdict"
+    )
 
 
 Select = Callable[[Sequence[RunTables], str], list[Arm]]
@@ -245,35 +247,38 @@ def cached_arms(select: Select) -> Select:
 
 
 @cached_arms
-def dissemination(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+def select_dissemination_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     """Returns a protocol's arms of single multicasts from one node. There is a row for each run,
     with its metrics and its infection curve."""
     frames = [
         _tabulate_runs(t).assign(directory=i) for i, t in tables_with_protocol(tables, protocol)
     ]
-    return arms([f[(f["sources"] != "all") & (f["kind"] != "stream")] for f in frames], protocol)
+    return group_into_arms(
+        [f[(f["sources"] != "all") & (f["kind"] != "stream")] for f in frames], protocol
+    )
 
 
 @cached_frame
 def _tabulate_runs(tables: RunTables) -> pd.DataFrame:
     """Returns a row for each run of a directory, with its metrics, its infection curve and the
     columns of `arm_rows`."""
-    rows = metrics.per_run(tables).merge(curves(tables), how="left", on="run")
+    rows = metrics.per_run(tables).merge(compute_infection_curves(tables), how="left", on="run")
     if "script" in tables.manifest:  # an experiment draws its sources
         rows["chosen_source"] = rows["run"].map(tables.deliveries.groupby("run")["origin"].first())
     return arm_rows(rows, tables, 0)
 
 
-def with_uniform_loss(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
-    """Arms of `dissemination` in which every path loses `loss_ratio`, as the models assume."""
-    return [arm for arm in dissemination(tables, protocol) if arm.meets(UNIFORM_LOSS)]
+def select_uniform_loss_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+    """Arms of `select_dissemination_arms` in which every path loses `loss_ratio`, as the models
+    assume."""
+    return [arm for arm in select_dissemination_arms(tables, protocol) if arm.meets(UNIFORM_LOSS)]
 
 
-def undisturbed(tables: Sequence[RunTables], protocol: str, timing: str) -> list[Arm]:
-    """Arms of `dissemination` without losses and faults, in which nodes never stop."""
+def select_undisturbed_arms(tables: Sequence[RunTables], protocol: str, timing: str) -> list[Arm]:
+    """Arms of `select_dissemination_arms` without losses and faults, in which nodes never stop."""
     return [
         arm
-        for arm in dissemination(tables, protocol)
+        for arm in select_dissemination_arms(tables, protocol)
         if arm.conditions["timing"] == timing and arm.meets(KEEP_GOSSIPING, *UNDISTURBED)
     ]
 
@@ -281,14 +286,16 @@ def undisturbed(tables: Sequence[RunTables], protocol: str, timing: str) -> list
 def link_loss(tables: Sequence[RunTables], rows: pd.DataFrame) -> tuple[float, float] | None:
     """The smallest and the largest loss between two hosts; None if every path has `loss_ratio`."""
     losses: list[float] = []
-    for cell in cells_of(tables, rows):
+    for cell in find_manifest_cells(tables, rows):
         ends = networks.path_loss(cell) or ()
         if not all(math.isclose(end, cell["loss_ratio"]) for end in ends):
             losses += ends
     return (min(losses), max(losses)) if losses else None
 
 
-def cells_of(tables: Sequence[RunTables], rows: pd.DataFrame) -> Iterator[Mapping[str, Any]]:
+def find_manifest_cells(
+    tables: Sequence[RunTables], rows: pd.DataFrame
+) -> Iterator[Mapping[str, Any]]:
     """Yields the manifests' entries for the cells of an arm's rows."""
     wanted = set(zip(rows["directory"], rows["cell"], strict=True))
     for place, one in enumerate(tables):
@@ -297,16 +304,20 @@ def cells_of(tables: Sequence[RunTables], rows: pd.DataFrame) -> Iterator[Mappin
                 yield cell
 
 
-def saturated(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+def select_saturated_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     """Returns a protocol's arms in which every node spreads the multicast. There is a row for each
     part of a batch, with the metrics of batches."""
-    return arms([f[f["sources"] == "all"] for f in _iterate_batch_rows(tables, protocol)], protocol)
+    return group_into_arms(
+        [f[f["sources"] == "all"] for f in _iterate_batch_rows(tables, protocol)], protocol
+    )
 
 
-def spreading(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
+def select_spreading_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
     """Arms with the packets that the core forwarded while multicasts spread from single nodes, or
     while there were none."""
-    return arms([f[f["sources"] != "all"] for f in _iterate_batch_rows(tables, protocol)], protocol)
+    return group_into_arms(
+        [f[f["sources"] != "all"] for f in _iterate_batch_rows(tables, protocol)], protocol
+    )
 
 
 def _iterate_batch_rows(tables: Sequence[RunTables], protocol: str) -> Iterator[pd.DataFrame]:
@@ -329,8 +340,11 @@ def arm_rows(frame: pd.DataFrame, tables: RunTables, place: int) -> pd.DataFrame
     # Voided runs are counted for each cell.
     unexplained = () if "script" in tables.manifest else tables.health.get("unexplained", ())
     unhealthy = "; ".join(unexplained)
-    parameters, happened = conditions.parameters(tables), faults.by_cell(tables)
-    cells = cell_conditions.of(tables)
+    parameters, happened = (
+        conditions.format_parameters_by_cell(tables),
+        faults.read_faults_by_cell(tables),
+    )
+    cells = cell_conditions.read_conditions(tables)
     return frame.assign(
         evidence=tables.evidence,
         unhealthy=unhealthy,
@@ -341,7 +355,7 @@ def arm_rows(frame: pd.DataFrame, tables: RunTables, place: int) -> pd.DataFrame
     )
 
 
-def arms(frames: Sequence[pd.DataFrame], protocol: str) -> list[Arm]:
+def group_into_arms(frames: Sequence[pd.DataFrame], protocol: str) -> list[Arm]:
     """Groups a protocol's rows by their conditions into arms. The frames come from `arm_rows`."""
     chosen = [f[f["protocol"] == protocol] for f in frames]
     chosen = [f for f in chosen if len(f)]
@@ -401,10 +415,12 @@ def _are_one_series(
     if not (some and others):
         return True
     along_size = ("nodes", "network", "overlay", *but)
-    for values in differences([*some, *others], along_size).values():
+    for values in find_differences([*some, *others], along_size).values():
         if {*values[: len(some)]}.isdisjoint(values[len(some) :]):
             return False
-    return not any(differences([a, b], but) for a in some for b in others if a.nodes == b.nodes)
+    return not any(
+        find_differences([a, b], but) for a in some for b in others if a.nodes == b.nodes
+    )
 
 
 def _add_distinguishing_settings(arms: list[Arm]) -> list[Arm]:
@@ -417,7 +433,7 @@ def _add_distinguishing_settings(arms: list[Arm]) -> list[Arm]:
         for other in arms[:place]
         if (one.conditions, one.options, one.parameters)
         == (other.conditions, other.options, other.parameters)
-        for name in differences([*one.cells, *other.cells], ("nodes",))
+        for name in find_differences([*one.cells, *other.cells], ("nodes",))
         if _summarize_setting(one, name) != _summarize_setting(other, name)
     }
     order = [name for cell in firsts for name in cell.settings if name in names]
@@ -484,7 +500,7 @@ SHORT = {"loss_ratio": "loss"}
 def _flatten_conditions(nested: Mapping[str, Any], taken: Collection[str]) -> dict[str, Any]:
     stated = {key: value for key, value in nested.items() if key not in NESTED}
     stated |= nested.get("options") or {}
-    stated |= conditions.qualified(nested.get("parameters") or {}, taken)
+    stated |= conditions.qualify_parameters(nested.get("parameters") or {}, taken)
     return {key: value for key, value in stated.items() if not _is_missing(value)}
 
 

@@ -9,7 +9,7 @@ import pandas as pd
 
 from testbed.analysis.queries import srm_losses
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts.selection import Arm, arm_rows, arms, tables_with_protocol
+from testbed.analysis.verdicts.selection import Arm, arm_rows, group_into_arms, tables_with_protocol
 from testbed.records.tables import RunTables
 
 SWITCHES = ("backoff", "suppression", "randomness")
@@ -34,31 +34,40 @@ BY_CHANCE = (assume.NO_FAULTS, assume.LOSS_AFTER_CORE, assume.UNIFORM_LOSS)
 """Each receiver loses packets independently."""
 
 
-def lost_by_all(tables: Sequence[RunTables], protocol: str = srm_losses.PROTOCOL) -> list[Arm]:
+def select_shared_loss_arms(
+    tables: Sequence[RunTables], protocol: str = srm_losses.PROTOCOL
+) -> list[Arm]:
     """Arms with one row for each loss that every receiver had."""
     frames = [
-        _add_run_columns(srm_losses.losses(one), one, i)
+        _add_run_columns(srm_losses.tabulate_losses(one), one, i)
         for i, one in tables_with_protocol(tables, protocol)
     ]
-    return arms([rows[rows["missed"] == rows["nodes"] - 1] for rows in frames], protocol)
+    return group_into_arms([rows[rows["missed"] == rows["nodes"] - 1] for rows in frames], protocol)
 
 
-def lost_by_chance(tables: Sequence[RunTables], protocol: str = srm_losses.PROTOCOL) -> list[Arm]:
+def select_independent_loss_arms(
+    tables: Sequence[RunTables], protocol: str = srm_losses.PROTOCOL
+) -> list[Arm]:
     """Arms with one row for each multicast, from runs in which each receiver loses packets
     independently.
 
     `asked` is 1 if any node requested the multicast, else 0. `heard` is how many copies of requests
     and repairs arrived, at all members together.
     """
-    return [arm for arm in on_lossy_links(tables, protocol) if arm.meets(*BY_CHANCE)]
+    return [arm for arm in select_lossy_link_arms(tables, protocol) if arm.meets(*BY_CHANCE)]
 
 
-def on_lossy_links(tables: Sequence[RunTables], protocol: str = srm_losses.PROTOCOL) -> list[Arm]:
+def select_lossy_link_arms(
+    tables: Sequence[RunTables], protocol: str = srm_losses.PROTOCOL
+) -> list[Arm]:
     """Returns arms with one row for each multicast, from all runs in which links lose packets."""
     frames = [
-        _add_run_columns(srm_losses.multicasts(one), one, place) for place, one in enumerate(tables)
+        _add_run_columns(srm_losses.tabulate_multicasts(one), one, place)
+        for place, one in enumerate(tables)
     ]
-    return [arm for arm in arms(frames, protocol) if not arm.meets(assume.NO_LOSS_ON_LINKS)]
+    return [
+        arm for arm in group_into_arms(frames, protocol) if not arm.meets(assume.NO_LOSS_ON_LINKS)
+    ]
 
 
 def _add_run_columns(rows: pd.DataFrame, tables: RunTables, place: int) -> pd.DataFrame:
@@ -67,12 +76,12 @@ def _add_run_columns(rows: pd.DataFrame, tables: RunTables, place: int) -> pd.Da
     return rows.merge(runs, on="run")
 
 
-def plain(arm: Arm, *, but: str = "") -> bool:
+def has_standard_mechanisms(arm: Arm, *, but: str = "") -> bool:
     """Whether an arm has fixed timers, and all of SRM's `SWITCHES` on, except that `but` is off."""
     off = {name for name in SWITCHES if not arm.options.get(name, True)}
     return arm.options.get("timers") == "fixed" and off == ({but} if but else set())
 
 
-def slow(arm: Arm) -> bool:
+def has_late_repairs(arm: Arm) -> bool:
     """Whether repairs come late enough for several backoffs."""
     return float(arm.options["d1"]) > srm_losses.LATE and not arm.options["log_repair"]

@@ -55,15 +55,17 @@ PART = Part(
 )
 
 
-def part(**choices: Choice) -> Part:
+def make_check_part(**choices: Choice) -> Part:
     """Returns the part that checks targets, for a claim that assumes these choices, by protocol."""
     return replace(PART, choices=choices)
 
 
-def assess(claim: Claim, tables: Sequence[RunTables], protocols: Iterable[str]) -> list[Finding]:
+def assess_declared_laws(
+    claim: Claim, tables: Sequence[RunTables], protocols: Iterable[str]
+) -> list[Finding]:
     """Checks each protocol's targets against the law that the protocol itself declares, separately
     for hosts and simulation. It is for a claim that assumes no law."""
-    fits = [target_choice.fits(one).assign(evidence=one.evidence) for one in tables]
+    fits = [target_choice.fit_declared_laws(one).assign(evidence=one.evidence) for one in tables]
     if not fits:
         return []
     rows = pd.concat(fits, ignore_index=True)
@@ -89,12 +91,12 @@ def target_findings(
 def _check_protocol(
     claim: Claim, tables: Sequence[RunTables], protocol: str, choice: Choice, among: int
 ) -> list[Finding]:
-    fits = [target_choice.fits_of(one, protocol, choice.law, choice.steady) for one in tables]
+    fits = [target_choice.fit_protocol(one, protocol, choice.law, choice.steady) for one in tables]
     rows = pd.concat(fits, ignore_index=True)
     rows = _sum_over_directories(rows[rows["draws"] > 0])
     if len(rows):
         return [_make_check_finding(claim, rows, tables[0].evidence, among)]
-    if not any(target_choice.recorded(one, protocol) for one in tables):
+    if not any(target_choice.has_recorded_rounds(one, protocol) for one in tables):
         return []
     why = f"{protocol} contacts nobody in its rounds"
     stated = {"protocol": protocol, "evidence": tables[0].evidence}

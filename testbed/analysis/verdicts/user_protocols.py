@@ -12,7 +12,7 @@ from testbed.analysis.queries import program_runs
 from testbed.analysis.stats import estimates
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.experiment.void_reasons import FAILED
 from testbed.records.fidelity.health import MAX_VOIDED_SHARE
 from testbed.records.tables import RunTables
@@ -27,17 +27,17 @@ VAGUE = 0.5
 """If the interval is wider, the times are not called equal."""
 
 
-def protocols(tables: Sequence[RunTables]) -> list[str]:
+def list_user_protocols(tables: Sequence[RunTables]) -> list[str]:
     """Returns the names of the user-written protocols in these runs. A program in Python is no
     protocol."""
     cells = [
         cell for each in tables for cell in each.manifest.get("experiment", {}).get("cells", ())
     ]
     files = {cell["protocol"] for cell in cells if str(cell.get("protocol_source")).endswith(".py")}
-    return sorted(files.difference(*map(program_runs.programs, tables)))
+    return sorted(files.difference(*map(program_runs.get_programs, tables)))
 
 
-def unchecked(tables: Sequence[RunTables], protocol: str) -> tuple[str, ...]:
+def list_payload_blocks(tables: Sequence[RunTables], protocol: str) -> tuple[str, ...]:
     """Returns a reason against any verdict if the protocol delivers without sending the source's
     payload; otherwise ()."""
     cells = (c for each in tables for c in each.manifest.get("experiment", {}).get("cells", ()))
@@ -46,7 +46,7 @@ def unchecked(tables: Sequence[RunTables], protocol: str) -> tuple[str, ...]:
     return (f"{protocol} never sends the source's bytes; set ENCODES = True if it encodes them",)
 
 
-def failures(tables: Sequence[RunTables], protocol: str) -> tuple[str, ...]:
+def list_failure_doubts(tables: Sequence[RunTables], protocol: str) -> tuple[str, ...]:
     """Returns a reason against support if the protocol's errors void one of these experiments;
     otherwise (). Other experiments may hide its error: in a saturated run, no node has to
     deliver."""
@@ -63,14 +63,14 @@ def failures(tables: Sequence[RunTables], protocol: str) -> tuple[str, ...]:
     return ()
 
 
-def like_push(arm: Arm) -> Arm:
+def fill_push_defaults(arm: Arm) -> Arm:
     """Returns the arm, with the value of the lecture's push for each option that its protocol
     lacks."""
     stated = {name: value for name, value in arm.conditions.items() if value is not None}
     return replace(arm, conditions={**arm.conditions, **USUAL, **stated})
 
 
-def compared(
+def describe_against_push(
     tables: Sequence[RunTables],
     name_arms: Callable[[Sequence[Arm]], Sequence[str]] | None = None,
     max_variants: float = math.inf,
@@ -78,13 +78,13 @@ def compared(
     """Yields a sentence on each variant of the user's protocols, in the order of the cells: whether
     it reaches every host, and how fast it is compared with push. `name_arms` gives the names of a
     protocol's variants. A protocol with more than `max_variants` gets no sentence."""
-    for protocol in protocols(tables):
-        arms = dissemination(tables, protocol)
+    for protocol in list_user_protocols(tables):
+        arms = select_dissemination_arms(tables, protocol)
         arms.sort(key=lambda arm: (arm.rows["directory"].min(), arm.rows["cell"].min()))
-        if len(arms) > max_variants or unchecked(tables, protocol):
+        if len(arms) > max_variants or list_payload_blocks(tables, protocol):
             continue
         names = name_arms(arms) if name_arms else [protocol] * len(arms)
-        for arm, name in zip(map(like_push, arms), names, strict=True):
+        for arm, name in zip(map(fill_push_defaults, arms), names, strict=True):
             usual = arm.meets(assume.FREE_TIMING, assume.NO_FAULTS, assume.CONNECTED)
             if usual and len(arm.healthy):
                 is_added = arm.conditions["evidence"] != arms[0].conditions["evidence"]
@@ -107,7 +107,7 @@ def _describe_arm_against_push(arm: Arm, name: str) -> str:
     reaches = f"your {name} reaches everybody"
     if why := assume.unmet(assume.LOSS_RATIO_ONLY, arm.cells):
         return f"{reaches}; the comparison with the lecture's push {why}"
-    comparison = rules.against_oracle(arm, "rounds_to_all", estimate_push_time)
+    comparison = rules.compute_oracle_ratios(arm, "rounds_to_all", estimate_push_time)
     if not comparison:
         return reaches
     ratio = rules.pooled_ratio([*comparison.values()])

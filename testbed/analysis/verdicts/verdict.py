@@ -360,7 +360,7 @@ def _suggest_run_length(finding: Finding, more: int, level: float) -> dict[str, 
     if margin and isinstance(finding.measured, estimates.Proportion):
         margin = estimates.Interval(max(0.0, margin.low), min(1.0, margin.high))
     factor = _more_runs_advice.choose_factor(finding.runs, more, interval, margin)
-    return _more_runs_advice.scale(finding.length, factor)
+    return _more_runs_advice.scale_settings(finding.length, factor)
 
 
 def _advise_on_more_runs(finding: Finding, more: int, needs: Mapping[str, int]) -> str:
@@ -368,7 +368,7 @@ def _advise_on_more_runs(finding: Finding, more: int, needs: Mapping[str, int]) 
     if finding.doubts or finding.remedy:
         return ""
     if finding.length:
-        return _more_runs_advice.describe(needs) or "it is at the edge of that margin"
+        return _more_runs_advice.describe_needed_runs(needs) or "it is at the edge of that margin"
     if finding.check:  # it pools the runs of all cells, so a count would name no setting
         return "more repeats or rounds narrow the interval"
     return f"some {more:,} more runs would decide" if more else "more repeats narrow the interval"

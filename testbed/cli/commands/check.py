@@ -38,12 +38,12 @@ def check(protocol: str, schedules: int | None, task: str | None, seed: int, as_
     from testbed.teaching.checker import report
     from testbed.teaching.grading import assignment as assignments
 
-    question = assignments.question(protocol, task)
+    question = assignments.find_requirements(protocol, task)
     schedules = schedules or report.default_schedules(question)
     with progress.progress_bar() as shown:
         result = report.check(protocol, schedules, seed, shown, question=question)
     if as_json:
-        print_json(report.document(result))
+        print_json(report.make_json_document(result))
     else:
         report.show(result)
     return 0 if result.ok else 3

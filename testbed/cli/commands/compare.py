@@ -60,13 +60,13 @@ def compare(
 
         html.write_comparison(comparison, output)
     if as_json:
-        print_json(document(comparison, output))
+        print_json(make_json_document(comparison, output))
     else:
         show(comparison, output)
     return 0
 
 
-def document(found: Comparison, output: Path | None) -> dict[str, Any]:
+def make_json_document(found: Comparison, output: Path | None) -> dict[str, Any]:
     """Returns the comparison as the document that --json prints."""
     return {
         "schema": 1,
@@ -91,12 +91,12 @@ def _finite_or_none(value: Any) -> Any:
 
 
 def show(found: Comparison, output: Path | None) -> None:
-    from testbed.analysis.summaries.differences import words
+    from testbed.analysis.summaries.differences import format_condition_value
     from testbed.reports import _effects_table, text_tables
     from testbed.reports.terminal import Terminal
 
     console = Terminal()
-    answer, columns, notes = _effects_table.for_comparison(found)
+    answer, columns, notes = _effects_table.prepare_comparison(found)
     _effects_table.show(console, answer)
     named = found.labels == found.names
     if not named:  # names of runs are too long for a column
@@ -106,9 +106,11 @@ def show(found: Comparison, output: Path | None) -> None:
         if is_in_table or (name == "clock" and "evidence" in found.told):  # a simulation has none
             continue
         if not (named and (name == "protocol" or found.names[0].startswith(f"{name} = "))):
-            console.say(f"{name}: {words(before)} against {words(after)}")
+            console.say(
+                f"{name}: {format_condition_value(before)} against {format_condition_value(after)}"
+            )
     if columns:
-        console.print(text_tables.table(columns, console.width))
+        console.print(text_tables.render_tables(columns, console.width))
     for line in notes:
         console.say(line)
     if output is not None:

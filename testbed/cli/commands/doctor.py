@@ -43,15 +43,15 @@ _PRIVATE_WORLD = "private world"
 @as_json
 def doctor(as_json: bool) -> int:
     """Says what this machine can do, and how to get what is missing."""
-    checks = examine()
+    checks = run_checks()
     if as_json:
-        print_json(document(checks))
+        print_json(make_json_document(checks))
     else:
         show(checks)
-    return 0 if works(checks) else 1
+    return 0 if has_needed_abilities(checks) else 1
 
 
-def examine() -> list[Check]:
+def run_checks() -> list[Check]:
     """Tests each ability of this machine, and returns a `Check` for each. It takes some two seconds
     and never raises an exception."""
     checks = [_check_linux(), _check_python()]
@@ -70,15 +70,15 @@ def _without_needless_remedies(checks: Sequence[Check]) -> list[Check]:
     return [replace(check, remedy="") if check.ok else check for check in checks]
 
 
-def works(checks: Sequence[Check]) -> bool:
+def has_needed_abilities(checks: Sequence[Check]) -> bool:
     """Returns whether the machine has every ability that `testbed validate --quick` needs."""
     return all(check.ok for check in checks if check.needed)
 
 
-def document(checks: Sequence[Check]) -> dict[str, Any]:
+def make_json_document(checks: Sequence[Check]) -> dict[str, Any]:
     former = [replace(each, name=FORMER[each.name]) for each in checks if each.name in FORMER]
     listed = [asdict(check) for check in (*checks, *former)]
-    return {"schema": 1, "ok": works(checks), "checks": listed}
+    return {"schema": 1, "ok": has_needed_abilities(checks), "checks": listed}
 
 
 def show(checks: Sequence[Check]) -> None:
@@ -100,10 +100,10 @@ def show(checks: Sequence[Check]) -> None:
             line = f"{check.name}: {check.found}; {check.remedy}"
             cost = f" (without it you lose {check.cost})" if check.cost else ""
             console.unbroken(line + cost)
-    console.unbroken(f"\n{summary(checks)}")
+    console.unbroken(f"\n{summarize_checks(checks)}")
 
 
-def summary(checks: Sequence[Check]) -> str:
+def summarize_checks(checks: Sequence[Check]) -> str:
     """Returns the closing message: which validations work on this machine."""
     refusal = next((c.found for c in checks if c.name == _PRIVATE_WORLD and not c.ok), "")
     if "only for root" in refusal:
@@ -113,7 +113,7 @@ def summary(checks: Sequence[Check]) -> str:
             f"Hosts need root here, and work with sudo. For the main job, type: {validate}\n"
             f"Begin other commands on hosts with: {under_sudo}"
         )
-    if not works(checks):
+    if not has_needed_abilities(checks):
         return "The main job, testbed validate, does not work here on hosts, only by simulation."
     missing = [check.name for check in checks if check.name in WHOLE and not check.ok]
     if missing:
@@ -147,7 +147,7 @@ def _check_python() -> Check:
 def _check_capacity() -> Check:
     from testbed.simulator.memory_limit import free_bytes
 
-    cores = machine.processors()
+    cores = machine.count_processors()
     memory_kb = free_bytes() // 1024
     hosts = min(memory_kb // HOST_KB, cores * HOSTS_PER_CORE)
     detail = f"{cores} cores, {memory_kb // 2**20} GiB free: about {hosts} hosts at 0.5 s a round"

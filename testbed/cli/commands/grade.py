@@ -64,7 +64,7 @@ def grade(
     """
     from testbed.teaching.grading import grade_class
 
-    chosen = grade_class.assignment_of(folder, name)
+    chosen = grade_class.choose_assignment(folder, name)
     if hosts and "notices" in chosen.points:
         raise UsageError(f"--hosts: {name or chosen.name} spreads no multicasts; leave --hosts out")
 
@@ -74,7 +74,7 @@ def grade(
         with progress.progress_bar() as bar:
             grades = grade_class.grade(folder, chosen, output, bar, on_hosts=hosts, due=due)
         if as_json:
-            print_json(grade_class.document(grades))
+            print_json(grade_class.make_json_document(grades))
         else:
             _show_grades(grades, sum(chosen.points.values()))
             click.echo(f"assignment: {chosen.name}")
@@ -109,9 +109,9 @@ def assignment(name: str | None, folder: Path, answer: bool) -> int:
         return 0
     chosen = assignments.load(name)
     files = {f"{name}.md": f"# {chosen.title}\n\n{chosen.text}"}
-    files[f"{name}.py"] = assignments.skeleton(chosen)
+    files[f"{name}.py"] = assignments.read_skeleton(chosen)
     if answer:
-        files = {f"{name}_answer.py": assignments.answer(chosen)}
+        files = {f"{name}_answer.py": assignments.make_model_answer(chosen)}
     if there := [file for file in files if (folder / file).exists()]:
         raise UsageError(f"{folder / there[0]}: exists; name another folder, or remove it")
     folder.mkdir(parents=True, exist_ok=True)

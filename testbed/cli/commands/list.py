@@ -40,7 +40,7 @@ def list_(kind: str, as_json: bool, results: Path = Path("results")) -> int:
 
     if kind not in KINDS:
         raise UsageError(f"unknown kind {kind}; {suggest_names(kind, _CHOICES)}")
-    entries = plugin_index.entries(kind)
+    entries = plugin_index.list_entries(kind)
     if as_json:
         print_json({"schema": 1, "kind": kind, "entries": entries})
     else:
@@ -71,9 +71,9 @@ def _show_options(options: Sequence[dict[str, Any]]) -> None:
 
 
 def _list_results(folder: Path, as_json: bool) -> None:
-    from testbed.records._listing import stored_results
+    from testbed.records._listing import list_stored_results
 
-    stored = stored_results(folder)
+    stored = list_stored_results(folder)
     if as_json:
         print_json({"schema": 1, "kind": "results", "entries": [*map(asdict, stored)]})
     elif not stored:

@@ -34,7 +34,7 @@ def _complete_machine_name(
 ) -> list[CompletionItem]:
     from testbed.runner.remote import machines
 
-    return [CompletionItem(name) for name in machines.known() if name.startswith(typed)]
+    return [CompletionItem(name) for name in machines.read_machines() if name.startswith(typed)]
 
 
 machine_argument = click.argument("machine", metavar="NAME", shell_complete=_complete_machine_name)
@@ -73,7 +73,7 @@ def add(machine: str, address: str | None, vagrant: bool) -> int:
 
     with connection.connect(named, confirm_host_key) as connected:
         ready = connected.ask("look")["code"]
-    machines.keep(named)
+    machines.save_machine(named)
     if not ready:
         say(f"{machine} is added; next: testbed remote setup {machine}", 0)
     return 0
@@ -95,7 +95,7 @@ def list_(as_json: bool) -> int:
     """Lists the machines that were added."""
     from testbed.runner.remote import machines
 
-    known = machines.known()
+    known = machines.read_machines()
     if as_json:
         entries = [{"name": name, "address": str(each)} for name, each in known.items()]
         print_json({"schema": 1, "machines": entries})
@@ -145,10 +145,10 @@ def run(
     from testbed import experiment, progress
     from testbed.runner._seeded_loading import choose_seed
     from testbed.runner.remote import dispatch, machines
-    from topologies._hooks import drawing_from
+    from topologies._hooks import use_seed
 
     target = machines.find(machine)
-    with drawing_from(seed := choose_seed(seed, continues=resume)):
+    with use_seed(seed := choose_seed(seed, continues=resume)):
         loaded = experiment.load(**asked)
     check_results(results)
     with progress.progress_bar() as bar:

@@ -91,7 +91,7 @@ def plot(
     from testbed.progress import progress_bar
     from testbed.runner import background, fast_imports
 
-    with fast_imports.imports("pandas"):
+    with fast_imports.pause_gc_for_import("pandas"):
         from testbed.records._named_result import find_result
         from testbed.reports import plots, redraw
 

@@ -67,6 +67,8 @@ def run(
         from testbed import progress
         from testbed.reports import live as live_display
 
-        return screen.present(task.work, live_display.shown() if live else progress.progress_bar())
+        return screen.present(
+            task.work, live_display.show_live_progress() if live else progress.progress_bar()
+        )
 
     return in_lab(emulate, results / task.name)

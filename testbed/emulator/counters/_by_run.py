@@ -133,7 +133,7 @@ def format_table(keys: int, devices: Sequence[str] = ()) -> str:
     ]
     # The numbers of most runs are below 256, which saves two thirds of the rules.
     bits.insert(8, f"@th,{8 * (_UDP_HEADER_BYTES + _RUN_BYTES[-1])},16 == 0 return\n")
-    marks = multicast_reach.marks(devices)
+    marks = multicast_reach.assign_marks(devices)
     inputs = {0: "iifname"} | {mark: f'"{_copies.name_input(mark)}"' for mark in marks.values()}
     chains = "".join(
         f"""chain from_{mark} {{

@@ -17,11 +17,11 @@ class SwitchCounter:
     def __init__(self, name: str, netns: int, sides: Mapping[str, str], all_ipv4: bool) -> None:
         """`sides` says where each port leads. Only agents' datagrams count, unless `all_ipv4`."""
         self._name, self._sides = name, sides
-        family = bridge_hooks.family()
+        family = bridge_hooks.detect_family()
         self._table = f"{family} testbed_{os.fsencode(name).hex()}"  # switches share a namespace
         rule = f"{'meta protocol ip' if all_ipv4 else f'udp dport {PORT}'} oifname @ports"
         ports = ", ".join(f'"{port}"' for port in sides)
-        chains = bridge_hooks.chains(
+        chains = bridge_hooks.format_chains(
             family, "out", "postrouting", routers.FORWARD_PRIORITY, [*sides], rule
         )
         self._nft = Nft(netns)

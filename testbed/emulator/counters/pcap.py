@@ -38,7 +38,7 @@ SOL_PACKET, PACKET_STATISTICS = 263, 6
 
 
 @contextmanager
-def captured(router: Any, file: Path) -> Iterator[list[str]]:
+def capture_packets(router: Any, file: Path) -> Iterator[list[str]]:
     """Writes each packet that arrives at a router into a file. Yields a list, which contains the
     complaints after the end of the context."""
     complaints: list[str] = []
@@ -56,7 +56,7 @@ def captured(router: Any, file: Path) -> Iterator[list[str]]:
             complaints.append(f"{file.name}: {what}")
 
 
-def write(path: str) -> int:
+def write_capture(path: str) -> int:
     """Writes arriving packets to a pcap file until SIGTERM. Returns the number of packets that the
     kernel had no room for."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the runner, which ends us
@@ -96,4 +96,4 @@ def write(path: str) -> int:
 
 
 if __name__ == "__main__":
-    print(write(sys.argv[1]))
+    print(write_capture(sys.argv[1]))

@@ -92,7 +92,7 @@ class Counters:
             for router in graph.routers
         }
         self._nft: dict[str, Nft] = {}
-        self._family = bridge_hooks.family()
+        self._family = bridge_hooks.detect_family()
         try:
             for router, names in self._names.items():
                 nft = self._nft[router] = Nft(net.get(router).netns)
@@ -173,7 +173,7 @@ def table_text(keys: int, port: int, devices: Sequence[str] = ()) -> str:
     nftables 1.0.2 takes no raw byte of the payload as a part of a key. So the packet's mark holds
     the type while the packet is counted, and is restored afterwards.
     """
-    marks = multicast_reach.marks(devices)
+    marks = multicast_reach.assign_marks(devices)
     inputs = "".join(
         f"""chain copied_{mark} {{
 jump typed
@@ -233,7 +233,7 @@ def ports_text(devices: Sequence[str], family: str = "bridge") -> str:
         start
         + f"""set offered_udp {{ type ifname; counter; elements = {{ {elements} }}; }}
 set offered_other {{ type ifname; counter; elements = {{ {elements} }}; }}
-{bridge_hooks.chains(family, "out", "postrouting", _PORTS_PRIORITY, devices, rules)}}}
+{bridge_hooks.format_chains(family, "out", "postrouting", _PORTS_PRIORITY, devices, rules)}}}
 """
     )
 

@@ -23,7 +23,7 @@ from testbed.emulator.hosts._quiescence import QuiescenceWait
 from testbed.emulator.network import Network, _neighbours
 from testbed.emulator.network.multicast import Multicast
 from testbed.emulator.shaping import Shaper
-from testbed.experiment.void_reasons import first_with_count
+from testbed.experiment.void_reasons import summarize_errors
 from testbed.records.collector import agent_counts
 from testbed.records.fidelity import achieved_loss, conservation
 from testbed.records.fidelity.packet_counts import KernelCounts
@@ -157,14 +157,14 @@ class Accounting:
             datagrams_sent = sum(agent.sent for agent in counts_by_agent.values())
             imbalances = conservation.imbalances(self._graph, final_counts, counts_by_agent)
         self._unplanned_loss.mark_losses(final_counts, self._death_counts)
-        differences = first_with_count(
+        differences = summarize_errors(
             imbalance for imbalance in imbalances if imbalance.packets > 0
         )
-        differences += first_with_count(
+        differences += summarize_errors(
             imbalance for imbalance in imbalances if imbalance.packets < 0
         )
         # A known cause is reported in place of the differences that it produces.
-        causes = first_with_count(self._shaping.complaints()) + first_with_count(
+        causes = summarize_errors(self._shaping.complaints()) + summarize_errors(
             self._counters.complaints()
         )
         causes += [self._drain_error] if self._drain_error else []
@@ -178,7 +178,9 @@ class Accounting:
             causes = [
                 f"{mismatch}, probably because {reason}" for reason in likely_causes
             ] or differences
-        loss_ratio_errors = achieved_loss.complaints(self._shaping.by_ratio(independent=True))
+        loss_ratio_errors = achieved_loss.describe_wrong_ratios(
+            self._shaping.by_ratio(independent=True)
+        )
         return causes + self._unplanned_loss.complaints + loss_ratio_errors, datagrams_sent
 
     def _explain_uncounted_losses(self) -> list[str]:
@@ -219,7 +221,7 @@ class Accounting:
         while quiescence.should_wait(
             time.monotonic(),
             self._shaping.held(),
-            counts := _kernel_counts.datagrams(self._net, self._graph),
+            counts := _kernel_counts.count_datagrams(self._net, self._graph),
         ):
             self._wait_until(time.monotonic() + DRAIN_STEP_S)
         if self._fleet.is_silent_between_runs and not (self._active_runs or quiescence.error):

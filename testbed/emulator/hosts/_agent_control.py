@@ -340,7 +340,7 @@ class AgentControl:
         message = f"the agent of {self._host_names[crashed_nodes[0]]}{and_others} {description}"
         if self._program is not None and death.has_process_ended:  # the driver itself died: a bug
             message += f"; {last_log_line(self._trace)}"
-        cause = void_reasons.FAILED if death.description else void_reasons.of(description)
+        cause = void_reasons.FAILED if death.description else void_reasons.get_cause(description)
         self._death_reasons.append(VoidReason(death.description or message, cause))
         if death.has_process_ended:
             self._unplanned_loss.excused += self._hang_detector.note_death(
@@ -356,7 +356,7 @@ class AgentControl:
     def _count_overflows(self, process: int) -> int:
         """Counts the datagrams that were dropped at the full sockets of one process's agents."""
         nodes = self._fleet.nodes_of(process)
-        return sum(_kernel_counts.overflows(self._namespaces[node]) for node in nodes)
+        return sum(_kernel_counts.count_overflows(self._namespaces[node]) for node in nodes)
 
     def _restore_state(self, node: int) -> None:
         """Sends a restarted agent the state that it has lost: its clock offset, whether it must

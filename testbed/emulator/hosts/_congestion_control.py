@@ -51,7 +51,7 @@ def set_on_routes(net: Network, graph: Graph, name: str) -> None:
         for host in (net[each.name] for each in graph.hosts_of(subnet.name)):
             intf = host.defaultIntf()
             with channel_of(host) as channel:
-                index = rtnetlink.link(channel, intf.name).index
+                index = rtnetlink.get_link(channel, intf.name).index
                 routes = [
                     rtnetlink.route(prefix, via, index, intf.name, congestion_control=name)
                     for prefix, via in gateways.items()

@@ -55,7 +55,7 @@ class FaultRules:
 
     def __init__(self, net: Nodes, graph: Graph) -> None:
         self._graph = graph
-        self._family = bridge_hooks.family()
+        self._family = bridge_hooks.detect_family()
         self._routers = [router.name for router in graph.routers]
         self._nft = {name: Nft(net.get(name).netns) for name in self._routers}
         self._switches = {name: SetSwitch(net.get(name).netns, name) for name in self._routers}
@@ -148,7 +148,7 @@ class FaultRules:
                 text += self._format_range_set(router)
                 hooks = {"postrouting": f"{OUT_OF_RANGE} goto cut\ngoto out"}
             for hook, rule in hooks.items():
-                text += bridge_hooks.chains(family, hook, hook, _PRIORITY, devices, rule)
+                text += bridge_hooks.format_chains(family, hook, hook, _PRIORITY, devices, rule)
             text += "}\n"
         return text
 

@@ -126,7 +126,7 @@ def socket_capacity(asked_bytes: int = 0) -> int:
         return udp.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF) // SMALLEST_BYTES + 1
 
 
-def datagrams(net: Nodes, graph: Graph) -> tuple[int, int]:
+def count_datagrams(net: Nodes, graph: Graph) -> tuple[int, int]:
     """Returns the UDP datagrams of all hosts so far: how many were sent, and how many were read,
     refused, or sent to a closed port.
 
@@ -136,7 +136,7 @@ def datagrams(net: Nodes, graph: Graph) -> tuple[int, int]:
     with namespaces.restore_netns():
         for host in graph.hosts:
             namespaces.setns(net.get(host.name).netns, namespaces.CLONE_NEWNET)
-            udp = snmp.udp()
+            udp = snmp.read_udp()
             sent += udp["OutDatagrams"]
             ended += udp["InDatagrams"] + udp["NoPorts"] + udp["InErrors"]
     return sent, ended
@@ -153,10 +153,10 @@ def has_broadcasts(net: Nodes, graph: Graph) -> bool:
     return False
 
 
-def overflows(netns: int) -> int:
+def count_overflows(netns: int) -> int:
     """Returns how many datagrams a namespace has dropped because their socket was full."""
     with namespaces.in_netns(netns):
-        return snmp.udp()["RcvbufErrors"]
+        return snmp.read_udp()["RcvbufErrors"]
 
 
 def host_counts(

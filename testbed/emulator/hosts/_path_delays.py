@@ -64,7 +64,7 @@ class PathDelays:
 
 def save(graph: Graph, folder: Path) -> None:
     """Writes a graph to the folder for the agents' process, if any link has a delay."""
-    if _effects.any_has(graph.impairments(), "delays"):
+    if _effects.any_has_effect(graph.impairments(), "delays"):
         if not graph.follows_tree:
             graph.next_hops()  # the graph keeps them; the process cannot import networkx
         (folder / _FILE).write_bytes(pickle.dumps(graph))

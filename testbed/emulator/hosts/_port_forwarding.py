@@ -183,7 +183,7 @@ def _limit_loopback_mtu(netns: int, host: str) -> Iterator[None]:
             channel.ask([rtnetlink.set_mtu(rtnetlink.LOOPBACK, mtu, "lo")])
 
     with in_netns(netns), NetlinkSocket(host) as channel:
-        mtus = {link.index: link.mtu for link in rtnetlink.links(channel)}
+        mtus = {link.index: link.mtu for link in rtnetlink.list_links(channel)}
     set_mtu(min(mtus.values()))
     try:
         yield

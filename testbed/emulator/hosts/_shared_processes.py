@@ -43,7 +43,7 @@ class DriverProcess:
                 # Many kernels divide the processors among sessions before they divide them among
                 # processes. In the session of the runner, all processes would get the time of one.
                 start_new_session=True,
-                **_opened_files.for_child(),
+                **_opened_files.make_popen_arguments(),
             )
         self.channel.setblocking(False)
 
@@ -227,7 +227,7 @@ class SharedProcesses:
 
 def processors() -> int:
     """Returns the number of processors that this process may use."""
-    return machine.processors()
+    return machine.count_processors()
 
 
 def sleep_briefly() -> None:

@@ -22,8 +22,15 @@ from testbed.emulator.hosts import _kernel_counts
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.network.multicast import Port
 from testbed.experiment.faults import Fault
-from testbed.experiment.faults.timeline import ENDS, Playback, State, Step, Timeline, link_of
-from testbed.experiment.faults.weather import Weather, places
+from testbed.experiment.faults.timeline import (
+    ENDS,
+    Playback,
+    State,
+    Step,
+    Timeline,
+    find_link_by_key,
+)
+from testbed.experiment.faults.weather import Weather, key_by_router_port
 from testbed.records.fidelity import health
 from testbed.records.fidelity.expected_lateness import Window
 from topologies.graph import Graph
@@ -210,7 +217,9 @@ class FaultInjector:
             self._done.append((began_ns, row))
             if self.start_ns and not self.late:  # steps before the start are never late
                 what = f"step {step.do} of fault {step.fault}"
-                self.late = health.late(what, self.seconds() - step.at_s, self._scale_s, at="")
+                self.late = health.describe_if_late(
+                    what, self.seconds() - step.at_s, self._scale_s, at=""
+                )
 
     def _step_clocks(self, nodes: Sequence[int], seconds: float) -> None:
         stepped = {node: self._ahead_s.get(node, 0.0) + seconds for node in nodes}
@@ -254,7 +263,7 @@ class FaultInjector:
                 self._session.reckoning.excused += self._count_overflows(node) - before
 
     def _count_overflows(self, node: int) -> int:
-        return _kernel_counts.overflows(self._session.net.hosts[node].netns)
+        return _kernel_counts.count_overflows(self._session.net.hosts[node].netns)
 
     def _excuse_lateness(self, nodes: Sequence[int]) -> int:
         """Records the time windows in which resumed or restarted nodes may be late. Returns the end
@@ -283,7 +292,7 @@ class FaultInjector:
 
     def _switch_router_link(self, name: str, *, up: bool) -> None:
         """Sets both ends of a link between routers up or down."""
-        link = link_of(self._graph, name)
+        link = find_link_by_key(self._graph, name)
         a, b = link.upper, link.lower
         self._session.reckoning.unplugged |= {a, b}
         links = {(f"{a}>{b}", f"{b}>{a}"): self._session.net.get(b).intf(link.device(b)).link}
@@ -309,4 +318,6 @@ class FaultInjector:
             multicast.resume(ports)
 
     def _count_link_down_losses(self, ways: Sequence[str]) -> AbstractContextManager[None]:
-        return self._session.shaping.going_down(places(self._graph, dict.fromkeys(ways)))
+        return self._session.shaping.going_down(
+            key_by_router_port(self._graph, dict.fromkeys(ways))
+        )

@@ -53,7 +53,7 @@ def router_counters() -> None:
 
 def bridge_counters() -> None:
     """Tries to create and read the nftables counters at bridge ports."""
-    family = bridge_hooks.family()
+    family = bridge_hooks.detect_family()
     _try_rules(routers.ports_text(["lo"], family), f"table {family} {routers.TABLE}")
 
 
@@ -98,7 +98,7 @@ def run() -> None:
         raise TestbedError(complaints[0])
 
 
-def program(line: str) -> None:
+def run_command(line: str) -> None:
     """Runs a command. Raises an exception if it fails."""
     command = line.split()
     try:

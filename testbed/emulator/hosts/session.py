@@ -44,10 +44,10 @@ from testbed.emulator.network import Network, _neighbours
 from testbed.emulator.network.detours import Detours
 from testbed.emulator.network.multicast import Multicast
 from testbed.emulator.shaping import _hashed_loss
-from testbed.experiment.faults.weather import places
+from testbed.experiment.faults.weather import key_by_router_port
 from testbed.experiment.orders import Order, SessionReport
 from testbed.experiment.programs import catalog
-from testbed.records.fidelity.packet_counts import Count, leaving_core
+from testbed.records.fidelity.packet_counts import Count, select_leaving_core
 from testbed.records.fidelity.unplanned_loss import UnplannedLoss
 from topologies.graph import Graph, Impairment
 
@@ -128,7 +128,7 @@ class Session:
             Programs, seed=seed, options=options or {}, payload_bytes=payload_bytes, pipe=pipe
         )
         self._findings = findings
-        self._later_impairments = places(graph, later or {})
+        self._later_impairments = key_by_router_port(graph, later or {})
         self._uses_ip_multicast = any(catalog.load(name).protocol.GROUPS for name in protocols)
         self.program = catalog.find(protocols[0]) if len(protocols) == 1 else None
         """The program that runs on the hosts instead of agents, if there is one."""
@@ -212,7 +212,7 @@ class Session:
         if self._clock != "skip":  # this raises its errors before there is a network
             shaping.choose(self.graph, later=self._later_impairments)
         net = self.net = stack.enter_context(Network(self.graph, ipv6=False, shaped=False))
-        _neighbours.fill(net)
+        _neighbours.add_static_entries(net)
         if self.program is not None and self._congestion_control:
             uses_loopback = self.program.base_port is not None
             _congestion_control.set_algorithm(
@@ -411,7 +411,7 @@ class Session:
             with suppress(OSError):  # it has just died
                 fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
                 ticks += int(fields[11]) + int(fields[12])  # utime and stime, see proc_pid_stat(5)
-        return ticks / os.sysconf("SC_CLK_TCK") / machine.processors()
+        return ticks / os.sysconf("SC_CLK_TCK") / machine.count_processors()
 
     def wait_until_idle(self) -> None:
         """Waits until no datagram is under way. If the wait times out, `finish` reports an error.
@@ -423,7 +423,7 @@ class Session:
         """Changes the loss, delay or rate of some ports. A key of `changes` is "h1" for the packets
         to a host, "h1>" for those from it, or "r1>r0" for those from one router to another. Raises
         `ShapingError`."""
-        for (router, direction), impairment in places(self.graph, changes).items():
+        for (router, direction), impairment in key_by_router_port(self.graph, changes).items():
             self.shaping.change(router, direction, impairment)
 
     def sample_core(self) -> tuple[int, list[Count]]:
@@ -432,7 +432,7 @@ class Session:
         before_ns = self.now_ns()
         names = *sorted(self.graph.cores), *sorted(self.graph.detour_routers)
         all_counts = (count for name in names for count in self.counters.read(name))
-        counts = leaving_core(self.graph, all_counts)
+        counts = select_leaving_core(self.graph, all_counts)
         return (before_ns + self.now_ns()) // 2, counts
 
     @contextmanager

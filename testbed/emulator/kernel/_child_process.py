@@ -113,7 +113,7 @@ def _defer_signals() -> Iterator[None]:
                 signal.raise_signal(each)
 
 
-def silently(task: Callable[[], T]) -> Callable[[], T]:
+def suppress_failures(task: Callable[[], T]) -> Callable[[], T]:
     """Wraps a task so that an error or a warning makes it raise `NoAnswer`. The parent then does
     the task itself, and meets the problem as if there were only one process."""
 

@@ -11,7 +11,12 @@ import time
 from collections.abc import Iterator
 
 from testbed.emulator.kernel.namespaces import in_netns
-from testbed.emulator.kernel.netlink import NetlinkSocket, attribute, attributes, text
+from testbed.emulator.kernel.netlink import (
+    NetlinkSocket,
+    attribute,
+    pack_string_attribute,
+    parse_attributes,
+)
 from testbed.emulator.kernel.nftset import _NETLINK_NETFILTER, _SUBSYSTEM, FAMILIES
 
 _GET_ELEMENTS, _GET_OBJECT = (_SUBSYSTEM << 8) | 13, (_SUBSYSTEM << 8) | 19
@@ -29,7 +34,7 @@ class CounterReader:
     """Reads one table of the family `ip`; `where` names its namespace in a `NetlinkError`."""
 
     def __init__(self, netns: int, where: str, table: str) -> None:
-        self._table = _FAMILY + text(_TABLE, table)
+        self._table = _FAMILY + pack_string_attribute(_TABLE, table)
         with in_netns(netns):
             self._socket = NetlinkSocket(where, _NETLINK_NETFILTER)
 
@@ -38,10 +43,12 @@ class CounterReader:
 
     def read_packets(self, counter: str) -> int:
         """Returns the packets of a named counter."""
-        which = text(_NAME, counter) + attribute(_OBJECT_TYPE, _COUNTER.to_bytes(4))
+        which = pack_string_attribute(_NAME, counter) + attribute(
+            _OBJECT_TYPE, _COUNTER.to_bytes(4)
+        )
         what = f"read the counter {counter}"
         (answer,) = self._socket.fetch(_GET_OBJECT, self._table + which, what, dump=False)
-        return _parse_packets_and_bytes(attributes(answer[len(_FAMILY) :])[_OBJECT_DATA])[0]
+        return _parse_packets_and_bytes(parse_attributes(answer[len(_FAMILY) :])[_OBJECT_DATA])[0]
 
     def read_set(self, name: str) -> tuple[int, dict[bytes, tuple[int, int]]]:
         """Returns the monotonic time of the reading in ns, and the packets and bytes of each key of
@@ -50,7 +57,7 @@ class CounterReader:
         The kernel continues a long listing by position. If the set grows meanwhile, some keys come
         twice, and others may be skipped. Then the set is listed again.
         """
-        request, counts = self._table + text(_NAME, name), {}
+        request, counts = self._table + pack_string_attribute(_NAME, name), {}
         for _ in range(_LISTINGS):
             before_ns = time.monotonic_ns()
             answers = self._socket.fetch(_GET_ELEMENTS, request, f"read the set {name}")
@@ -63,15 +70,15 @@ class CounterReader:
 
 
 def _parse_elements(answer: bytes) -> Iterator[tuple[bytes, tuple[int, int]]]:
-    data, offset = attributes(answer[len(_FAMILY) :]).get(_ELEMENTS, b""), 0
+    data, offset = parse_attributes(answer[len(_FAMILY) :]).get(_ELEMENTS, b""), 0
     while offset < len(data):
         (length,) = struct.unpack_from("=H", data, offset)
-        element = attributes(data[offset + 4 : offset + length])
-        counter = attributes(element[_EXPRESSION])[_EXPRESSION_DATA]
-        yield attributes(element[_KEY])[_VALUE], _parse_packets_and_bytes(counter)
+        element = parse_attributes(data[offset + 4 : offset + length])
+        counter = parse_attributes(element[_EXPRESSION])[_EXPRESSION_DATA]
+        yield parse_attributes(element[_KEY])[_VALUE], _parse_packets_and_bytes(counter)
         offset += length
 
 
 def _parse_packets_and_bytes(counter: bytes) -> tuple[int, int]:
-    fields = attributes(counter)
+    fields = parse_attributes(counter)
     return int.from_bytes(fields[_PACKETS]), int.from_bytes(fields[_BYTES])

@@ -8,7 +8,7 @@ from __future__ import annotations
 import struct
 
 from testbed.emulator.kernel import rtnetlink
-from testbed.emulator.kernel.netlink import NetlinkSocket, attributes
+from testbed.emulator.kernel.netlink import NetlinkSocket, parse_attributes
 
 _GETQDISC = 38
 _TCMSG = struct.Struct("=BxxxiIII")
@@ -24,10 +24,10 @@ def read(channel: NetlinkSocket) -> dict[str, tuple[int, int]]:
     by_index: dict[int, tuple[int, int]] = {}
     for answer in channel.fetch(_GETQDISC, _TCMSG.pack(0, 0, 0, 0, 0), "list the queues"):
         _, index, *_ = _TCMSG.unpack_from(answer)
-        fields = attributes(answer[_TCMSG.size :])
+        fields = parse_attributes(answer[_TCMSG.size :])
         if fields[_KIND].rstrip(b"\0") not in _NO_QUEUES:
-            held, dropped = _QUEUE.unpack_from(attributes(fields[_STATS2])[_STATS_QUEUE])
+            held, dropped = _QUEUE.unpack_from(parse_attributes(fields[_STATS2])[_STATS_QUEUE])
             before = by_index.get(index, (0, 0))
             by_index[index] = before[0] + dropped, before[1] + held
-    links = rtnetlink.links(channel) if by_index else ()
+    links = rtnetlink.list_links(channel) if by_index else ()
     return {link.name: by_index[link.index] for link in links if link.index in by_index}

@@ -17,9 +17,9 @@ from testbed.emulator.kernel.netlink import (
     NetlinkSocket,
     Request,
     attribute,
-    attributes,
-    number,
-    text,
+    pack_string_attribute,
+    pack_u32_attribute,
+    parse_attributes,
 )
 
 _GETROUTE, _NEWRULE, _DELRULE, _GETRULE = 26, 32, 33, 34
@@ -56,11 +56,13 @@ def delete(rules: Iterable[Rule]) -> list[Request]:
 
 def _make_rule_requests(rule: Rule, kind: int) -> list[Request]:
     source, destination, incoming, table = rule
-    selector = attribute(_SOURCE, source.network_address.packed) + text(_INCOMING, incoming)
+    selector = attribute(_SOURCE, source.network_address.packed) + pack_string_attribute(
+        _INCOMING, incoming
+    )
     selector += attribute(_DESTINATION, destination.network_address.packed)
     actions = {
-        _TO_TABLE: number(_PRIORITY, 1) + number(_TABLE, table),
-        _UNREACHABLE: number(_PRIORITY, 2),
+        _TO_TABLE: pack_u32_attribute(_PRIORITY, 1) + pack_u32_attribute(_TABLE, table),
+        _UNREACHABLE: pack_u32_attribute(_PRIORITY, 2),
     }
     flags, verb = (CREATE, "add") if kind == _NEWRULE else (0, "delete")
     what = f"{verb} the routing rule from {source} to {destination}"
@@ -94,13 +96,13 @@ def look_up_next_hop(
         _DESTINATION_PORT, port.to_bytes(2)
     )
     if source:
-        body += attribute(_SOURCE, source) + number(_INCOMING, incoming)
+        body += attribute(_SOURCE, source) + pack_u32_attribute(_INCOMING, incoming)
     try:
         answer = channel.fetch(_GETROUTE, body, "look up a route", dump=False)[0]
     except NetlinkError:  # no route, a blackhole, no forwarding, or the reverse path filter
         return None
     *_, kind, flags = _HEADER.unpack_from(answer)
-    route = attributes(answer[_HEADER.size :])
+    route = parse_attributes(answer[_HEADER.size :])
     if kind != _UNICAST:
         return None
     return NextHop(
@@ -129,4 +131,4 @@ def _find_used_attributes(channel: NetlinkSocket, kind: int) -> set[int]:
         answers = channel.fetch(kind, _HEADER.pack(socket.AF_INET, 0, 0, 0, 0), "list the routes")
     except NetlinkError:  # a kernel without policy routing has no rules
         return set()
-    return {each for answer in answers for each in attributes(answer[_HEADER.size :])}
+    return {each for answer in answers for each in parse_attributes(answer[_HEADER.size :])}

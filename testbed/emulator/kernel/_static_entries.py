@@ -10,7 +10,7 @@ import struct
 import sys
 from ipaddress import IPv4Address, ip_address
 
-from testbed.emulator.kernel.netlink import NetlinkSocket, attributes, number
+from testbed.emulator.kernel.netlink import NetlinkSocket, pack_u32_attribute, parse_attributes
 from testbed.emulator.kernel.rtnetlink import MAIN_TABLE
 
 _GETROUTE, _GETNEIGH = 26, 30
@@ -32,7 +32,7 @@ def list_routes(channel: NetlinkSocket, index: int) -> list[str]:
     found = []
     for answer in channel.fetch(_GETROUTE, bytes(_ROUTE.size), "list the routes"):
         _, length, protocol = _ROUTE.unpack_from(answer)
-        fields = attributes(answer[_ROUTE.size :])
+        fields = parse_attributes(answer[_ROUTE.size :])
         outgoing, metric, table = (
             int.from_bytes(fields.get(key, b""), sys.byteorder)
             for key in (_OUTGOING, _METRIC, _TABLE)
@@ -47,9 +47,9 @@ def list_routes(channel: NetlinkSocket, index: int) -> list[str]:
 
 def list_neighbours(channel: NetlinkSocket, index: int) -> dict[IPv4Address, str]:
     """Returns the hardware address of each permanent neighbour."""
-    question = _NEIGHBOUR.pack(socket.AF_INET, 0) + number(_INTERFACE, index)
+    question = _NEIGHBOUR.pack(socket.AF_INET, 0) + pack_u32_attribute(_INTERFACE, index)
     entries = (
-        attributes(answer[_NEIGHBOUR.size :])
+        parse_attributes(answer[_NEIGHBOUR.size :])
         for answer in channel.fetch(_GETNEIGH, question, "list the neighbours")
         if _NEIGHBOUR.unpack_from(answer)[1] & _PERMANENT
     )

@@ -9,7 +9,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Iterable, Sequence
 
-from testbed.emulator.kernel.netlink import attributes
+from testbed.emulator.kernel.netlink import parse_attributes
 
 Flow = tuple[bytes, bytes]
 """The packed source and destination of packets."""
@@ -27,7 +27,7 @@ def find_common_class(filters: Sequence[bytes], flows: Iterable[Flow]) -> int | 
     """Returns the handle of the class that gets all these flows, or `UNMATCHED`. None if their
     classes differ, or depend on more than addresses. `filters` are options in the kernel's
     order."""
-    selectors = [options for options in map(attributes, filters) if _SELECTOR in options]
+    selectors = [options for options in map(parse_attributes, filters) if _SELECTOR in options]
     classes = set()
     for flow in flows:
         classes.add(_classify(selectors, flow))

@@ -30,7 +30,7 @@ _DEVICES_A_CHAIN = 255  # the kernel refuses NFT_NETDEVICE_MAX, which is 256
 
 
 @functools.cache
-def family() -> str:
+def detect_family() -> str:
     """Returns the first nftables family whose hooks at bridge ports the kernel accepts. Call it in
     a lab. Raises NftError if there is none, and UsageError if the environment names an unknown
     one."""
@@ -40,7 +40,9 @@ def family() -> str:
     refusals = {}
     with open(namespaces.new_netns(), "rb") as netns, closing(Nft(netns.fileno())) as nft:
         for name in [forced] if forced else FAMILIES:
-            hooked = "".join(chains(name, hook, hook, 0, ["lo"], "") for hook in _NETDEV_HOOKS)
+            hooked = "".join(
+                format_chains(name, hook, hook, 0, ["lo"], "") for hook in _NETDEV_HOOKS
+            )
             try:
                 nft.change(f"table {name} probe {{\n{hooked}}}\n")
             except NftError as error:
@@ -51,7 +53,7 @@ def family() -> str:
     raise NftError(f"no hooks at bridge ports in the family {' or '.join(refusals)}: {last}")
 
 
-def chains(
+def format_chains(
     family: str, name: str, hook: str, priority: int, devices: Sequence[str], rules: str
 ) -> str:
     """Returns the nft text of the base chains that pass packets through `rules`.

@@ -88,17 +88,17 @@ def attribute(kind: int, payload: bytes) -> bytes:
     return _ATTRIBUTE.pack(4 + len(payload), kind) + payload + b"\0" * (-len(payload) % 4)
 
 
-def number(kind: int, value: int) -> bytes:
+def pack_u32_attribute(kind: int, value: int) -> bytes:
     """Packs a netlink attribute that holds a number of 32 bits."""
     return struct.pack("=HHI", 8, kind, value)
 
 
-def text(kind: int, value: str) -> bytes:
+def pack_string_attribute(kind: int, value: str) -> bytes:
     """Packs a netlink attribute that holds a zero-terminated string."""
     return attribute(kind, value.encode() + b"\0")
 
 
-def attributes(data: bytes) -> dict[int, bytes]:
+def parse_attributes(data: bytes) -> dict[int, bytes]:
     """Returns the payload of each netlink attribute in `data`, by its kind."""
     return dict(split_attributes(data))
 
@@ -240,5 +240,5 @@ def _parse_error(flags: int, body: bytes, *, echo: bool = True) -> tuple[int, st
     echoed = 0
     if echo:
         echoed = 16 if flags & _CAPPED else struct.unpack_from("=I", body, 4)[0]
-    words = attributes(body[4 + ((echoed + 3) & ~3) :]).get(_EXTENDED_MESSAGE, b"")
+    words = parse_attributes(body[4 + ((echoed + 3) & ~3) :]).get(_EXTENDED_MESSAGE, b"")
     return code, words.rstrip(b"\0").decode(errors="replace")

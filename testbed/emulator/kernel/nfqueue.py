@@ -17,7 +17,12 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import NamedTuple, TypeAlias
 
-from testbed.emulator.kernel.netlink import attribute, attributes, split_attributes, text
+from testbed.emulator.kernel.netlink import (
+    attribute,
+    pack_string_attribute,
+    parse_attributes,
+    split_attributes,
+)
 from testbed.errors import TestbedError
 
 NETFILTER = 12  # NETLINK_NETFILTER
@@ -138,7 +143,7 @@ def _pack_nested(kind: int, *parts: bytes) -> bytes:
 
 def _pack_u32(kind: int, value: int) -> bytes:
     """Packs an attribute with a number of 32 bits. Netfilter's numbers are big-endian, unlike those
-    of `netlink.number`."""
+    of `netlink.pack_u32_attribute`."""
     return attribute(kind, struct.pack(">I", value))
 
 
@@ -166,7 +171,7 @@ def _read_errno(data: bytes, offset: int = 0) -> int:
 
 def _pack_expression(name: str, *parts: bytes) -> bytes:
     data = _pack_nested(_NFTA_EXPR_DATA, *parts)
-    return _pack_nested(_NFTA_LIST_ELEM, text(_NFTA_EXPR_NAME, name), data)
+    return _pack_nested(_NFTA_LIST_ELEM, pack_string_attribute(_NFTA_EXPR_NAME, name), data)
 
 
 def _load_meta(key: int) -> bytes:
@@ -208,7 +213,7 @@ def _pack_queue_action(number: int, queues: int, native: bool) -> bytes:
     revision, info = 3, struct.pack("=HHHxx", number, queues, 0)  # xt_NFQ_info_v3: no bypass
     return _pack_expression(
         "target",
-        text(_NFTA_TARGET_NAME, "NFQUEUE"),
+        pack_string_attribute(_NFTA_TARGET_NAME, "NFQUEUE"),
         _pack_u32(_NFTA_TARGET_REV, revision),
         attribute(_NFTA_TARGET_INFO, info),
     )
@@ -217,11 +222,11 @@ def _pack_queue_action(number: int, queues: int, native: bool) -> bytes:
 def _pack_chain(hook: int) -> bytes:
     position = _pack_u32(_NFTA_HOOK_HOOKNUM, hook), _pack_u32(_NFTA_HOOK_PRIORITY, PRIORITY)
     return (
-        text(_NFTA_CHAIN_TABLE, TABLE)
-        + text(_NFTA_CHAIN_NAME, _CHAINS[hook])
+        pack_string_attribute(_NFTA_CHAIN_TABLE, TABLE)
+        + pack_string_attribute(_NFTA_CHAIN_NAME, _CHAINS[hook])
         + _pack_nested(_NFTA_CHAIN_HOOK, *position)
         + _pack_u32(_NFTA_CHAIN_POLICY, _NF_ACCEPT)
-        + text(_NFTA_CHAIN_TYPE, "filter")
+        + pack_string_attribute(_NFTA_CHAIN_TYPE, "filter")
     )
 
 
@@ -240,23 +245,27 @@ def _pack_rule(rule: Queued, action: bytes) -> bytes:
         _NFT_CMP_EQ, rule.device.encode().ljust(_IFNAMSIZ, b"\0")
     )
     return (
-        text(_NFTA_RULE_TABLE, TABLE)
-        + text(_NFTA_RULE_CHAIN, _CHAINS[rule.hook])
+        pack_string_attribute(_NFTA_RULE_TABLE, TABLE)
+        + pack_string_attribute(_NFTA_RULE_CHAIN, _CHAINS[rule.hook])
         + _pack_nested(_NFTA_RULE_EXPRESSIONS, is_on_device, is_no_copy, action)
     )
 
 
 def _parse_rule(body: bytes) -> Queued | None:
     """Returns the hook and the device of a listed rule; None if it does not end in a queue."""
-    rule = attributes(body[_GENERIC.size :])
+    rule = parse_attributes(body[_GENERIC.size :])
     hooks = {name: hook for hook, name in _CHAINS.items()}
     chain = _decode(rule[_NFTA_RULE_CHAIN])
-    expressions = [attributes(data) for _, data in split_attributes(rule[_NFTA_RULE_EXPRESSIONS])]
+    expressions = [
+        parse_attributes(data) for _, data in split_attributes(rule[_NFTA_RULE_EXPRESSIONS])
+    ]
     names = [_decode(expression[_NFTA_EXPR_NAME]) for expression in expressions]
     if names[-1:] not in (["queue"], ["target"]) or chain not in hooks:
         return None
-    comparison = attributes(expressions[names.index("cmp")][_NFTA_EXPR_DATA])
-    return Queued(hooks[chain], _decode(attributes(comparison[_NFTA_CMP_DATA])[_NFTA_DATA_VALUE]))
+    comparison = parse_attributes(expressions[names.index("cmp")][_NFTA_EXPR_DATA])
+    return Queued(
+        hooks[chain], _decode(parse_attributes(comparison[_NFTA_CMP_DATA])[_NFTA_DATA_VALUE])
+    )
 
 
 def _decode(string: bytes) -> str:
@@ -289,7 +298,13 @@ class Rules:
         self._create(rules, _pack_queue_action(number, queues, native=False))
 
     def _create(self, rules: Sequence[Queued], action: bytes) -> None:
-        requests = [(_NFT_MSG_NEWTABLE, _NLM_F_CREATE | _NLM_F_EXCL, text(_NFTA_TABLE_NAME, TABLE))]
+        requests = [
+            (
+                _NFT_MSG_NEWTABLE,
+                _NLM_F_CREATE | _NLM_F_EXCL,
+                pack_string_attribute(_NFTA_TABLE_NAME, TABLE),
+            )
+        ]
         for hook in sorted({rule.hook for rule in rules}):
             requests.append((_NFT_MSG_NEWCHAIN, _NLM_F_CREATE, _pack_chain(hook)))
         for rule in rules:
@@ -299,7 +314,7 @@ class Rules:
 
     def remove(self) -> None:
         """Removes all rules. Raises QueueingError, also if there are none (ENOENT)."""
-        request = _NFT_MSG_DELTABLE, 0, text(_NFTA_TABLE_NAME, TABLE)
+        request = _NFT_MSG_DELTABLE, 0, pack_string_attribute(_NFTA_TABLE_NAME, TABLE)
         self._send_batch([request], "remove the rules of a queue")
 
     def _send_batch(self, requests: Sequence[tuple[int, int, bytes]], what: str) -> None:
@@ -332,7 +347,7 @@ class Rules:
 
     def listed(self) -> set[Queued]:
         """Returns the present rules that end in a queue."""
-        table = text(_NFTA_RULE_TABLE, TABLE)
+        table = pack_string_attribute(_NFTA_RULE_TABLE, TABLE)
         self._socket.send(_pack_table_message(_NFT_MSG_GETRULE, _NLM_F_DUMP, 1, table))
         rules: set[Queued] = set()
         while True:
@@ -363,7 +378,7 @@ def open_queue(number: int, most: int, copied: int) -> socket.socket:
     """
     queue = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETFILTER)
     try:
-        enlarge(queue)
+        enlarge_receive_buffer(queue)
         bind = struct.pack(">BxH", _NFQNL_CFG_CMD_BIND, socket.AF_INET)
         configure(queue, number, bind, _NFQA_CFG_CMD)
         configure(queue, number, struct.pack(">IB", copied, _NFQNL_COPY_PACKET), _NFQA_CFG_PARAMS)
@@ -374,7 +389,7 @@ def open_queue(number: int, most: int, copied: int) -> socket.socket:
     return queue
 
 
-def enlarge(reader: socket.socket) -> None:
+def enlarge_receive_buffer(reader: socket.socket) -> None:
     """Enlarges a socket's receive buffer as far as the kernel allows, up to 64 MiB."""
     reader.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _BUFFER_BYTES)
     with suppress(PermissionError):  # otherwise the limit is /proc/sys/net/core/rmem_max
@@ -406,7 +421,7 @@ def parse(message: bytes) -> Packet | None:
     return Packet(id, hook, int.from_bytes(device, "big"), fields.get(_NFQA_PAYLOAD, b""), came_ns)
 
 
-def verdict(
+def pack_verdict(
     number: int, id: bytes, accept: bool, payload: bytes | None = None, ticket: int = 0
 ) -> bytes:
     """Returns the message that releases a packet, unchanged or with other bytes, or drops it.
@@ -431,7 +446,7 @@ class HeaderQueue:
         queue.setblocking(False)
         queue.setsockopt(socket.SOL_SOCKET, _SO_TIMESTAMPNS, 1)  # makes the kernel stamp packets
         self._socket, self._number = queue, number
-        self._accept = verdict(number, bytes(4), True)[:-4]
+        self._accept = pack_verdict(number, bytes(4), True)[:-4]
         """A verdict without the packet's id, which is its last field."""
         self._stamp_at = 0
         """Where the latest parsed message had its attribute NFQA_TIMESTAMP."""
@@ -443,7 +458,9 @@ class HeaderQueue:
         while stamp_ns <= now_ns:
             try:
                 message = self._socket.recv(256)
-            except OSError:  # no more packets, or ENOBUFS: `overflows` counts the dropped ones
+            except (
+                OSError
+            ):  # no more packets, or ENOBUFS: `count_overflows` counts the dropped ones
                 return
             if message.startswith(_STAMP_HEADER, self._stamp_at):
                 seconds, micros = _STAMP.unpack_from(message, self._stamp_at + 4)
@@ -466,7 +483,7 @@ class HeaderQueue:
         self._socket.send(_pack_queue_message(_NFQNL_MSG_VERDICT, 0, 0, self._number, body))
 
 
-def missed(message: bytes) -> int:
+def parse_late_ticket(message: bytes) -> int:
     """Returns the ticket of a verdict that came too late; 0 if the message says something else.
 
     When a device goes down, the kernel drops its packets without counting them, including those in
@@ -477,13 +494,13 @@ def missed(message: bytes) -> int:
     return int(ticket) if late else 0
 
 
-def overflows() -> int:
+def count_overflows() -> int:
     """Returns how many packets the queues of the thread's namespace have dropped because they were
     full or unread."""
     return sum(row[_DROPPED_FULL] + row[_DROPPED_UNREAD] for row in _read_queue_table())
 
 
-def owners() -> dict[int, int]:
+def read_queue_owners() -> dict[int, int]:
     """Returns the netlink port of the socket that has bound each queue of the thread's
     namespace."""
     return {row[_NUMBER]: row[_PORT] for row in _read_queue_table()}

@@ -94,7 +94,7 @@ class Nft:
         """Applies nft commands in one transaction, or raises NftError with the first error. If the
         commands are longer than `LONG`, the elements of sets follow in pieces, so rules can see
         empty sets for a moment."""
-        for piece in [commands] if len(commands) <= LONG else pieces(commands):
+        for piece in [commands] if len(commands) <= LONG else split_commands(commands):
             self._run_nft(piece)
 
     def _run_nft(self, commands: str) -> None:
@@ -129,7 +129,7 @@ class Nft:
             self._context = None
 
 
-def pieces(commands: str) -> Iterator[str]:
+def split_commands(commands: str) -> Iterator[str]:
     """Yields the commands without the elements of sets, and then commands that add these elements.
     Each is shorter than `LONG`, if the rules alone are."""
     later = []

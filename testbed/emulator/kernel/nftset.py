@@ -14,7 +14,7 @@ import struct
 from collections.abc import Sequence
 
 from testbed.emulator.kernel.namespaces import in_netns
-from testbed.emulator.kernel.netlink import attribute, text
+from testbed.emulator.kernel.netlink import attribute, pack_string_attribute
 from testbed.errors import TestbedError
 
 FAMILIES = {"ip": 2, "netdev": 5, "bridge": 7}
@@ -80,4 +80,4 @@ class SetSwitch:
 
 
 def _pack_names(table: str, name: str) -> bytes:
-    return text(1, table) + text(2, name)
+    return pack_string_attribute(1, table) + pack_string_attribute(2, name)

@@ -11,13 +11,13 @@ _LISTENING = "0A"
 WILDCARDS = ("0.0.0.0", "::")
 
 
-def opened(pid: int, protocol: str) -> set[int]:
+def list_ports(pid: int, protocol: str) -> set[int]:
     """Returns the open ports of "udp" or "tcp" in the namespace of a process, for IPv4 and IPv6. A
     process that has ended has none."""
-    return {port for _, port in sockets(pid, protocol)}
+    return {port for _, port in list_sockets(pid, protocol)}
 
 
-def sockets(pid: int, protocol: str) -> set[tuple[str, int]]:
+def list_sockets(pid: int, protocol: str) -> set[tuple[str, int]]:
     """Returns the address and port of each UDP socket or listening TCP socket in the namespace of a
     process."""
     folder, found = Path(f"/proc/{pid}/net"), set()

@@ -10,7 +10,7 @@ UDP = 17
 _FLAGS, _MORE, _OFFSET = 0xC000, 0x2000, 0x1FFF
 
 
-def damaged(data: bytes, random: Random) -> bytes:
+def flip_random_bit(data: bytes, random: Random) -> bytes:
     """Returns the packet with one flipped bit: in the payload of UDP if there is one, or else after
     the IP header.
 
@@ -31,7 +31,7 @@ def is_fragment(packet: bytes) -> bool:
     return bool(int.from_bytes(packet[6:8], "big") & (_MORE | _OFFSET))
 
 
-def fragments(packet: bytes, mtu: int) -> Iterator[bytes]:
+def split_into_fragments(packet: bytes, mtu: int) -> Iterator[bytes]:
     """Cuts the packet into parts of at most `mtu` bytes (RFC 791), even if its header forbids that.
 
     Each part has all options of the packet. A packet of 3,028 bytes becomes parts of 1,500, 1,500

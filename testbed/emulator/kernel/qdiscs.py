@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from testbed.emulator.kernel import _u32, rtnetlink
-from testbed.emulator.kernel.netlink import NetlinkSocket, attributes
+from testbed.emulator.kernel.netlink import NetlinkSocket, parse_attributes
 
 ROOT = 0xFFFFFFFF
 
@@ -36,7 +36,7 @@ class Qdisc:
     @property
     def rate_mbit(self) -> float | None:
         """The rate limit of a TBF queue or an HTB class; None for all others."""
-        if self.kind not in ("htb", "tbf") or _PARAMETERS not in attributes(self.options):
+        if self.kind not in ("htb", "tbf") or _PARAMETERS not in parse_attributes(self.options):
             return None
         return self._parse_rate_mbit(0, _TBF_RATE64 if self.kind == "tbf" else _HTB_RATE64)
 
@@ -50,7 +50,7 @@ class Qdisc:
         return struct.unpack_from("=I", self.options)[0] if self.kind == "pfifo" else None
 
     def _parse_rate_mbit(self, offset: int, wide: int) -> float:
-        options = attributes(self.options)
+        options = parse_attributes(self.options)
         (narrow,) = _RATE.unpack_from(options[_PARAMETERS], offset)
         return float(struct.unpack("=Q", options[wide])[0] if wide in options else narrow) * 8 / 1e6
 
@@ -62,7 +62,7 @@ class Queues:
         self, channel: NetlinkSocket, device: str, flows: Iterable[_u32.Flow] = ()
     ) -> None:
         """`flows` are all packets that matter. Without them, no filter is followed."""
-        index = rtnetlink.link(channel, device).index
+        index = rtnetlink.get_link(channel, device).index
 
         def fetch_qdiscs(kind: int, parent: int = 0) -> list[Qdisc]:
             question = _TCMSG.pack(0, index, 0, parent, 0)
@@ -74,7 +74,7 @@ class Queues:
                 for _, owner, handle, above, info in [_TCMSG.unpack_from(answer)]
                 if owner == index and handle
                 if kind != _GETTFILTER or socket.ntohs(info & 0xFFFF) in _FOR_IPV4
-                for fields in [attributes(answer[_TCMSG.size :])]
+                for fields in [parse_attributes(answer[_TCMSG.size :])]
             ]
 
         self.qdiscs = fetch_qdiscs(_GETQDISC)
@@ -115,7 +115,7 @@ class Queues:
             if qdisc.rate_mbit:
                 self.rates_mbit[qdisc] = qdisc.rate_mbit
             return self.below(qdisc.handle)
-        (default,) = struct.unpack_from("=8xI", attributes(qdisc.options)[_HTB_INIT])
+        (default,) = struct.unpack_from("=8xI", parse_attributes(qdisc.options)[_HTB_INIT])
         leaf = self.classes.get(chosen) or self.classes.get(qdisc.handle | default)
         if leaf is None or any(each.parent == leaf.handle for each in self.classes.values()):
             return None  # HTB then sends packets at once

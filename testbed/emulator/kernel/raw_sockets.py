@@ -10,7 +10,7 @@ from __future__ import annotations
 import socket
 import struct
 
-from testbed.emulator.kernel.nfqueue import enlarge
+from testbed.emulator.kernel.nfqueue import enlarge_receive_buffer
 
 HEADER_BYTES = 10 + 14
 """Bytes before the IP packet: the checksum's header and the Ethernet header."""
@@ -27,7 +27,7 @@ _KIND = 10 + 12
 _MISSING = 1  # VIRTIO_NET_HDR_F_NEEDS_CSUM
 
 
-def tap(device: str) -> socket.socket:
+def open_tap(device: str) -> socket.socket:
     """Returns a socket for the frames that arrive at a device, and for frames to send through it.
 
     The device is one of the present namespace of the calling thread. Raises OSError.
@@ -37,7 +37,7 @@ def tap(device: str) -> socket.socket:
         for option in (_AUXILIARY, _CHECKSUM, _IGNORE_OUTGOING):
             made.setsockopt(_PACKET, option, 1)
         made.setsockopt(socket.SOL_SOCKET, _TIME_NS, 1)
-        enlarge(made)
+        enlarge_receive_buffer(made)
         made.bind((device, _EVERYTHING))
     except BaseException:
         made.close()
@@ -73,7 +73,7 @@ def _insert_vlan_tag(frame: bytes, tag: bytes) -> bytes:
     return header + frame[10:_KIND] + tag + frame[_KIND:]
 
 
-def finds_neighbours(frame: bytes) -> bool:
+def is_neighbour_discovery(frame: bytes) -> bool:
     """Returns whether a frame is ARP, or a solicitation or advertisement of IPv6's neighbour
     discovery."""
     kind = frame[_KIND:HEADER_BYTES]
@@ -84,7 +84,7 @@ def finds_neighbours(frame: bytes) -> bool:
     )
 
 
-def overflowed(source: socket.socket) -> int:
+def count_new_drops(source: socket.socket) -> int:
     """Returns the frames that the kernel has dropped since the last call, because nobody read
     them."""
     _, dropped = struct.unpack("=II", source.getsockopt(_PACKET, _STATISTICS, 8))

@@ -18,9 +18,9 @@ from testbed.emulator.kernel.netlink import (
     NetlinkSocket,
     Request,
     attribute,
-    attributes,
-    number,
-    text,
+    pack_string_attribute,
+    pack_u32_attribute,
+    parse_attributes,
 )
 
 Address = ipaddress.IPv4Address
@@ -123,25 +123,26 @@ def veth(
     """
     far = (
         _pack_link_header(peer_index)
-        + text(_IFLA_IFNAME, peer)
-        + number(_IFLA_NET_NS_FD, peer_netns)
+        + pack_string_attribute(_IFLA_IFNAME, peer)
+        + pack_u32_attribute(_IFLA_NET_NS_FD, peer_netns)
     )
-    far += number(_IFLA_GSO_MAX_SEGS, 1)
+    far += pack_u32_attribute(_IFLA_GSO_MAX_SEGS, 1)
     if peer_mac:
         far += attribute(_IFLA_ADDRESS, _pack_mac(peer_mac))
-    body = _pack_link_header(index, _IFF_UP if up else 0, _IFF_UP if up else 0) + text(
-        _IFLA_IFNAME, name
-    )
-    body += number(_IFLA_GSO_MAX_SEGS, 1)
+    body = _pack_link_header(
+        index, _IFF_UP if up else 0, _IFF_UP if up else 0
+    ) + pack_string_attribute(_IFLA_IFNAME, name)
+    body += pack_u32_attribute(_IFLA_GSO_MAX_SEGS, 1)
     if mac:
         body += attribute(_IFLA_ADDRESS, _pack_mac(mac))
     if bridge:
-        body += number(_IFLA_MASTER, bridge)
+        body += pack_u32_attribute(_IFLA_MASTER, bridge)
     if mtu:
-        body += number(_IFLA_MTU, mtu)
+        body += pack_u32_attribute(_IFLA_MTU, mtu)
     body += attribute(
         _IFLA_LINKINFO,
-        text(_IFLA_INFO_KIND, "veth") + attribute(_IFLA_INFO_DATA, attribute(_VETH_INFO_PEER, far)),
+        pack_string_attribute(_IFLA_INFO_KIND, "veth")
+        + attribute(_IFLA_INFO_DATA, attribute(_VETH_INFO_PEER, far)),
     )
     return Request(_RTM_NEWLINK, CREATE | EXCL, body, f"make the veth pair {name} - {peer}")
 
@@ -162,55 +163,57 @@ def bridge(
     With `snooping` it observes which hosts join which multicast groups, and joins some itself by
     IGMP and MLD. A `hidden` bridge also passes frames for the next neighbour, such as LLDP.
     """
-    data = number(_IFLA_BR_STP_STATE, int(stp)) + attribute(
+    data = pack_u32_attribute(_IFLA_BR_STP_STATE, int(stp)) + attribute(
         _IFLA_BR_PRIORITY, struct.pack("=H", priority)
     )
     data += attribute(_IFLA_BR_MCAST_SNOOPING, bytes([snooping]))
     if hidden:
         data += attribute(_IFLA_BR_GROUP_FWD_MASK, struct.pack("=H", _ALL_GROUPS))
-    body = _pack_link_header(index, _IFF_UP, _IFF_UP) + text(_IFLA_IFNAME, name)
+    body = _pack_link_header(index, _IFF_UP, _IFF_UP) + pack_string_attribute(_IFLA_IFNAME, name)
     if mac:
         body += attribute(_IFLA_ADDRESS, _pack_mac(mac))
     body += attribute(
-        _IFLA_LINKINFO, text(_IFLA_INFO_KIND, "bridge") + attribute(_IFLA_INFO_DATA, data)
+        _IFLA_LINKINFO,
+        pack_string_attribute(_IFLA_INFO_KIND, "bridge") + attribute(_IFLA_INFO_DATA, data),
     )
     return Request(_RTM_NEWLINK, CREATE | EXCL, body, f"make the bridge {name}")
 
 
-def no_snooping(index: int, name: str) -> Request:
+def disable_snooping(index: int, name: str) -> Request:
     """Returns the request that makes a bridge send multicasts to all its ports, regardless of
     IGMP."""
     data = attribute(_IFLA_BR_MCAST_SNOOPING, b"\0")
     info = attribute(
-        _IFLA_LINKINFO, text(_IFLA_INFO_KIND, "bridge") + attribute(_IFLA_INFO_DATA, data)
+        _IFLA_LINKINFO,
+        pack_string_attribute(_IFLA_INFO_KIND, "bridge") + attribute(_IFLA_INFO_DATA, data),
     )
     return Request(
         _RTM_NEWLINK, 0, _pack_link_header(index) + info, f"switch multicast snooping of {name} off"
     )
 
 
-def join(index: int, bridge: int, name: str) -> Request:
+def set_master(index: int, bridge: int, name: str) -> Request:
     """Returns the request that makes an interface a port of a bridge, or of none if `bridge` is
     0."""
     return Request(
         _RTM_SETLINK,
         0,
-        _pack_link_header(index) + number(_IFLA_MASTER, bridge),
+        _pack_link_header(index) + pack_u32_attribute(_IFLA_MASTER, bridge),
         f"make {name} a bridge port",
     )
 
 
-def segments(index: int, most: int, name: str) -> Request:
+def limit_gso_segments(index: int, most: int, name: str) -> Request:
     """Returns the request that limits how many TCP segments (1..65,535) an interface takes as one
     large packet.
 
     At 1 it passes what a wire would carry: packets of at most the MTU.
     """
-    body = _pack_link_header(index) + number(_IFLA_GSO_MAX_SEGS, most)
+    body = _pack_link_header(index) + pack_u32_attribute(_IFLA_GSO_MAX_SEGS, most)
     return Request(_RTM_SETLINK, 0, body, f"have {name} cut packets to its MTU")
 
 
-def switch(index: int, up: bool, name: str) -> Request:
+def set_link_state(index: int, up: bool, name: str) -> Request:
     """Returns the request that sets an interface up or down."""
     word = "up" if up else "down"
     return Request(
@@ -229,7 +232,7 @@ def set_mac(index: int, mac: str, name: str) -> Request:
 
 def set_mtu(index: int, mtu: int, name: str) -> Request:
     """Sets the size of the largest packet that an interface sends."""
-    body = _pack_link_header(index) + number(_IFLA_MTU, mtu)
+    body = _pack_link_header(index) + pack_u32_attribute(_IFLA_MTU, mtu)
     return Request(_RTM_SETLINK, 0, body, f"give {name} the MTU {mtu}")
 
 
@@ -238,7 +241,7 @@ def set_alias(index: int, alias: str, name: str) -> Request:
     return Request(
         _RTM_SETLINK,
         0,
-        _pack_link_header(index) + text(_IFLA_IFALIAS, alias),
+        _pack_link_header(index) + pack_string_attribute(_IFLA_IFALIAS, alias),
         f"give {name} an alias",
     )
 
@@ -275,15 +278,15 @@ def route(
     length = prefix.prefixlen
     body = _ROUTE.pack(
         socket.AF_INET, length, 0, 0, MAIN_TABLE, _RTPROT_STATIC, scope, _RTN_UNICAST, flags
-    ) + number(_RTA_OIF, index)
+    ) + pack_u32_attribute(_RTA_OIF, index)
     if table != MAIN_TABLE:
-        body += number(_RTA_TABLE, table)
+        body += pack_u32_attribute(_RTA_TABLE, table)
     if length:
         body += attribute(_RTA_DST, prefix.network_address.packed)
     if via:
         body += attribute(_RTA_GATEWAY, via.packed)
     if congestion_control:
-        body += attribute(_RTA_METRICS, text(_RTAX_CC_ALGO, congestion_control))
+        body += attribute(_RTA_METRICS, pack_string_attribute(_RTAX_CC_ALGO, congestion_control))
     target = f"via {via} dev {name}" if via else f"dev {name}"
     return Request(_RTM_NEWROUTE, CREATE | REPLACE, body, f"add the route {prefix} {target}")
 
@@ -293,8 +296,8 @@ def local_route(own: Address, congestion_control: str) -> Request:
     body = _ROUTE.pack(
         socket.AF_INET, 32, 0, 0, _LOCAL_TABLE, _RTPROT_STATIC, _RT_SCOPE_HOST, _RTN_LOCAL, 0
     )
-    body += number(_RTA_OIF, LOOPBACK) + attribute(_RTA_DST, own.packed)
-    body += attribute(_RTA_METRICS, text(_RTAX_CC_ALGO, congestion_control))
+    body += pack_u32_attribute(_RTA_OIF, LOOPBACK) + attribute(_RTA_DST, own.packed)
+    body += attribute(_RTA_METRICS, pack_string_attribute(_RTAX_CC_ALGO, congestion_control))
     return Request(_RTM_NEWROUTE, CREATE | REPLACE, body, f"add the local route {own}")
 
 
@@ -316,7 +319,9 @@ def refuse(prefix: Prefix, metric: int = _LAST_METRIC) -> Request:
         _RTN_THROW,
         0,
     )
-    body += number(_RTA_PRIORITY, metric) + attribute(_RTA_DST, prefix.network_address.packed)
+    body += pack_u32_attribute(_RTA_PRIORITY, metric) + attribute(
+        _RTA_DST, prefix.network_address.packed
+    )
     return Request(_RTM_NEWROUTE, CREATE | REPLACE, body, f"refuse packets to {prefix}")
 
 
@@ -327,7 +332,7 @@ def neighbour(index: int, ip: Address, mac: str, name: str) -> Request:
     return Request(_RTM_NEWNEIGH, CREATE | REPLACE, body, f"add the neighbour {ip} {mac} on {name}")
 
 
-def forward(index: int, mac: str, name: str) -> Request:
+def add_fdb_entry(index: int, mac: str, name: str) -> Request:
     """Returns the request that tells a bridge which port leads to a hardware address, so that it
     never floods frames for it."""
     body = _NEIGH.pack(socket.AF_BRIDGE, index, _NUD_NOARP, _NTF_MASTER, 0)
@@ -335,14 +340,14 @@ def forward(index: int, mac: str, name: str) -> Request:
     return Request(_RTM_NEWNEIGH, CREATE | REPLACE, body, f"place {mac} behind bridge port {name}")
 
 
-def link(channel: NetlinkSocket, name: str) -> LinkInfo:
+def get_link(channel: NetlinkSocket, name: str) -> LinkInfo:
     """Returns the kernel's data on one interface. Raises NetlinkError (ENODEV) if there is none of
     that name."""
-    body = _pack_link_header(0) + text(_IFLA_IFNAME, name)
+    body = _pack_link_header(0) + pack_string_attribute(_IFLA_IFNAME, name)
     return _parse_link_info(channel.fetch(_RTM_GETLINK, body, f"find {name}", dump=False)[0])
 
 
-def links(channel: NetlinkSocket) -> list[LinkInfo]:
+def list_links(channel: NetlinkSocket) -> list[LinkInfo]:
     """Returns the kernel's data on every interface of the namespace."""
     return [
         _parse_link_info(answer)
@@ -352,9 +357,9 @@ def links(channel: NetlinkSocket) -> list[LinkInfo]:
 
 def _parse_link_info(answer: bytes) -> LinkInfo:
     _, _, index, flags, _ = _LINK.unpack_from(answer)
-    fields = attributes(answer[_LINK.size :])
-    kind = attributes(fields.get(_IFLA_LINKINFO, b""))
-    port = attributes(kind.get(_IFLA_INFO_SLAVE_DATA, b""))
+    fields = parse_attributes(answer[_LINK.size :])
+    kind = parse_attributes(fields.get(_IFLA_LINKINFO, b""))
+    port = parse_attributes(kind.get(_IFLA_INFO_SLAVE_DATA, b""))
     forwarding = port.get(_IFLA_BRPORT_STATE, bytes([FORWARDING]))[0] == FORWARDING
     operating = fields.get(_IFLA_OPERSTATE, b"\0")[0] == _IF_OPER_UP
     carrier = fields.get(_IFLA_CARRIER, b"\0")[0] == 1
@@ -397,14 +402,14 @@ def next_hop(channel: NetlinkSocket, ip: Address) -> tuple[int, Address]:
 
 def congestion_control(channel: NetlinkSocket, ip: Address) -> str:
     """Returns the congestion control that the route to `ip` gives TCP; empty if it gives none."""
-    metrics = attributes(_look_up_route(channel, ip).get(_RTA_METRICS, b""))
+    metrics = parse_attributes(_look_up_route(channel, ip).get(_RTA_METRICS, b""))
     return metrics.get(_RTAX_CC_ALGO, b"").rstrip(b"\0").decode()
 
 
 def _look_up_route(channel: NetlinkSocket, ip: Address) -> dict[int, bytes]:
     body = _ROUTE.pack(socket.AF_INET, 32, 0, 0, 0, 0, 0, 0, 0) + attribute(_RTA_DST, ip.packed)
     answer = channel.fetch(_RTM_GETROUTE, body, f"find the way to {ip}", dump=False)[0]
-    return attributes(answer[_ROUTE.size :])
+    return parse_attributes(answer[_ROUTE.size :])
 
 
 def addresses(channel: NetlinkSocket) -> dict[int, list[ipaddress.IPv4Interface]]:
@@ -413,6 +418,6 @@ def addresses(channel: NetlinkSocket) -> dict[int, list[ipaddress.IPv4Interface]
     question = _ADDR.pack(socket.AF_INET, 0, 0, 0, 0)
     for answer in channel.fetch(_RTM_GETADDR, question, "list the addresses"):
         _, length, _, _, index = _ADDR.unpack_from(answer)
-        own = attributes(answer[_ADDR.size :])[_IFA_LOCAL]
+        own = parse_attributes(answer[_ADDR.size :])[_IFA_LOCAL]
         by_index.setdefault(index, []).append(ipaddress.IPv4Interface((own, length)))
     return by_index

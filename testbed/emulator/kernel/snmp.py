@@ -22,7 +22,7 @@ def read(*files: str) -> Counts:
     return counts
 
 
-def udp() -> dict[str, int]:
+def read_udp() -> dict[str, int]:
     """Returns the counts of UDP alone, which are read in half the time."""
     with open("/proc/thread-self/net/snmp") as opened:
         return parse("".join(line for line in opened if line.startswith("Udp:")))["Udp"]

@@ -82,7 +82,7 @@ def main(host: str, command: Sequence[str] = (), run: str | None = None) -> int:
     with hosts. Raises UsageError for an unknown host or lab, and LabError if the kernel refuses
     access.
     """
-    lab = _select_lab(labs(), run, host)
+    lab = _select_lab(list_labs(), run, host)
     arguments = [*command] or [_find_user_shell()]
     if not shutil.which(arguments[0]):
         raise UsageError(f"attach: no command {arguments[0]}; give one that exists")
@@ -238,7 +238,7 @@ def _find_user_shell() -> str:
     return os.environ.get("SHELL") or pwd.getpwuid(os.geteuid()).pw_shell or "/bin/sh"
 
 
-def labs() -> list[Lab]:
+def list_labs() -> list[Lab]:
     """Returns this user's running labs, by the number of their command."""
     return [lab for lab in _list_labs_of_all_users() if lab.owner == os.geteuid()]
 

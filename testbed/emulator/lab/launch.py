@@ -43,7 +43,7 @@ def _make_supervisor(shell: bool = False, grace_s: float = GRACE_S) -> Superviso
     if sys.platform != "linux":
         raise LabRefused(
             f"emulated hosts need Linux, not {sys.platform}; "
-            f"use {_spelling.subcommand('simulate')}, or a virtual machine: vagrant up"
+            f"use {_spelling.spell_subcommand('simulate')}, or a virtual machine: vagrant up"
         )
     return Supervisor(shell, grace_s)
 

@@ -40,10 +40,10 @@ def watch_ancestors() -> None:
     """Watches the ancestors from now on. Call it at the start of a command. Raises
     `OrphanError`."""
     global _held
-    _held = os.getpid(), watched()
+    _held = os.getpid(), open_ancestors()
 
 
-def held() -> list[int]:
+def open_watched_ancestors() -> list[int]:
     """Returns descriptors of the ancestors that `watch_ancestors` has found; without such a call,
     of the present ones.
 
@@ -52,11 +52,11 @@ def held() -> list[int]:
     if _held is not None and _held[0] == os.getpid():
         return [os.dup(descriptor) for descriptor in _held[1]]
     with contextlib.suppress(OrphanError):
-        return watched()
+        return open_ancestors()
     return []
 
 
-def watched(pid: int | None = None) -> list[int]:
+def open_ancestors(pid: int | None = None) -> list[int]:
     """Returns descriptors of the ancestors to watch. Each becomes readable when its process ends.
 
     The first one is the parent of `pid` (default: the calling process). The last one is below the

@@ -81,7 +81,7 @@ class Supervisor:
         if self._catch_signals:
             wake = self._stack.enter_context(_catch_signals_in_pipe())
             self.watch(wake, lambda: self._on_signals(os.read(wake, 512)))
-        for ancestor in parent_watch.held():
+        for ancestor in parent_watch.open_watched_ancestors():
             self._stack.callback(os.close, ancestor)
             self.watch(ancestor, self._make_hangup_handler(ancestor))
         sys.stdout.flush()
@@ -155,7 +155,7 @@ class Supervisor:
                 _write_maps(self._child)
             except OSError as error:
                 text = refusals.explain("maps", error.errno or 0, str(error))
-                self._failure = LabRefused(_sudo_command.append_to(text))
+                self._failure = LabRefused(_sudo_command.append_to_remedy(text))
                 self._channel.shutdown(socket.SHUT_WR)
             else:
                 self._send_go()
@@ -164,7 +164,7 @@ class Supervisor:
         elif kind == Message.FAILED:
             step, number, text = value
             self._failure = LabRefused(
-                _sudo_command.append_to(refusals.explain(step, number, text))
+                _sudo_command.append_to_remedy(refusals.explain(step, number, text))
             )
         elif kind == Message.STATUS:
             self._status = value

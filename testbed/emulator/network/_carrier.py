@@ -68,6 +68,6 @@ class CarrierWatcher:
             NetlinkSocket("cable") as channel,
         ):
             for names in (self._devices, self._devices[::-1]):
-                near, far = (rtnetlink.link(channel, name) for name in names)
+                near, far = (rtnetlink.get_link(channel, name) for name in names)
                 if near.up and far.up != near.carrier:
-                    channel.ask([rtnetlink.switch(far.index, near.carrier, far.name)])
+                    channel.ask([rtnetlink.set_link_state(far.index, near.carrier, far.name)])

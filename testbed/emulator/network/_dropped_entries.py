@@ -32,7 +32,7 @@ _saved: WeakKeyDictionary[Any, _Entries] = WeakKeyDictionary()
 
 def save(channel: NetlinkSocket, intf: Any, cause: str = "went down") -> None:
     """Saves the routes and static ARP entries of an interface, unless it is down already."""
-    device = rtnetlink.link(channel, intf.name)
+    device = rtnetlink.get_link(channel, intf.name)
     if device.up and not getattr(intf.node, "_as_built", False):
         routes = _static_entries.list_routes(channel, device.index)
         _saved[intf] = _Entries(
@@ -43,7 +43,7 @@ def save(channel: NetlinkSocket, intf: Any, cause: str = "went down") -> None:
 def restore(channel: NetlinkSocket, intf: Any) -> None:
     """If the interface is up again, restores its static ARP and its `setup`, and names the routes
     that are still missing. Entries that the script has made meanwhile stay."""
-    if intf not in _saved or not (device := rtnetlink.link(channel, intf.name)).up:
+    if intf not in _saved or not (device := rtnetlink.get_link(channel, intf.name)).up:
         return
     saved = _saved.pop(intf)
     present = _static_entries.list_neighbours(channel, device.index)

@@ -25,7 +25,7 @@ _MOST = 513
 """Interfaces in a LAN: 512 hosts and their router. The entries grow like the square."""
 
 
-def fill(net: Network) -> None:
+def add_static_entries(net: Network) -> None:
     """Adds static ARP entries to each LAN that is small enough, and forwarding entries to
     bridges."""
     if not net.graph:  # the bridges of a graph got their entries when they were built
@@ -36,7 +36,7 @@ def fill(net: Network) -> None:
         devices, owners = {}, {}
         for intf in lan:
             with channel_of(intf.node) as channel:
-                device = devices[intf] = rtnetlink.link(channel, intf.name)
+                device = devices[intf] = rtnetlink.get_link(channel, intf.name)
                 for address in rtnetlink.addresses(channel).get(device.index, ()):
                     owners[address.ip] = device
         entry = cache(rtnetlink.neighbour)  # the hosts of a graph share an index, and so requests
@@ -69,16 +69,16 @@ def _find_lans(net: Network) -> Iterator[list[Any]]:
             yield [net[subnet.router].intf(bridge_device(subnet)), *hosts]
         return
     links = {intf.link for node in net.values() for intf in node.intfList() if intf.link}
-    yield from (subnet.interfaces for subnet in addressing.subnets(links, net.switches))
+    yield from (subnet.interfaces for subnet in addressing.find_subnets(links, net.switches))
 
 
 def _fill_bridges(net: Network) -> None:
     for bridge, ports in _compute_bridge_tables(net).items():
         with channel_of(bridge) as channel:
-            devices = {device.name: device for device in rtnetlink.links(channel)}
+            devices = {device.name: device for device in rtnetlink.list_links(channel)}
             channel.ask(
                 [
-                    rtnetlink.forward(devices[port].index, mac, port)
+                    rtnetlink.add_fdb_entry(devices[port].index, mac, port)
                     for mac, port in ports.items()
                     if devices[port].master and devices[port].running
                 ]
@@ -94,7 +94,7 @@ def _compute_bridge_tables(net: Network) -> dict[Bridge, dict[str, str]]:
         for intf in node.intfList():
             if ports := _find_entry_ports(intf, switches):
                 with channel_of(node) as channel:
-                    mac = rtnetlink.link(channel, intf.name).mac
+                    mac = rtnetlink.get_link(channel, intf.name).mac
                 for switch, port in ports.items():
                     if isinstance(switch, Bridge):
                         tables[switch][mac] = port

@@ -44,7 +44,7 @@ class Route:
     interface: Any
 
 
-def subnets(links: Iterable[Any], switches: Sequence[Any]) -> list[Subnet]:
+def find_subnets(links: Iterable[Any], switches: Sequence[Any]) -> list[Subnet]:
     """Returns the subnets of a network, in the order of its links."""
     ends = {end: link for link in links for end in (link.intf1, link.intf2)}
     places = {end: place for place, end in enumerate(ends)}
@@ -67,7 +67,7 @@ def subnets(links: Iterable[Any], switches: Sequence[Any]) -> list[Subnet]:
     return lans
 
 
-def number(found: Sequence[Subnet], base: IPv4Network, routers: Sequence[Any]) -> None:
+def assign_addresses(found: Sequence[Subnet], base: IPv4Network, routers: Sequence[Any]) -> None:
     """Gives each subnet its prefix, and each of its interfaces an address. Raises UsageError."""
     for subnet in found:
         prefixes = {own.network: end for end, own in subnet.chosen.items()}
@@ -111,7 +111,7 @@ def _assign_subnet_addresses(subnet: Subnet, prefix: IPv4Network, routers: Seque
             subnet.chosen[end] = IPv4Interface((own, prefix.prefixlen))
 
 
-def routes(found: Sequence[Subnet], routers: Sequence[Any], start: Any) -> Iterator[Route]:
+def compute_routes(found: Sequence[Subnet], routers: Sequence[Any], start: Any) -> Iterator[Route]:
     """Yields the routes of the router `start`, by Dijkstra's algorithm."""
     joined: dict[Any, list[tuple[Any, Subnet]]] = {router: [] for router in routers}
     for subnet in found:
@@ -146,12 +146,12 @@ def configure(net: Any, addressed: Collection[str]) -> None:
     `addressed` are the names of hosts whose parameter `ip` the program has chosen. Raises
     UsageError.
     """
-    lans = subnets(net.links, net.switches)
+    lans = find_subnets(net.links, net.switches)
     for subnet in lans:
         for end in subnet.interfaces:
             if own := _find_chosen_address(end, addressed):
                 subnet.chosen[end] = own
-    number(lans, IPv4Network((net.ipBaseNum, net.prefixLen), strict=False), net.routers)
+    assign_addresses(lans, IPv4Network((net.ipBaseNum, net.prefixLen), strict=False), net.routers)
     for subnet in lans:
         gateway = next(
             (own.ip for end, own in subnet.chosen.items() if end.node in net.routers), None
@@ -168,7 +168,7 @@ def configure(net: Any, addressed: Collection[str]) -> None:
             router.start_routing([each.prefix for each in lans if each.prefix])
             continue
         by_interface: dict[Any, list[Route]] = {}
-        for route in routes(lans, net.routers, router):
+        for route in compute_routes(lans, net.routers, router):
             by_interface.setdefault(route.interface, []).append(route)
         for end, its_routes in by_interface.items():
             _add_routes(end, its_routes)
@@ -189,7 +189,7 @@ def _find_chosen_address(end: Any, addressed: Collection[str]) -> IPv4Interface 
 def _add_routes(end: Any, its_routes: Sequence[Route]) -> None:
     """Adds routes through one interface, which restores them when it is set up again."""
     with channel_of(end.node) as channel:
-        index = rtnetlink.link(channel, end.name).index
+        index = rtnetlink.get_link(channel, end.name).index
         requests = [rtnetlink.route(each.prefix, each.via, index, end.name) for each in its_routes]
         channel.ask(requests)
     end.setup = requests

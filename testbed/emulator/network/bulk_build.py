@@ -118,7 +118,7 @@ class _Router:
         self.name = name
         self.descriptor = descriptor
         self.channel = NetlinkSocket(name)
-        self.channel.ask([rtnetlink.switch(rtnetlink.LOOPBACK, True, "lo")])
+        self.channel.ask([rtnetlink.set_link_state(rtnetlink.LOOPBACK, True, "lo")])
         self.indices = indices
         self.devices: dict[str, int] = {}
         self.uplinks: dict[str, End] = {}
@@ -192,7 +192,7 @@ def _link_routers(world: BuiltNetwork, link: graphs.Link, upper: _Router, lower:
         end.setup = (rtnetlink.neighbour(index, other.address, other.mac, end.device),)
         router.channel.ask(
             [
-                rtnetlink.switch(index, True, end.device),
+                rtnetlink.set_link_state(index, True, end.device),
                 rtnetlink.address(index, end.address, end.length, end.device),
                 *end.setup,
             ]
@@ -241,10 +241,10 @@ def _build_subnet(
             )
         ]
         if switch.port:
-            there.append(rtnetlink.forward(switch.port, host.mac, device))
+            there.append(rtnetlink.add_fdb_entry(switch.port, host.mac, device))
         near.setup = (rtnetlink.route(_DEFAULT, subnet.gateway, _HOST_INDEX, name),)
         # With static ARP, the bridge would flood the frames for a host that has not sent yet.
-        there.append(rtnetlink.forward(index, host.mac, port))
+        there.append(rtnetlink.add_fdb_entry(index, host.mac, port))
         if routed:
             there.append(rtnetlink.neighbour(bridge, host.address, host.mac, device))
             near.setup += (rtnetlink.neighbour(_HOST_INDEX, subnet.gateway, gateway.mac, name),)
@@ -253,8 +253,8 @@ def _build_subnet(
         with NetlinkSocket(host.name) as channel:
             channel.ask(
                 [
-                    rtnetlink.switch(rtnetlink.LOOPBACK, True, "lo"),
-                    rtnetlink.switch(_HOST_INDEX, True, name),
+                    rtnetlink.set_link_state(rtnetlink.LOOPBACK, True, "lo"),
+                    rtnetlink.set_link_state(_HOST_INDEX, True, name),
                     rtnetlink.address(_HOST_INDEX, host.address, near.length, name),
                     *near.setup,
                 ]
@@ -282,10 +282,10 @@ def _allocate_bridges(router: _Router, first: int, gateway: str, hosts: int) -> 
             [
                 rtnetlink.bridge(name, bridge, snooping=False),
                 rtnetlink.veth(down, port, None, up, back, None, router.descriptor, bridge=first),
-                rtnetlink.join(back, bridge, up),
-                rtnetlink.switch(back, True, up),
-                rtnetlink.switch(port, True, down),
-                rtnetlink.forward(back, gateway, up),
+                rtnetlink.set_master(back, bridge, up),
+                rtnetlink.set_link_state(back, True, up),
+                rtnetlink.set_link_state(port, True, down),
+                rtnetlink.add_fdb_entry(back, gateway, up),
             ]
         )
         yield from itertools.repeat(_Switch(bridge, port), behind)
@@ -298,7 +298,7 @@ def _wait_until_running(routers: list[_Router]) -> None:
     for router in routers:
         while waiting := [
             link.name
-            for link in rtnetlink.links(router.channel)
+            for link in rtnetlink.list_links(router.channel)
             if link.name in router.devices and not link.running
         ]:
             if time.monotonic() > deadline:

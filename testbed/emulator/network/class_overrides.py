@@ -34,17 +34,17 @@ class _Custom(partial[Any]):
         return self.func(*args, **(params | self.keywords))
 
 
-def of(kind: Any) -> Any:
+def resolve_class(kind: Any) -> Any:
     """Returns the testbed's replacement for a class of Mininet, or else `kind` itself.
 
     It may be a class derived from one of Mininet's, or one with parameters: by `functools.partial`
     or Mininet's `custom`.
     """
     if isinstance(kind, partial):
-        return type(kind)(of(kind.func), *kind.args, **kind.keywords)
+        return type(kind)(resolve_class(kind.func), *kind.args, **kind.keywords)
     if getattr(kind, "__qualname__", "").startswith("custom.<locals>"):
         held = inspect.getclosurevars(kind).nonlocals
-        return _Custom(of(held["cls"]), **held["params"])
+        return _Custom(resolve_class(held["cls"]), **held["params"])
     if kind is mininet.node.CPULimitedHost and Path("/sys/fs/cgroup/cpu/tasks").exists():
         return kind  # the control groups that Mininet's own needs
     if kind in _OURS:
@@ -55,17 +55,19 @@ def of(kind: Any) -> Any:
     return kind
 
 
-def of_link(cls: Any, params: dict[str, Any]) -> tuple[Any, dict[str, Any]]:
+def resolve_link_class(cls: Any, params: dict[str, Any]) -> tuple[Any, dict[str, Any]]:
     """Returns the class and the parameters of a link, for what a program asks of `addLink`.
 
     A plain link becomes a TCLink if an option or an interface of a TCLink is given.
     """
-    own = {name: of(params[name]) for name in ("intf", "cls1", "cls2") if params.get(name)}
+    own = {
+        name: resolve_class(params[name]) for name in ("intf", "cls1", "cls2") if params.get(name)
+    }
     interface = next(filter(_is_tc_interface, own.values()), None)
     given = {*params, *(params.get("params1") or ()), *(params.get("params2") or ())}
     if cls in (Link, CabledLink, mininet.link.Link) and (interface or given & OPTIONS):
         cls = TCLink
-    cls = of(cls)
+    cls = resolve_class(cls)
     if isinstance(cls, type) and not issubclass(cls, TCLink):
         return cls, params | own
     # A function may make a link of any class. These interfaces fit them all.

@@ -21,7 +21,9 @@ from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket, Request
 _MARK = "testbed-"
 
 
-def ask(channel: NetlinkSocket, request: Request, staying: Sequence[str] = ()) -> None:
+def create_interfaces(
+    channel: NetlinkSocket, request: Request, staying: Sequence[str] = ()
+) -> None:
     """Sends a request that creates interfaces, and removes leftovers of dead programs if a name is
     taken.
 
@@ -36,7 +38,7 @@ def ask(channel: NetlinkSocket, request: Request, staying: Sequence[str] = ()) -
         channel.ask([request])
     if staying:
         alias = _bind_owner_socket(os.getpid(), os.stat("/proc/thread-self/ns/net").st_ino)
-        indices = {name: rtnetlink.link(channel, name).index for name in staying}
+        indices = {name: rtnetlink.get_link(channel, name).index for name in staying}
         channel.ask([rtnetlink.set_alias(indices[name], alias, name) for name in staying])
 
 
@@ -44,7 +46,7 @@ def _remove_leftovers() -> bool:
     """Removes the interfaces that dead programs have left. Returns whether there were any."""
     removed = False
     with NetlinkSocket("leftovers") as channel:
-        for link in rtnetlink.links(channel):
+        for link in rtnetlink.list_links(channel):
             if link.alias.startswith(_MARK) and not _is_owner_alive(link.alias):
                 removed = True
                 try:

@@ -110,7 +110,7 @@ class Cable:
                             up=True,
                             mtu=_LONGEST,
                         )
-                        cleanup.ask(channel, pair)
+                        cleanup.create_interfaces(channel, pair)
                     finally:
                         os.close(there)
         except BaseException:
@@ -181,7 +181,7 @@ class Cable:
 
     def _get_limited_impairment(self, side: int) -> Impairment:
         what = self._impairments[side]
-        if what.queue_packets is None and _effects.has(what, "delays", "throttles"):
+        if what.queue_packets is None and _effects.has_effect(what, "delays", "throttles"):
             return replace(what, queue_packets=self._limits[side])
         return what
 
@@ -241,17 +241,17 @@ class Cable:
         self.netns = -1
 
 
-def cable_at(netns: int, interface: str) -> tuple[Cable | None, int]:
+def find_cable(netns: int, interface: str) -> tuple[Cable | None, int]:
     """Returns the cable of an interface, if it has one, and the interface's side."""
     try:
         with namespaces.in_netns(netns), NetlinkSocket(interface) as channel:
-            peer = rtnetlink.link(channel, interface).peer
+            peer = rtnetlink.get_link(channel, interface).peer
     except NetlinkError:
         return None, 0
     return _cables.get(peer - peer % 4), peer % 4 - 1
 
 
-def interfaces(netns: int) -> list[str]:
+def list_cabled_interfaces(netns: int) -> list[str]:
     """Returns the interfaces of a namespace that have a cable."""
     with namespaces.in_netns(netns), NetlinkSocket("cables") as channel:
-        return [link.name for link in rtnetlink.links(channel) if link.peer > _BRIDGE_INDEX]
+        return [link.name for link in rtnetlink.list_links(channel) if link.peer > _BRIDGE_INDEX]

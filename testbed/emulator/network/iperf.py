@@ -40,7 +40,7 @@ def iperf(
     listener = server.popen([*base, "-s"])
     try:
         protocol = "udp" if udp_rate else "tcp"
-        _wait_until(lambda: port in open_ports.opened(listener.pid, protocol), server, port)
+        _wait_until(lambda: port in open_ports.list_ports(listener.pid, protocol), server, port)
         rate = ["-b", udp_rate] if udp_rate else []
         sent, problem, _ = client.pexec([*base, "-t", str(seconds), "-c", server.IP(), *rate])
         client_rates = _RATE.findall(sent)

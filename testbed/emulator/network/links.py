@@ -52,7 +52,7 @@ def check_name(name: str, node: Any) -> None:
 def wait_until_up(channel: NetlinkSocket, name: str) -> None:
     """Waits until the kernel has noticed that an interface and its peer are up, if they are."""
     deadline = time.monotonic() + _SETTLED_S
-    while rtnetlink.link(channel, name).settling:
+    while rtnetlink.get_link(channel, name).settling:
         if time.monotonic() > deadline:
             raise TestbedError(
                 f"{name}: up at both ends and passes no frames after {_SETTLED_S:g} s;"
@@ -101,10 +101,12 @@ class Intf(mininet.link.Intf):
 
     def _set_up_or_down(self, up: bool) -> None:
         with channel_of(self.node) as channel:
-            index = rtnetlink.link(channel, self.name).index
+            index = rtnetlink.get_link(channel, self.name).index
             if not up:
                 _dropped_entries.save(channel, self)
-            channel.ask([rtnetlink.switch(index, up, self.name), *(self.setup if up else ())])
+            channel.ask(
+                [rtnetlink.set_link_state(index, up, self.name), *(self.setup if up else ())]
+            )
             _dropped_entries.restore(channel, self)
         if up and isinstance(self.link, Link) and self.link.made:
             self.link.settle()
@@ -122,14 +124,14 @@ class Intf(mininet.link.Intf):
         own, length = parsed.ip, parsed.network.prefixlen
         self.ip, self.prefixLen = str(own), str(length)
         with channel_of(self.node) as channel:
-            device = rtnetlink.link(channel, self.name)
+            device = rtnetlink.get_link(channel, self.name)
             old = rtnetlink.addresses(channel).get(device.index)
             same = old and str(old[0]) == f"{own}/{length}"
             if old and not same:
                 _dropped_entries.save(channel, self, f"lost the address {old[0]}")
                 rtnetlink.forget_addresses(channel, device.index, self.name)
             if not (same and device.up):
-                up = rtnetlink.switch(device.index, True, self.name)
+                up = rtnetlink.set_link_state(device.index, True, self.name)
                 address = rtnetlink.address(device.index, own, length, self.name)
                 channel.ask([up, address, *self.setup])
                 _dropped_entries.restore(channel, self)
@@ -145,7 +147,7 @@ class Intf(mininet.link.Intf):
             return ""
         self.mac = macstr
         with channel_of(self.node) as channel:
-            index = rtnetlink.link(channel, self.name).index
+            index = rtnetlink.get_link(channel, self.name).index
             channel.ask([rtnetlink.set_mac(index, mac, self.name)])
         return ""
 
@@ -155,14 +157,14 @@ class Intf(mininet.link.Intf):
             self._set_up_or_down(True)
             return True
         with channel_of(self.node) as channel:
-            return rtnetlink.link(channel, self.name).up
+            return rtnetlink.get_link(channel, self.name).up
 
     def delete(self) -> None:
         """Deletes the interface and its peer. Does nothing if they are gone already."""
         if not (isinstance(self.node, Node) and self.node.ended):
             try:
                 with channel_of(self.node) as channel:
-                    index = rtnetlink.link(channel, self.name).index
+                    index = rtnetlink.get_link(channel, self.name).index
                     channel.ask([rtnetlink.delete(index, self.name)])
             except NetlinkError as error:
                 if error.errno != errno.ENODEV:
@@ -174,7 +176,7 @@ class Intf(mininet.link.Intf):
         """Returns "OK" if the interface exists, or else "MISSING"."""
         try:
             with channel_of(self.node) as channel:
-                rtnetlink.link(channel, self.name)
+                rtnetlink.get_link(channel, self.name)
         except NetlinkError as error:
             if error.errno != errno.ENODEV:
                 raise
@@ -187,12 +189,12 @@ def cut_to_mtu(intf: Any) -> None:
     do."""
     with channel_of(intf.node) as channel:
         try:
-            index = rtnetlink.link(channel, intf.name).index
+            index = rtnetlink.get_link(channel, intf.name).index
         except NetlinkError as error:
             if error.errno != errno.ENODEV:  # a port within Open vSwitch is not an interface
                 raise
             return
-        channel.ask([rtnetlink.segments(index, 1, intf.name)])
+        channel.ask([rtnetlink.limit_gso_segments(index, 1, intf.name)])
 
 
 def _skip_move(*_args: Any, **_kwargs: Any) -> None:
@@ -256,7 +258,7 @@ class Link(mininet.link.Link):
             with channel_of(node1) as channel:
                 pair = rtnetlink.veth(intfname1, 0, addr1, intfname2, 0, addr2, far)
                 hidden = node1.inNamespace or node2.inNamespace
-                cleanup.ask(channel, pair, [] if hidden else [intfname1, intfname2])
+                cleanup.create_interfaces(channel, pair, [] if hidden else [intfname1, intfname2])
         finally:
             os.close(far)
 

@@ -7,8 +7,8 @@ privileges outside the lab.
 
 The rules copy a packet before the kernel looks for a route, and drop the packet itself. A copy has
 a TTL that is lower by 1, and leaves through the output hook like a packet of the router's own. Its
-mark says through which device the packet came (`testbed.records.fidelity.multicast_reach.marks`),
-so that other rules can count or drop it.
+mark says through which device the packet came
+(`testbed.records.fidelity.multicast_reach.assign_marks`), so that other rules can count or drop it.
 
 If a host's own subnet belongs to the group, the host sends the packet directly, and the bridge
 sends it to every port. Otherwise the host sends it to its gateway. So no host gets packets of a
@@ -147,13 +147,13 @@ class Multicast:
         """Returns the number of multicasts so far of which a port should get a copy."""
         router, side, _ = port
         if side in (subnet.name for subnet in self._graph.subnets_of(router)):
-            return multicast_reach.spread(self._graph, side, fanned)
+            return multicast_reach.count_flooded(self._graph, side, fanned)
         return multicast_reach.expected_copies(self._graph, router, side, fanned)
 
     def _count_missed_copies(self, router: str, fanned: MulticastCounts) -> dict[str, int]:
         """Returns an upper bound for the copies that links have missed while down, by the router's
         side."""
-        by_side = dict.fromkeys(multicast_reach.sides(self._graph, router), 0)
+        by_side = dict.fromkeys(multicast_reach.list_sides(self._graph, router), 0)
         by_side |= {side: missed for (at, side), missed in self._withheld.items() if at == router}
         for port, before in self._down.items():
             if port[0] == router:
@@ -168,8 +168,8 @@ class Multicast:
         with namespaces.in_netns(netns), NetlinkSocket(router) as channel:
             for subnet in self._graph.subnets_of(router):
                 device = bridge_device(subnet)
-                index = rtnetlink.link(channel, device).index
-                channel.ask([rtnetlink.no_snooping(index, device)])
+                index = rtnetlink.get_link(channel, device).index
+                channel.ask([rtnetlink.disable_snooping(index, device)])
         nft = self._nft[router] = Nft(netns)
         nft.change(_format_copy_rules(self._graph, router) + _format_igmp_rule(self._graph, router))
 
@@ -178,10 +178,10 @@ class Multicast:
         gateway for all others."""
         host = self._graph.hosts[node]
         subnet = self._graph.subnet(host.subnet)
-        near = [groups.ALL, multicast_reach.subnets(self._graph).index(subnet.name) + 1]
+        near = [groups.ALL, multicast_reach.list_subnets(self._graph).index(subnet.name) + 1]
         name = host_device(host)
         with namespaces.in_netns(own.netns), NetlinkSocket(host.name) as channel:
-            index = rtnetlink.link(channel, name).index
+            index = rtnetlink.get_link(channel, name).index
             requests = [
                 rtnetlink.route(IPv4Network(groups.address(group)), None, index, name)
                 for group in near
@@ -202,9 +202,9 @@ def _group_by_router(ports: Sequence[Port]) -> dict[str, list[Port]]:
 def _format_copy_rules(graph: Graph, router: str, names: Mapping[str, str] | None = None) -> str:
     """Returns the commands for the rules that copy and count multicasts at a router."""
     names = names or devices(graph, router)
-    marks = multicast_reach.marks(names)
+    marks = multicast_reach.assign_marks(names)
     numbers = {side: marks[device] for device, side in names.items()}
-    in_tree = set(multicast_reach.sides(graph, router))
+    in_tree = set(multicast_reach.list_sides(graph, router))
     copies = {
         mark: f'iifname != "{device}" dup to ip daddr device "{device}"\n'
         for device, mark in marks.items()
@@ -212,8 +212,8 @@ def _format_copy_rules(graph: Graph, router: str, names: Mapping[str, str] | Non
     }
     chains = [f"chain to_{mark} {{\n{copy}drop\n}}\n" for mark, copy in copies.items()]
     ways = [f"{groups.address(groups.ALL)} : goto to_all"]
-    for group in multicast_reach.groups(graph)[1:]:
-        (side,) = multicast_reach.towards(graph, router, group)
+    for group in multicast_reach.list_groups(graph)[1:]:
+        (side,) = multicast_reach.find_member_sides(graph, router, group)
         ways.append(f"{groups.address(group)} : goto to_{numbers[side]}")
     came = [f'"{device}" : {mark}' for device, mark in marks.items()]
     keyed = f"size {len(names) * len(ways)}; flags dynamic; counter;"
@@ -248,11 +248,11 @@ type filter hook output priority {_PRIORITY};
 
 def _format_igmp_rule(graph: Graph, router: str) -> str:
     """Returns the commands for the rule that drops the IGMP reports of a router's hosts."""
-    family = bridge_hooks.family()
+    family = bridge_hooks.detect_family()
     subnets = graph.subnets_of(router)
     ports = [router_port(host) for subnet in subnets for host in graph.hosts_of(subnet.name)]
     rule = "ip protocol igmp drop"
-    chains = bridge_hooks.chains(family, "reports", "prerouting", _PRIORITY, ports, rule)
+    chains = bridge_hooks.format_chains(family, "reports", "prerouting", _PRIORITY, ports, rule)
     table = f"table {family} {TABLE}"
     return f"{table}\ndelete {table}\n{table} {{\n{chains}}}\n"
 

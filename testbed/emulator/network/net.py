@@ -131,7 +131,7 @@ class Network(mininet.net.Mininet):
         one."""
         if "ip" in params:
             self._addressed.add(name)
-        return super().addHost(name, class_overrides.of(cls or self.host), **params)
+        return super().addHost(name, class_overrides.resolve_class(cls or self.host), **params)
 
     def addRouter(self, name: str, cls: Any = None, **params: Any) -> Any:
         """Adds a router, of the class `Router` by default, and returns it.
@@ -173,7 +173,9 @@ class Network(mininet.net.Mininet):
 
         `bw`, `loss`, `delay`, `jitter` and `max_queue_size` need no `cls`, see `TCIntf.config`.
         """
-        cls, params = class_overrides.of_link(cls or self.link, {"intf": self.intf, **params})
+        cls, params = class_overrides.resolve_link_class(
+            cls or self.link, {"intf": self.intf, **params}
+        )
         link = super().addLink(node1, node2, port1, port2, cls, **params)
         if isinstance(link, Link) and not link.made:  # a derived class left out Link.__init__
             link.made = True

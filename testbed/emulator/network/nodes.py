@@ -105,7 +105,7 @@ class Node(mininet.node.Node):
         with namespaces.in_netns(descriptor):
             sysctls.apply(self.settings, self.name)
             with NetlinkSocket(self.name) as channel:
-                channel.ask([rtnetlink.switch(rtnetlink.LOOPBACK, True, "lo")])
+                channel.ask([rtnetlink.set_link_state(rtnetlink.LOOPBACK, True, "lo")])
         return descriptor
 
     def _ensure_shell(self) -> bool:
@@ -271,7 +271,7 @@ class Node(mininet.node.Node):
         with self.channel() as channel:
             try:
                 if "dev" in fields:
-                    index = rtnetlink.link(channel, fields["dev"]).index
+                    index = rtnetlink.get_link(channel, fields["dev"]).index
                 else:
                     assert via  # one of the two was given
                     index = rtnetlink.device_to(channel, via)
@@ -297,7 +297,7 @@ class Node(mininet.node.Node):
         address, _, length = str(ip).partition("/")
         target = ipaddress.IPv4Network((_spellings.parse_address(address, self), length or 32))
         with self.channel() as channel:
-            index = rtnetlink.link(channel, str(intf)).index
+            index = rtnetlink.get_link(channel, str(intf)).index
             channel.ask([rtnetlink.route(target, None, index, str(intf))])
         return ""
 

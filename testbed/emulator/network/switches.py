@@ -49,7 +49,7 @@ class Bridge(Node, mininet.node.Switch):
         check_name(self.name, self)
         with self.channel() as channel:
             bridge = rtnetlink.bridge(self.name, stp=self.stp, priority=self.prio)
-            cleanup.ask(channel, bridge, [] if self.inNamespace else [self.name])
+            cleanup.create_interfaces(channel, bridge, [] if self.inNamespace else [self.name])
         self.running = True
         for intf in self._list_ports():
             self.attach(intf)
@@ -59,20 +59,24 @@ class Bridge(Node, mininet.node.Switch):
         if self.running and not self.ended:
             self.running = False
             with self.channel() as channel:
-                channel.ask([rtnetlink.delete(rtnetlink.link(channel, self.name).index, self.name)])
+                channel.ask(
+                    [rtnetlink.delete(rtnetlink.get_link(channel, self.name).index, self.name)]
+                )
         super().stop(deleteIntfs and not self.ended)
 
     def attach(self, intf: Any) -> None:
         """Makes an interface of the node a port of the running bridge."""
         with self.channel() as channel:
-            bridge = rtnetlink.link(channel, self.name).index
-            port = rtnetlink.link(channel, str(intf)).index
-            channel.ask([rtnetlink.join(port, bridge, str(intf))])
+            bridge = rtnetlink.get_link(channel, self.name).index
+            port = rtnetlink.get_link(channel, str(intf)).index
+            channel.ask([rtnetlink.set_master(port, bridge, str(intf))])
 
     def detach(self, intf: Any) -> None:
         """Takes a port out of the bridge."""
         with self.channel() as channel:
-            channel.ask([rtnetlink.join(rtnetlink.link(channel, str(intf)).index, 0, str(intf))])
+            channel.ask(
+                [rtnetlink.set_master(rtnetlink.get_link(channel, str(intf)).index, 0, str(intf))]
+            )
 
     def addIntf(self, intf: Any, port: int | None = None, **params: Any) -> None:
         """Adds an interface to the switch. A link that is added to a running switch works at
@@ -85,7 +89,7 @@ class Bridge(Node, mininet.node.Switch):
         """True when every port passes frames."""
         names = {str(intf) for intf in self._list_ports()}
         with self.channel() as channel:
-            return all(link.running for link in rtnetlink.links(channel) if link.name in names)
+            return all(link.running for link in rtnetlink.list_links(channel) if link.name in names)
 
     def dpctl(self, *args: Any) -> str:
         """Runs brctl, as Mininet's LinuxBridge does."""

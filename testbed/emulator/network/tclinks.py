@@ -22,7 +22,7 @@ from testbed.emulator.network.nodes import netns_of
 from testbed.errors import ShapingError, UsageError
 from topologies.formats._spellings import parse_link_mac
 from topologies.parts.elements import GraphError
-from topologies.parts.impairments import PERFECT, Impairment, of_tclink
+from topologies.parts.impairments import PERFECT, Impairment, convert_tclink_options
 
 OPTIONS = Intf._TC_OPTIONS
 """The options that make a plain link a TCLink."""
@@ -71,10 +71,10 @@ class TCIntf(Intf, mininet.link.TCIntf):
             return results
         options = {"loss": loss, "delay": delay, "jitter": jitter}
         try:
-            bw = of_tclink({"bw": bw}).rate_mbit
+            bw = convert_tclink_options({"bw": bw}).rate_mbit
             if bw is None and delay:
                 options["max_queue_size"] = max_queue_size
-            impairment = of_tclink(options)
+            impairment = convert_tclink_options(options)
         except GraphError as error:
             raise UsageError(f"{self}: {error}") from error
         queue = None if max_queue_size is None else int(max_queue_size)

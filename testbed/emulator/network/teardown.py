@@ -74,7 +74,7 @@ def _wait_for_kernel_cleanup() -> None:
         finally:
             os.close(far)
         deadline = time.monotonic() + _GONE_S
-        while any(link.name == _WATCHER for link in rtnetlink.links(channel)):
+        while any(link.name == _WATCHER for link in rtnetlink.list_links(channel)):
             if time.monotonic() > deadline:
                 _log.warning("namespaces are still dying %g s after their end", _GONE_S)
                 return

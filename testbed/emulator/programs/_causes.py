@@ -17,9 +17,13 @@ from typing import NamedTuple
 from testbed.emulator.kernel import open_ports, snmp
 from testbed.emulator.programs._base_port_advice import propose_lines
 from testbed.emulator.programs._node import HostProgram
-from testbed.emulator.programs._output_parser import find_error_line, find_nearest_line, printable
+from testbed.emulator.programs._output_parser import (
+    find_error_line,
+    find_nearest_line,
+    make_printable,
+)
 from testbed.emulator.programs._packet_watch import Packet
-from testbed.experiment.programs._plain_text import matches
+from testbed.experiment.programs._plain_text import find_matches
 
 SAMPLE = 8
 """The most hosts or destinations to examine. A host's table of TCP sockets takes milliseconds."""
@@ -296,14 +300,14 @@ class Evidence:
         sure = Certainty.LIKELY if any_report else Certainty.UNLESS_SLOW
         for node in others:
             if line := find_nearest_line([each for each in node.lines() if id in each], pattern):
-                found = next(iter(matches(pattern, line)), None) if pattern else None
+                found = next(iter(find_matches(pattern, line)), None) if pattern else None
                 if found and found["id"] != id:
                     no_line = f"the pattern delivered takes {found['id']!r} for the id {id}"
                     sure = Certainty.UNLESS_SLOW if id in (found["id"] or "") else sure
                 elif found:
                     no_line = "the program does not end its line"
                 text = f"its packets arrive at {node.name}, but {no_line}; the nearest line: "
-                return Cause(f"{text}{printable(line)!r}", sure)
+                return Cause(f"{text}{make_printable(line)!r}", sure)
         if not self._has_traffic:
             text = f"no packet has passed between hosts since {source.name} got the command"
             if self._to_itself:
@@ -327,9 +331,9 @@ def _explain_silence(node: HostProgram, id: str, pattern: str) -> str:
         if not line:
             fact += "; it has printed nothing"
         elif line != error:
-            fact += f"; the nearest line: {printable(line)!r}"
+            fact += f"; the nearest line: {make_printable(line)!r}"
     if error:
-        usual = f"it reports {printable(error)!r}; if that is harmless, {usual}"
+        usual = f"it reports {make_printable(error)!r}; if that is harmless, {usual}"
     return f"its packets arrive at {node.name}, but {fact}; {usual}"
 
 

@@ -12,8 +12,8 @@ from typing import NamedTuple
 from testbed.emulator.programs import _host_sandbox, _terminal
 from testbed.emulator.programs._event_loop import EventLoop
 from testbed.emulator.programs._node import HostProgram
-from testbed.emulator.programs._output_parser import printable
-from testbed.experiment.programs._plain_text import plain
+from testbed.emulator.programs._output_parser import make_printable
+from testbed.experiment.programs._plain_text import strip_terminal_codes
 
 PATIENCE_NS = 10_000_000_000
 """The time limit for a command that is to end."""
@@ -32,8 +32,8 @@ class Result(NamedTuple):
     def __str__(self) -> str:
         late = self.status == -signal.SIGKILL
         how = "did not end in time" if late else f"ended with {self.status}"
-        lines = [line for line in plain(self.said).split("\n") if line.strip()]
-        return f"{how}: {printable(lines[-1]) if lines else ''!r}"
+        lines = [line for line in strip_terminal_codes(self.said).split("\n") if line.strip()]
+        return f"{how}: {make_printable(lines[-1]) if lines else ''!r}"
 
 
 class _Command(NamedTuple):

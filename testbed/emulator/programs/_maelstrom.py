@@ -24,7 +24,7 @@ from testbed.emulator.programs import _terminal
 from testbed.emulator.programs._deliveries import MaelstromRuns
 from testbed.emulator.programs._maelstrom_client import Client, ProtocolError
 from testbed.emulator.programs._node import HostProgram
-from testbed.emulator.programs._output_parser import Lines, ProgramEvent, printable
+from testbed.emulator.programs._output_parser import Lines, ProgramEvent, make_printable
 from testbed.emulator.programs._transport import WIRES, TooLong, Transport
 from testbed.experiment.programs.note_names import TRANSIT
 
@@ -235,8 +235,8 @@ class Bridge:
             ):
                 raise ProtocolError(NO_LINE_END) from None
             raise ProtocolError(
-                f"printed {printable(line)!r} on its standard output, which is only for messages; "
-                "print to standard error instead"
+                f"printed {make_printable(line)!r} on its standard output, which is only for "
+                "messages; print to standard error instead"
             ) from None
         if to == CLIENT:
             self.client.handle_reply(body, now_ns)

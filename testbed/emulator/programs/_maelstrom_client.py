@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from testbed.emulator.programs._deliveries import MaelstromRuns
-from testbed.emulator.programs._output_parser import printable
+from testbed.emulator.programs._output_parser import make_printable
 from testbed.experiment.programs.note_names import FAILED_READS, FORGOTTEN, UNANSWERED_READS
 
 IDLE_NS = 200_000_000
@@ -126,7 +126,7 @@ class Client:
         try:
             listed = set(values)
         except TypeError:
-            text = printable(json.dumps(values))
+            text = make_printable(json.dumps(values))
             raise ProtocolError(f"answered read with {text}; give a list of numbers") from None
         new = listed - self._listed
         forgotten = len(self._listed) - (len(listed) - len(new))
@@ -160,5 +160,5 @@ def _estimate_readable_ns(missed: _Read, current: _Read) -> int:
 
 def _quote_reply(body: dict[str, Any]) -> str:
     if body.get("type") == "error":
-        return printable(f"the error {body.get('code')}: {body.get('text', '')}")
-    return printable(json.dumps(body))
+        return make_printable(f"the error {body.get('code')}: {body.get('text', '')}")
+    return make_printable(json.dumps(body))

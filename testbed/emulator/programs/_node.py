@@ -27,12 +27,12 @@ from testbed.emulator.programs._output_parser import (
     ProgramEvent,
     find_nearest_line,
     find_uncaught_error,
-    printable,
+    make_printable,
 )
 from testbed.emulator.programs._polling import Answers
 from testbed.emulator.programs._sent_bytes import SentBytes
 from testbed.emulator.programs._usage import list_children
-from testbed.experiment.programs._plain_text import matches
+from testbed.experiment.programs._plain_text import find_matches
 from testbed.experiment.programs.description import Program
 
 AT_ONCE = 1000
@@ -314,7 +314,9 @@ class HostProgram:
     def find_sent_id(self, output: str) -> str:
         """Returns the id that the system has given to a multicast, in the output of the command
         that sent it, or ""."""
-        return next((match["id"] for match in matches(self.program.patterns["sent"], output)), "")
+        return next(
+            (match["id"] for match in find_matches(self.program.patterns["sent"], output)), ""
+        )
 
     def read_syslog(self, now_ns: int) -> Iterator[ProgramEvent]:
         """Reads what the program has sent to syslog(3) so far, or the first `AT_ONCE` lines."""
@@ -355,7 +357,7 @@ class HostProgram:
     @property
     def last_words(self) -> str:
         """A phrase that quotes the program's last line of output, for an error message."""
-        last = next(filter(None, map(printable, reversed(self.recent))), "")
+        last = next(filter(None, map(make_printable, reversed(self.recent))), "")
         return f"its last output: {last!r}" if last else "it had printed nothing"
 
     def look(self, others: int) -> bool:
@@ -397,7 +399,7 @@ class HostProgram:
             first = self.program.port_of(0)
             hint = f"see base_port, which needs consecutive ports: {first}, {first + 1} and so on"
         instead = f", but has {self.describe_open_ports()} ({hint})" if opened else ""
-        prompt = printable(self._lines.unfinished(RECENT_LETTERS))
+        prompt = make_printable(self._lines.unfinished(RECENT_LETTERS))
         may_wait = prompt and opened <= {*self.needed_ports()}  # else a port is wrong
         asks = f" (if {prompt!r} is a prompt, see first_input)" if may_wait else ""
         return f"it has not opened port {closed} (UDP or TCP){instead}{asks}"
@@ -423,13 +425,13 @@ class HostProgram:
 
     def _quote_nearest_line(self, pattern: str) -> str:
         line = find_nearest_line(self.lines(), self.program.patterns[pattern])
-        return f"the nearest line: {printable(line)!r}" if line else "it has printed nothing"
+        return f"the nearest line: {make_printable(line)!r}" if line else "it has printed nothing"
 
     def sockets(self, protocol: str = "") -> set[tuple[str, int]]:
         """Returns the addresses and ports that are open on its host: for "udp", "tcp" or both."""
         if not protocol:
             return self.sockets("udp") | self.sockets("tcp")
-        return open_ports.sockets(self.life.pid, protocol) if self.life else set()
+        return open_ports.list_sockets(self.life.pid, protocol) if self.life else set()
 
     def describe_open_ports(self) -> str:
         """Returns the lowest open ports, for a message."""
@@ -450,7 +452,7 @@ class HostProgram:
         """Returns the number of the host that the program names, or None if there is none."""
         number = self.group.number(word)
         if number is None and word and not self.unknown_name:
-            self.unknown_name = printable(word)
+            self.unknown_name = make_printable(word)
             self.log(f"{self.unknown_name!r} is no host's name or address")
         return number
 
@@ -493,7 +495,7 @@ class HostProgram:
             )
         how = f"exit status {status}" if status >= 0 else signal.Signals(-status).name
         if status and (error := find_uncaught_error(self.recent)) and error != self.recent[-1]:
-            how += f", after {printable(error)!r}"
+            how += f", after {make_printable(error)!r}"
         return f"{who} ended ({how}); {self.last_words}"
 
     def _open_syslog(self) -> socket.socket:

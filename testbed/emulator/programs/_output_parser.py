@@ -12,7 +12,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from testbed.experiment.programs._plain_text import plain, readings
+from testbed.experiment.programs._plain_text import list_text_variants, strip_terminal_codes
 
 LONGEST = 1 << 16
 """The most bytes of a line. Longer lines are split."""
@@ -79,7 +79,7 @@ class OutputParser:
     def parse_line(self, line: str) -> Iterator[ProgramEvent]:
         """Yields the facts that a line reports, if any. A pattern takes precedence over the JSON
         key that means the same."""
-        for reading in readings(line):
+        for reading in list_text_variants(line):
             if events := [
                 event for part in reading.split("\n") for event in self._match_events(part)
             ]:
@@ -97,10 +97,10 @@ class OutputParser:
                 yield ProgramEvent(kind, groups.get("id") or groups.get("node") or "")
 
 
-def printable(line: str, most: int = 200) -> str:
+def make_printable(line: str, most: int = 200) -> str:
     """Returns a line for an error message, without control characters and shortened to `most`
     letters."""
-    start = plain(line[:LONGEST]).strip()[: most + 1].replace("\n", " ")
+    start = strip_terminal_codes(line[:LONGEST]).strip()[: most + 1].replace("\n", " ")
     shown = "".join(each if each.isprintable() else "?" for each in start)
     return shown if len(shown) <= most else f"{shown[: most - 3]}..."
 
@@ -118,13 +118,13 @@ def find_nearest_line(lines: Sequence[str], pattern: str) -> str:
 def find_uncaught_error(lines: Sequence[str]) -> str:
     """Returns the latest line that reports an uncaught error, or "". In JavaScript, Java, Go, Ruby
     and Rust, a stack trace or a note follows that line."""
-    return next((line for line in reversed(lines) if _ERROR.match(plain(line))), "")
+    return next((line for line in reversed(lines) if _ERROR.match(strip_terminal_codes(line))), "")
 
 
 def find_error_line(lines: Sequence[str]) -> str:
     """Returns the latest uncaught error, or else the latest line that reads like an error, or
     ""."""
-    complaints = (line for line in reversed(lines) if _COMPLAINT.search(plain(line)))
+    complaints = (line for line in reversed(lines) if _COMPLAINT.search(strip_terminal_codes(line)))
     return find_uncaught_error(lines) or next(complaints, "")
 
 

@@ -9,7 +9,7 @@ import warnings
 from dataclasses import replace
 
 from testbed.emulator.shaping.backend import Nodes, ports
-from testbed.emulator.shaping.backend_choice import BACKENDS, choose_for, probed
+from testbed.emulator.shaping.backend_choice import BACKENDS, choose_for, probe_backend
 from testbed.emulator.shaping.nftables import Nftables
 from testbed.emulator.shaping.shaper import Shaper
 from testbed.errors import Notice
@@ -48,4 +48,4 @@ def is_random(graph: Graph) -> bool:
     """Returns whether this kernel would lose datagrams of a graph by chance, and not by their
     tickets."""
     is_lossy = any(0 < each.loss_ratio < 1 for each in graph.impairments())
-    return is_lossy and probed(_BACKEND) is not None
+    return is_lossy and probe_backend(_BACKEND) is not None

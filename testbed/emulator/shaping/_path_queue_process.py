@@ -33,8 +33,8 @@ from testbed.emulator.kernel.packets import UDP
 from testbed.emulator.shaping.queue_process import (
     MESSAGE_BYTES,
     Lateness,
-    arrival,
     ask_for_short_slices,
+    convert_arrival_time,
 )
 from topologies.graph import Graph, Impairment
 from topologies.parts.link_model import NS_A_MS, LinkModel
@@ -181,7 +181,7 @@ def serve(channel: socket.socket) -> None:
     poller.register(channel, select.EPOLLIN)
     while True:
         wall_ns = time.time_ns()
-        now_ns, _ = arrival(wall_ns)
+        now_ns, _ = convert_arrival_time(wall_ns)
         ordered = False
         for descriptor, _ in poller.poll(0, len(queues) + 1):
             if descriptor in queues:

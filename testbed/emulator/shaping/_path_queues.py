@@ -24,7 +24,7 @@ from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.kernel.nft import Nft, NftError
 from testbed.emulator.shaping._path_queue_process import LOST_MARK
 from testbed.emulator.shaping.backend import Backend, Nodes, Port, ShapingCounts
-from testbed.emulator.shaping.backend_choice import probed, unsupported_field
+from testbed.emulator.shaping.backend_choice import probe_backend, unsupported_field
 from testbed.emulator.shaping.nfqueue import AT_ONCE, MOST_HELD, Nfqueue, QueueProcess, _name_link
 from testbed.emulator.shaping.nftables import Nftables
 from testbed.errors import ShapingError
@@ -41,10 +41,10 @@ socket less, the router shares its packets among several queues, by their addres
 LINKS_AN_ORDER = 1000
 """The counts of so many links fit into one answer of the process."""
 
-_is_supported = _effects.only(
+_is_supported = _effects.make_support_test(
     *_effects.LOSS, *_effects.JITTER, "delay_ms", "reorder_ratio", "rate_mbit"
 )
-_is_stateless = _effects.only("loss_ratio", "delay_ms")
+_is_stateless = _effects.make_support_test("loss_ratio", "delay_ms")
 _nftables = Nftables()
 
 
@@ -63,7 +63,7 @@ def supports(graph: Graph, ports: Sequence[Port]) -> bool:
 def kernel_supports(ports: Sequence[Port]) -> bool:
     """Returns whether nftables can apply the losses on the links before the receiver's."""
     early = _list_early_losses(ports)
-    return not early or not (unsupported_field(_nftables, early) or probed(_nftables))
+    return not early or not (unsupported_field(_nftables, early) or probe_backend(_nftables))
 
 
 def _is_receiver_link(port: Port) -> bool:
@@ -151,13 +151,16 @@ class PathQueues(Nfqueue):
             hosts, bridge = self._graph.hosts_of(subnet.name), bridge_device(subnet)
             if any(host.receive.loss_ratio for host in hosts):
                 ports += map(router_port, hosts)
-                rules.append((bridge_hooks.family(), "postrouting", f"meta mark {LOST_MARK} drop"))
+                rules.append(
+                    (bridge_hooks.detect_family(), "postrouting", f"meta mark {LOST_MARK} drop")
+                )
             if all(host.receive.perfect and host.send.perfect for host in hosts):
                 local = f'iifname "{bridge}" oifname "{bridge}"'
                 rules.append(("ip", "forward", f"{local} meta mark set {nfqueue.MARK}"))
         return "".join(
             f"table {family} {TABLE} {{\n"
-            f"{bridge_hooks.chains(family, hook, hook, nfqueue.PRIORITY - 1, ports, rule)}}}\n"
+            f"{bridge_hooks.format_chains(family, hook, hook, nfqueue.PRIORITY - 1, ports, rule)}"
+            "}}\n"
             for family, hook, rule in dict.fromkeys(rules)
         )
 

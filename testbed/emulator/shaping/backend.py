@@ -245,7 +245,7 @@ def has_rates(graph: Graph) -> bool:
     return any(port.impairment.rate_mbit for port in all_ports(graph))
 
 
-def by_router(found: Sequence[Port]) -> Mapping[str, list[Port]]:
+def group_by_router(found: Sequence[Port]) -> Mapping[str, list[Port]]:
     grouped: dict[str, list[Port]] = {}
     for port in found:
         grouped.setdefault(port.router, []).append(port)

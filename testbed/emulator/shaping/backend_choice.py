@@ -46,7 +46,7 @@ def choose_for(wanted: list[Port], candidates: Sequence[Backend]) -> Backend:
     ShapingError."""
     reasons = []
     for backend in sorted(candidates, key=lambda each: bool(_inexact_fields(each, wanted))):
-        reason = unsupported_field(backend, wanted) or probed(backend)
+        reason = unsupported_field(backend, wanted) or probe_backend(backend)
         if reason is None:
             return backend
         reasons.append(f"{backend.name}: {reason}")
@@ -57,7 +57,7 @@ def choose_for(wanted: list[Port], candidates: Sequence[Backend]) -> Backend:
 
 def usable_backends() -> list[str]:
     """Returns the names of the backends that work on this kernel."""
-    return [backend.name for backend in BACKENDS if probed(backend) is None]
+    return [backend.name for backend in BACKENDS if probe_backend(backend) is None]
 
 
 def unsupported_field(backend: Backend, wanted: list[Port]) -> str | None:
@@ -96,7 +96,7 @@ _working: set[Backend] = set()
 """The backends that have passed their probe. The kernel will not lose them."""
 
 
-def probed(backend: Backend) -> str | None:
+def probe_backend(backend: Backend) -> str | None:
     """Returns why a backend does not work on this kernel; None if it works. It is tried in a new
     network namespace."""
     if backend in _working:

@@ -15,7 +15,7 @@ from testbed.emulator.kernel import raw_sockets, rtnetlink
 from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
 from testbed.emulator.shaping.backend import Nodes, Port
-from testbed.emulator.shaping.nfqueue import Nfqueue, QueueProcess, plain
+from testbed.emulator.shaping.nfqueue import Nfqueue, QueueProcess, impairment_to_dict
 from testbed.errors import ShapingError
 from topologies.parts.elements import Impairment
 
@@ -34,7 +34,7 @@ class Relay(Nfqueue):
     def probe(self, netns: int) -> str | None:
         try:
             with in_netns(netns):
-                raw_sockets.tap("lo").close()
+                raw_sockets.open_tap("lo").close()
         except OSError as error:
             return f"no packet sockets: {error.strerror}; the kernel needs CONFIG_PACKET"
         return None
@@ -48,14 +48,18 @@ class Relay(Nfqueue):
         netns = nodes.get(node).netns
         entries = [{"1": "2", "2": "1"}[port.device] for port in ports]
         links = [
-            {"way": port.way, "name": f"{node}>{port.to}", "impairment": plain(port.impairment)}
+            {
+                "way": port.way,
+                "name": f"{node}>{port.to}",
+                "impairment": impairment_to_dict(port.impairment),
+            }
             for port in ports
         ]
         taps = []
         try:
             _set_bridged(netns, False)
             with in_netns(netns):
-                taps = [raw_sockets.tap(entry) for entry in entries]
+                taps = [raw_sockets.open_tap(entry) for entry in entries]
             # Two networks may have links of the same name.
             key = f"{node} {netns}"
             order = {"do": "relay", "node": key, "seed": seed, "links": links}
@@ -126,7 +130,10 @@ os.register_at_fork(after_in_child=_lent.clear)
 def _set_bridged(netns: int, bridged: bool) -> None:
     """Joins the ends of a cable by the bridge of the kernel, or parts them."""
     with in_netns(netns), NetlinkSocket(BRIDGE) as channel:
-        bridge = rtnetlink.link(channel, BRIDGE).index if bridged else 0
+        bridge = rtnetlink.get_link(channel, BRIDGE).index if bridged else 0
         channel.ask(
-            [rtnetlink.join(rtnetlink.link(channel, end).index, bridge, end) for end in ("1", "2")]
+            [
+                rtnetlink.set_master(rtnetlink.get_link(channel, end).index, bridge, end)
+                for end in ("1", "2")
+            ]
         )

@@ -143,7 +143,7 @@ class Nfqueue(Backend):
             table = nfqueue.Rules()
             listed = table.listed()
             table.close()
-            owner = nfqueue.owners().get(0)
+            owner = nfqueue.read_queue_owners().get(0)
         if owner != self._owners[netns]:
             return {}
         held = self._fetch_counts(netns)
@@ -174,12 +174,12 @@ class Nfqueue(Backend):
     def change(self, netns: int, port: Port) -> None:
         node = self._names[netns]
         what = port.impairment
-        if node not in self._whole and _effects.has(what, "copies", "corrupts"):
+        if node not in self._whole and _effects.has_effect(what, "copies", "corrupts"):
             raise ShapingError(
                 f"{port.words}: duplication and corruption cannot begin while traffic runs; name "
                 "them when shaping is applied"
             )
-        impairment = plain(port.impairment)
+        impairment = impairment_to_dict(port.impairment)
         order = {"do": "change", "node": node, "way": port.way, "impairment": impairment}
         self._get_process(node).ask(order)
 
@@ -197,7 +197,7 @@ class Nfqueue(Backend):
         drops = {}
         for netns, node in self._names.items():
             with in_netns(netns):
-                drops[node] = nfqueue.overflows()
+                drops[node] = nfqueue.count_overflows()
         return drops
 
     def late_ms(self) -> float:
@@ -303,10 +303,10 @@ def _needs_whole_packets(port: Port) -> bool:
     it."""
     may_be = (port.impairment, *port.later)
     of_host = port.inward or bool(port.far)
-    return of_host or _effects.any_has(may_be, "copies", "corrupts")
+    return of_host or _effects.any_has_effect(may_be, "copies", "corrupts")
 
 
-def plain(impairment: Impairment) -> dict[str, Any]:
+def impairment_to_dict(impairment: Impairment) -> dict[str, Any]:
     """Returns the fields of an impairment, as the queue process takes them."""
     return {name: getattr(impairment, name) for name in Impairment.__slots__}
 
@@ -325,7 +325,7 @@ def _describe_port(port: Port, link: rtnetlink.LinkInfo) -> dict[str, Any]:
         "hook": _choose_hook(port),
         "device": link.index,
         "name": _name_link(port),
-        "impairment": plain(port.impairment),
+        "impairment": impairment_to_dict(port.impairment),
         "mac": link.mac.replace(":", "") if port.inward else None,
         "from_host": bool(port.far) and not port.inward,
     }
@@ -353,4 +353,4 @@ def _open_copy_socket(nodes: Nodes, port: Port) -> socket.socket:
 
 def _read_links(netns: int, node: str) -> dict[str, rtnetlink.LinkInfo]:
     with in_netns(netns), NetlinkSocket(node) as channel:
-        return {link.name: link for link in rtnetlink.links(channel)}
+        return {link.name: link for link in rtnetlink.list_links(channel)}

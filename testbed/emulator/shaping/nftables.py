@@ -68,7 +68,7 @@ PLACES = (
 
 def _list_places() -> list[Place]:
     """Returns `PLACES`, with the family in which this kernel hooks rules to bridge ports."""
-    family = bridge_hooks.family()
+    family = bridge_hooks.detect_family()
     return [each if each.family == "ip" else each._replace(family=family) for each in PLACES]
 
 
@@ -162,8 +162,12 @@ class _Draw(NamedTuple):
             return cls(below, 0)
         name = f"{port.router}>{port.to}"
         if port.bridged:
-            name = _tickets.FROM_HOST if port.inward else _tickets.to_host(_get_node_number(port))
-        return cls(below, _tickets.loss_seed(name))
+            name = (
+                _tickets.FROM_HOST
+                if port.inward
+                else _tickets.name_link_to_host(_get_node_number(port))
+            )
+        return cls(below, _tickets.derive_loss_seed(name))
 
     @property
     def chain(self) -> str:
@@ -217,7 +221,7 @@ def _format_table(place: Place, ports: Sequence[Port], hashed: bool) -> str:
     hooked = [port.device for port in ports]
     lines += [
         f"map ports {{ type ifname : verdict; counter; elements = {{ {jumps} }}; }}",
-        bridge_hooks.chains(place.family, "met", place.hook, place.priority, hooked, rules),
+        bridge_hooks.format_chains(place.family, "met", place.hook, place.priority, hooked, rules),
     ]
     return start + "\n".join(lines) + "\n}\n"
 

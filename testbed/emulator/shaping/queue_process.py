@@ -39,7 +39,7 @@ from typing import Any
 from agents.runtime._timer import Timer
 from agents.seeds import derive
 from testbed.emulator.kernel import nfqueue, raw_sockets
-from testbed.emulator.kernel.packets import UDP, damaged, fragments, is_fragment
+from testbed.emulator.kernel.packets import UDP, flip_random_bit, is_fragment, split_into_fragments
 from topologies.parts.impairments import Impairment
 from topologies.parts.link_model import FRAME_BYTES, FULL, NS_A_MS, Copy, LinkModel
 
@@ -117,7 +117,7 @@ class Link:
                 raise
             # The kernel queues whole datagrams: before it cuts them into fragments, or after it has
             # joined them.
-            for part in fragments(payload, self._read_mtu()):
+            for part in split_into_fragments(payload, self._read_mtu()):
                 self._send(part)
 
     def _read_mtu(self) -> int:
@@ -163,7 +163,7 @@ class Relayed(Link):
         self.overflowed = 0
 
     def overflows(self) -> int:
-        self.overflowed += raw_sockets.overflowed(self.entry)
+        self.overflowed += raw_sockets.count_new_drops(self.entry)
         return self.overflowed
 
     def send(self, payload: bytes) -> None:
@@ -234,26 +234,28 @@ class Queues(Lateness):
                 break  # ENOBUFS: the kernel has counted the packets that it could not deliver
             packet = nfqueue.parse(message)
             if packet is None:
-                self.strand(node, nfqueue.missed(message))
+                self.strand(node, nfqueue.parse_late_ticket(message))
                 continue
             link = node.links.get((packet.hook, packet.device))
             if link is None:
-                node.verdicts.append(nfqueue.verdict(0, packet.id, True))
+                node.verdicts.append(nfqueue.pack_verdict(0, packet.id, True))
             else:
                 self.meet(link, packet)
 
     def meet(self, link: Link, packet: nfqueue.Packet) -> None:
         """Applies a link's model to a queued packet: drops, delays, copies or corrupts it."""
-        came_ns, now_ns = arrival(packet.came_ns)  # its delay began then, even if it is read late
+        came_ns, now_ns = convert_arrival_time(
+            packet.came_ns
+        )  # its delay began then, even if it is read late
         data = packet.data
         udp = data[9] == UDP
         met = link.medium.meet(came_ns, data[2] << 8 | data[3], link.held)
         if not met or met[0].release_ns == FULL:
             link.note("full" if met else "lost", udp)
-            link.node.verdicts.append(nfqueue.verdict(0, packet.id, False))
+            link.node.verdicts.append(nfqueue.pack_verdict(0, packet.id, False))
             return
         first, *others = met
-        payload = damaged(data, link.random) if first.corrupt else None
+        payload = flip_random_bit(data, link.random) if first.corrupt else None
         link.counts["corrupt"] += first.corrupt
         resends = link.frame is not None or (link.from_host and data[9] == socket.IPPROTO_TCP)
         if payload is not None or (resends and first.release_ns > came_ns):
@@ -263,7 +265,7 @@ class Queues(Lateness):
             # also holds if the packet is read after that time: otherwise the delay would count as
             # the receiver's lag. A segment in the kernel's queue would count against its socket,
             # and TCP allows only a few there (TCP Small Queues). netem frees the socket, too.
-            link.node.verdicts.append(nfqueue.verdict(0, packet.id, False))
+            link.node.verdicts.append(nfqueue.pack_verdict(0, packet.id, False))
             self.hold(link, first.release_ns, now_ns, udp, b"", payload or data)
         else:
             self.hold(link, first.release_ns, now_ns, udp, packet.id, payload)
@@ -271,7 +273,7 @@ class Queues(Lateness):
             if copy.release_ns != FULL:
                 link.note("copies", udp)
                 link.counts["corrupt"] += copy.corrupt
-                payload = damaged(data, link.random) if copy.corrupt else data
+                payload = flip_random_bit(data, link.random) if copy.corrupt else data
                 self.hold(link, copy.release_ns, now_ns, udp, b"", payload)
 
     def relay(self, link: Relayed) -> None:
@@ -281,9 +283,9 @@ class Queues(Lateness):
                 frame, received_ns = raw_sockets.read(link.entry)
             except OSError:  # there is none, or the device is down
                 break
-            came_ns, now_ns = arrival(received_ns)
+            came_ns, now_ns = convert_arrival_time(received_ns)
             met = link.medium.meet(came_ns, len(frame) - raw_sockets.HEADER_BYTES, link.held)
-            if not met and raw_sockets.finds_neighbours(frame):
+            if not met and raw_sockets.is_neighbour_discovery(frame):
                 delay_ms = link.medium.impairment.delay_ms
                 met = (Copy(came_ns + round(delay_ms * NS_A_MS), False),)
             elif not met:
@@ -323,7 +325,7 @@ class Queues(Lateness):
     def release(self, link: Link, udp: bool, id: bytes, payload: bytes | None) -> None:
         link.counts["passed"] += 1
         if id:
-            verdict = nfqueue.verdict(0, id, True, ticket=link.ticket + udp)
+            verdict = nfqueue.pack_verdict(0, id, True, ticket=link.ticket + udp)
             link.node.verdicts.append(verdict)
             return
         assert payload is not None
@@ -400,7 +402,7 @@ class Queues(Lateness):
         return {"is": "done"}
 
 
-def arrival(stamp_ns: int) -> tuple[int, int]:
+def convert_arrival_time(stamp_ns: int) -> tuple[int, int]:
     """Returns the monotonic times of a packet's arrival and of now. The kernel stamps packets by
     the wall clock; a packet without a stamp (0) arrives now.
 

@@ -19,7 +19,7 @@ from testbed.emulator.shaping.backend import (
     Nodes,
     Port,
     ShapingCounts,
-    by_router,
+    group_by_router,
     nondefault_fields,
     ports,
 )
@@ -66,7 +66,9 @@ class Shaper:
     def apply(self) -> None:
         """Applies and checks all impairments. Raises a ShapingError that names the device."""
         if self._backend is not None:
-            self._backend.apply_all(self._net, by_router([*self._placed.values()]), self._seed)
+            self._backend.apply_all(
+                self._net, group_by_router([*self._placed.values()]), self._seed
+            )
         self.check()
 
     def change(self, router: str, way: str, impairment: Impairment) -> None:
@@ -89,7 +91,7 @@ class Shaper:
         stateful = [
             (self._netns[port.router], port)
             for port in self._placed.values()
-            if _effects.has(port.impairment, "correlates")
+            if _effects.has_effect(port.impairment, "correlates")
         ]
         if stateful and self._backend is not None and not self._backend.dead():
             self._backend.redraw_states(stateful)
@@ -112,7 +114,7 @@ class Shaper:
     def check(self) -> None:
         """Compares the kernel's settings with the wanted ones. Raises ShapingError."""
         if self._backend is not None:
-            for node, its_ports in by_router([*self._placed.values()]).items():
+            for node, its_ports in group_by_router([*self._placed.values()]).items():
                 held = self._backend.read_back(self._netns[node])
                 compare(self._backend, its_ports, held)
 
@@ -306,13 +308,13 @@ def compare(backend: Backend, wanted: Sequence[Port], held: Mapping[str, Impairm
 
 
 def _compute_max_delay_ms(impairments: Iterable[Impairment]) -> float:
-    longest = (_effects.delay_ms(each) + (CUT - 1) * each.jitter_ms for each in impairments)
+    longest = (_effects.compute_delay_ms(each) + (CUT - 1) * each.jitter_ms for each in impairments)
     return max(longest, default=0.0)
 
 
 def _has_independent_loss(what: Impairment) -> bool:
     """Returns whether packets are lost independently, and only losses are counted as such."""
-    return what.burst_packets is None and not _effects.has(what, "copies", "overflows")
+    return what.burst_packets is None and not _effects.has_effect(what, "copies", "overflows")
 
 
 def _is_close(

@@ -91,7 +91,7 @@ class DatapathMonitor:
         try:
             for port in _copy_packet_sockets(int((self._folder / "ovs-vswitchd.pid").read_text())):
                 _enlarge_socket(port)
-                if dropped := raw_sockets.overflowed(port):
+                if dropped := raw_sockets.count_new_drops(port):
                     self._dropped[port.getsockname()[0]] += dropped
         except OSError as error:
             self._warn_once(
@@ -149,7 +149,7 @@ def _open_send_socket() -> None:
             subprocess.run(
                 f"{scripts.COMMANDS}/{command}".split(), capture_output=True, check=False
             )
-        lab.ask([rtnetlink.delete(rtnetlink.link(lab, "spare1").index, "spare1")])
+        lab.ask([rtnetlink.delete(rtnetlink.get_link(lab, "spare1").index, "spare1")])
 
 
 def _enlarge_socket(port: socket.socket) -> None:

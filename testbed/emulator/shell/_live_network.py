@@ -27,9 +27,16 @@ from testbed.emulator.network.nodes import netns_of
 from testbed.emulator.shell import scripts, tc_emulation
 from testbed.emulator.shell._path_tracer import PathTracer, Trace
 from testbed.errors import UsageError
-from topologies.formats._forwarding_hosts import forwarding_hosts
-from topologies.formats.wiring import End, Kind, Wire, Wiring, blocked, listed
-from topologies.parts.impairments import PERFECT, Impairment, in_series
+from topologies.formats._forwarding_hosts import find_forwarding_hosts
+from topologies.formats.wiring import (
+    End,
+    Kind,
+    Wire,
+    Wiring,
+    abbreviate_distinct_names,
+    find_blocked_links,
+)
+from topologies.parts.impairments import PERFECT, Impairment, combine_in_series
 
 _MOST_TRACED = 256
 """Routes are followed between so many hosts, spread evenly. That takes seconds, and the pairs grow
@@ -85,13 +92,13 @@ class _Reader:
         nodes = [node for node in nodes if not getattr(node, "ended", False)]
         others = (node for node in nodes if not isinstance(node, Switch | NAT))
         self._nodes = sorted(others, key=lambda node: natural(node.name))
-        self._nodes += scripts.by_priority(node for node in nodes if isinstance(node, Switch))
+        self._nodes += scripts.sort_by_priority(node for node in nodes if isinstance(node, Switch))
 
     def read_wiring(self) -> Wiring:
         kinds = self._read_nodes()
         links = [(link.intf1, link.intf2) for link in self._links]
         links = [ends for ends in links if self._ends.keys() >= {*ends}]
-        idle = forwarding_hosts(kinds, ((a.node.name, b.node.name) for a, b in links))
+        idle = find_forwarding_hosts(kinds, ((a.node.name, b.node.name) for a, b in links))
         kinds |= dict.fromkeys(idle - {router.name for router in self._net.routers}, "host")
         kinds |= dict.fromkeys(self._find_stub_routers(kinds, links), "router")
         members, traces = self._trace_members(kinds, links)
@@ -137,7 +144,11 @@ class _Reader:
         return members, traces
 
     def format_remarks(self, kinds: Iterable[str]) -> list[str]:
-        return [words.format(listed(self._left[words])) for words in kinds if self._left[words]]
+        return [
+            words.format(abbreviate_distinct_names(self._left[words]))
+            for words in kinds
+            if self._left[words]
+        ]
 
     def _find_stub_routers(self, kinds: dict[str, Kind], links: list[tuple[Any, Any]]) -> list[str]:
         """Returns the nodes that forward and are linked to a router, unless the hosts forward as
@@ -188,7 +199,7 @@ class _Reader:
         bridged = 0
         for intf in linked:
             try:
-                info = rtnetlink.link(channel, intf.name)
+                info = rtnetlink.get_link(channel, intf.name)
             except NetlinkError:
                 self._left["deleted or renamed interfaces ({})"].append(intf.name)
                 continue
@@ -231,7 +242,7 @@ class _Reader:
     ) -> Impairment:
         """Returns the combined impairment that an interface's queues and its cable apply to the
         packets that it sends."""
-        cable, side = impaired_links.cable_at(netns, intf.name)
+        cable, side = impaired_links.find_cable(netns, intf.name)
         parts = [cable.impairment(side) if cable else PERFECT, getattr(intf, "unapplied", PERFECT)]
         device = tc_emulation.Device(netns, intf.name)
         queues = device.queues(flows)
@@ -255,14 +266,16 @@ class _Reader:
                     self._left["queueing disciplines ({})"].append(f"{qdisc.kind} on {intf}")
         if intf.name in tc_emulation.replaced or getattr(intf, "reconfigured", False):
             self._left["the earlier loss or delay of links ({})"].append(intf.name)
-        return in_series(parts)
+        return combine_in_series(parts)
 
     def _trace_paths(self, hosts: list[Any], links: list[tuple[Any, Any]]) -> _Traces:
         """Returns the path from each host to the first address of each other host; of a sample, if
         there are many hosts."""
         live = [ends for ends in links if not self._down & {*ends}]
         switches = [node.name for node in self._nodes if isinstance(node, Switch)]
-        loops = {*blocked(switches, [(one.node.name, other.node.name) for one, other in live])}
+        loops = {
+            *find_blocked_links(switches, [(one.node.name, other.node.name) for one, other in live])
+        }
         has_choices = self._forwarding or any(len(host.intfs) > 1 for host in hosts)
         number = min(len(hosts), self._most_traced if has_choices else _MOST_SAMPLED)
         traced = [hosts[at * len(hosts) // number] for at in range(number)]

@@ -25,7 +25,7 @@ def install(left_out: Callable[[str], None]) -> None:
         with channel_of(node) as own, NetlinkSocket("lab") as lab:
             for channel in (own, lab):
                 with suppress(NetlinkError):
-                    rtnetlink.link(channel, name)
+                    rtnetlink.get_link(channel, name)
                     return
             with open(namespaces.network()) as here:
                 lab.ask([rtnetlink.veth(name, 0, None, "unplugged%d", 0, None, here.fileno())])

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from topologies.parts.errors import GraphError
-from topologies.parts.impairments import PERFECT, Impairment, of_tclink
+from topologies.parts.impairments import PERFECT, Impairment, convert_tclink_options
 
 DEFAULT_LIMIT = 1000
 """The packets that netem holds if the command has no `limit`."""
@@ -48,7 +48,7 @@ def _parse_option(option: list[str]) -> dict[str, Any]:
             return {"queue_packets": int(float(size[1]) * 1024 ** " kmg".index(size[2] or " "))}
         # The kernel ignores a correlation of the jitter, see testbed.emulator.shaping.netem.
         case ["delay" | "latency", *times] if 1 <= len(times) <= 3:
-            timed = of_tclink(dict(zip(("delay", "jitter"), times, strict=False)))
+            timed = convert_tclink_options(dict(zip(("delay", "jitter"), times, strict=False)))
             return {"delay_ms": timed.delay_ms, "jitter_ms": timed.jitter_ms}
         case ["distribution", name]:
             return {"jitter_distribution": name}
@@ -82,4 +82,4 @@ def _convert_gemodel(
 
 
 def _parse_percent(percent: str) -> float:
-    return of_tclink({"loss": percent}).loss_ratio
+    return convert_tclink_options({"loss": percent}).loss_ratio

@@ -57,7 +57,7 @@ exec {real} "$@"
 _monitor = DatapathMonitor(FOLDER, warn)
 
 
-def classes(script: Path, arguments: Sequence[str]) -> dict[str, Any]:
+def start_if_needed(script: Path, arguments: Sequence[str]) -> dict[str, Any]:
     """Starts Open vSwitch if the script needs it, and returns the classes that replace Mininet's.
     If it is needed and not started, a warning says what will not work."""
     choice, uses = os.environ.get(CHOICE, ""), ", ".join(_openflow_use.find_uses(script, arguments))
@@ -175,7 +175,7 @@ class Controller(mininet.node.Controller):  # type: ignore[misc]
         return bool(self.command)
 
     def is_listening(self, port: int) -> bool:
-        return port in open_ports.opened(self.pid, "tcp")
+        return port in open_ports.list_ports(self.pid, "tcp")
 
     def start(self) -> None:
         """Starts the controller, and waits until it listens, because a switch tries only once a

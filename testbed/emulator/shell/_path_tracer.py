@@ -83,7 +83,7 @@ class PathTracer(ExitStack):
         device, then the VLANs on it."""
         if isinstance(node, Switch):
             return {intf: [0] for intf in self._interfaces[node]}
-        infos = {info.name: info for info in rtnetlink.links(self._channel(node))}
+        infos = {info.name: info for info in rtnetlink.list_links(self._channel(node))}
         virtual = [info for name, info in infos.items() if name not in node.nameToIntf]
         return {
             intf: [device, *(info.index for info in virtual if info.peer == device)]

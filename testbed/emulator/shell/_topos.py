@@ -110,7 +110,7 @@ def _list_positional_parameters(cls: type) -> list[str]:
     return [each.name for each in parameters if each.kind < each.VAR_POSITIONAL]
 
 
-def choose(
+def make_topo(
     found: Mapping[str, Any],
     arguments: Sequence[str],
     which: str = "",

@@ -21,7 +21,7 @@ import mininet.net
 from testbed.emulator import _script_files, _without_lab, network
 from testbed.emulator.shell import _topos
 from topologies.formats import mininet_topo
-from topologies.formats.wiring import Wiring, listed
+from topologies.formats.wiring import Wiring, abbreviate_distinct_names
 from topologies.graph import Graph, GraphError
 
 
@@ -44,7 +44,7 @@ def prepare() -> None:
 def _import_file(path: Path, arguments: list[str]) -> tuple[dict[str, Any], bool]:
     """Returns the names that a file defines, and whether it has a main program."""
     module = ModuleType("topology_file")
-    with _script_files.own_modules(path), suppress(_NeedsNetwork):
+    with _script_files.prefer_local_modules(path), suppress(_NeedsNetwork):
         _script_files.execute(path, module, arguments)
         return vars(module), b"__main__" in path.read_bytes()
     return vars(module), True
@@ -66,11 +66,15 @@ def read(
             return chosen.topo, ""
         for *_, options in chosen.topo.links(withInfo=True):
             _add_options_of_class(options, options.get("cls") or chosen.options.get("link"))
-        wiring = mininet_topo.wiring_of(chosen.topo)
+        wiring = mininet_topo.extract_wiring(chosen.topo)
     except (Exception, SystemExit) as error:
-        raise GraphError(_script_files.describe(error, path)) from None
+        raise GraphError(_script_files.describe_error(error, path)) from None
     with_class = [node for node in chosen.topo.nodes() if chosen.topo.nodeInfo(node).get("cls")]
-    of_classes = [f"what the classes of nodes do ({listed(with_class)})"] if with_class else []
+    of_classes = (
+        [f"what the classes of nodes do ({abbreviate_distinct_names(with_class)})"]
+        if with_class
+        else []
+    )
     return (
         replace(wiring, left_out=[*chosen.left_out, *of_classes]),
         f"from its Topo {type(chosen.topo).__name__} alone, because this machine has no namespaces "
@@ -105,7 +109,7 @@ def _load_topo(
             "defines no Topo, and without namespaces a script's network cannot be built; "
             "define a Topo, or use a machine where `testbed doctor` finds hosts"
         )
-    chosen = _topos.choose(names, arguments, which, **values)
+    chosen = _topos.make_topo(names, arguments, which, **values)
     if has_main and not which:
         chosen.left_out.append(
             "its main program, with its values for the Topo (set them as topology.NAME) and for "

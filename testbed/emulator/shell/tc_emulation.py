@@ -31,12 +31,12 @@ from typing import NamedTuple
 from testbed.emulator.kernel import namespaces, qdiscs
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
 from testbed.emulator.network import bandwidth, impaired_links
-from testbed.emulator.shaping.backend_choice import probed
+from testbed.emulator.shaping.backend_choice import probe_backend
 from testbed.emulator.shaping.netem import LIMIT_PACKETS, Netem
 from testbed.emulator.shell import _netem_options, _tc_listing
 from testbed.errors import ShapingError, TestbedError
 from topologies.parts.errors import GraphError
-from topologies.parts.impairments import PERFECT, Impairment, in_series
+from topologies.parts.impairments import PERFECT, Impairment, combine_in_series
 
 _FOLDER = Path("/run/testbed/tc")
 
@@ -67,9 +67,9 @@ replaced: set[str] = set()
 
 
 @functools.cache
-def is_missing() -> bool:
+def is_netem_missing() -> bool:
     """Returns whether the kernel lacks netem."""
-    return probed(Netem()) is not None
+    return probe_backend(Netem()) is not None
 
 
 def install(
@@ -127,7 +127,7 @@ def execute(netns: int, words: list[str], flags: Sequence[str] = (), folder: str
     """Carries out `tc FLAGS WORDS` in a namespace. Raises ShapingError if that is impossible."""
     name = _get_word_after("dev", words)
     with impaired_links.changing:
-        named = [name] if name else impaired_links.interfaces(netns)
+        named = [name] if name else impaired_links.list_cabled_interfaces(netns)
         devices = [device for each in named if (device := Device(netns, each, folder)).exists()]
         if name and devices and _parse_verb(words):
             devices[0].take_over()
@@ -148,7 +148,7 @@ class Device:
 
     def __post_init__(self) -> None:
         self._made = _netems.setdefault((os.fstat(self.netns).st_ino, self.name), {})
-        self._cable, self._side = impaired_links.cable_at(self.netns, self.name)
+        self._cable, self._side = impaired_links.find_cable(self.netns, self.name)
 
     def exists(self) -> bool:
         with suppress(NetlinkError):
@@ -174,7 +174,7 @@ class Device:
             status, _, complaint = self._change(["qdisc", "replace", "dev", self.name, *queue])
             if status:
                 raise ShapingError(f"{self.name}: {' '.join(queue)}: {complaint.strip()}")
-            if not is_missing():
+            if not is_netem_missing():
                 self._cable.impair(self._side, PERFECT)
 
     def change(self, words: list[str]) -> Answer:
@@ -208,7 +208,7 @@ class Device:
         netems = self.netems(queues)
         if any(netems.get(qdisc) != netem for qdisc, netem in before.items()):
             replaced.add(self.name)
-        if is_missing() and (netems or before):
+        if is_netem_missing() and (netems or before):
             try:
                 self._impair_cable(netems, queues)
             except (ShapingError, GraphError) as error:
@@ -228,7 +228,7 @@ class Device:
             new = NetemQueue(options, _netem_options.parse(options, kept))
         except GraphError as error:
             new = NetemQueue(options, PERFECT, str(error))
-        if is_missing():
+        if is_netem_missing():
             if old and not known and verb in ("change", "delete"):
                 return 2, "", "Error: Invalid qdisc name.\n"
             if new.problem and verb != "delete":
@@ -263,7 +263,7 @@ class Device:
         if self._cable:
             self._cable.impair(
                 self._side,
-                in_series(parts),
+                combine_in_series(parts),
                 min(map(_get_limit_packets, netems.values()), default=None),
             )
 
@@ -288,7 +288,7 @@ class Device:
             unnamed = _netem_options.DEFAULT_LIMIT if parent else LIMIT_PACKETS
             limit = int(_get_word_after("limit", words) or unnamed)
             shown = [_tc_listing.Netem(_get_word_after("handle", words), parent, what, limit)]
-        elif is_missing() and (netems := self.netems(queues)):
+        elif is_netem_missing() and (netems := self.netems(queues)):
             shown = [
                 _tc_listing.Netem(
                     _format_handle(qdisc.handle),

@@ -180,7 +180,9 @@ Course = Callable[[Occurrence, Random], Iterator[tuple[float, str, tuple[int, ..
 """Turns a spell into steps: the time of each step, its name, and its nodes."""
 
 
-def lasting(spell: Occurrence, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
+def generate_lasting_steps(
+    spell: Occurrence, _: Random
+) -> Iterator[tuple[float, str, tuple[int, ...]]]:
     """Yields a fault's first step and, if the fault ends by itself, its last step."""
     first, *last = spell.fault.record.steps
     yield spell.at_s, first, spell.nodes
@@ -193,7 +195,9 @@ GOODBYE_S = 3.0
 seconds for the news to spread."""
 
 
-def leaving(spell: Occurrence, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
+def generate_leave_steps(
+    spell: Occurrence, _: Random
+) -> Iterator[tuple[float, str, tuple[int, ...]]]:
     """Yields the steps of a graceful leave: the goodbye, the kill, and a restart if the fault
     ends."""
     goodbye, end, back = spell.fault.record.steps
@@ -208,14 +212,18 @@ SLOW_PERIOD_S = 0.1
 machine such turns."""
 
 
-def slow(spell: Occurrence, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
+def generate_slow_steps(
+    spell: Occurrence, _: Random
+) -> Iterator[tuple[float, str, tuple[int, ...]]]:
     """Yields the pauses and resumes of a slow node, which runs only for its share of every
     period."""
     share, period_s = spell.fault.share or 0.0, spell.fault.period_s or SLOW_PERIOD_S
     return _generate_periodic_steps(spell, period_s, share * period_s, (1 - share) * period_s)
 
 
-def flapping(spell: Occurrence, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
+def generate_flap_steps(
+    spell: Occurrence, _: Random
+) -> Iterator[tuple[float, str, tuple[int, ...]]]:
     """Yields the steps of a flapping link, which is down for its share of every period."""
     share, period_s = spell.fault.share or 0.0, spell.fault.period_s or 0.0
     return _generate_periodic_steps(spell, period_s, 0.0, share * period_s)
@@ -233,7 +241,9 @@ def _generate_periodic_steps(
         turn += 1
 
 
-def churning(spell: Occurrence, rng: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
+def generate_churn_steps(
+    spell: Occurrence, rng: Random
+) -> Iterator[tuple[float, str, tuple[int, ...]]]:
     """Yields the kills and restarts of each node, at random times of its own."""
     leave, back = spell.fault.record.steps
     leave_ratio, away_rounds = spell.fault.leave_ratio or 0.0, spell.fault.away_rounds or 0.0
@@ -250,7 +260,9 @@ def churning(spell: Occurrence, rng: Random) -> Iterator[tuple[float, str, tuple
             yield at_s, back, (node,)
 
 
-def by_rows(spell: Occurrence, _: Random) -> Iterator[tuple[float, str, tuple[int, ...]]]:
+def generate_weather_steps(
+    spell: Occurrence, _: Random
+) -> Iterator[tuple[float, str, tuple[int, ...]]]:
     """Yields a step for each row of a weather profile, with the row's number in place of nodes."""
     (step,) = spell.fault.record.steps
     for number, row in enumerate(spell.fault.profile or ()):
@@ -269,7 +281,7 @@ class Kind:
     """The fields that its table may have, besides `kind`."""
     needs: tuple[str, ...] = ()
     """The fields that its table must have, besides a time and nodes."""
-    course: Course = lasting
+    course: Course = generate_lasting_steps
     """The function that sets the times of its steps."""
     lifts: bool = False
     """Whether it ends the effects of all other faults, at `nodes` or at all nodes."""
@@ -308,7 +320,7 @@ KINDS: dict[str, Kind] = {
     "leave": Kind(
         ("leave", "kill", "restart"),
         (*WHEN, *LENGTH, *_NODES),
-        course=leaving,
+        course=generate_leave_steps,
         words="{hosts} leave{s} {at}{restart}",
     ),
     "restart": Kind(
@@ -324,7 +336,7 @@ KINDS: dict[str, Kind] = {
         ("pause", "resume"),
         (*WHEN, *LENGTH, *_NODES, "share", "period_s"),
         needs=("share",),
-        course=slow,
+        course=generate_slow_steps,
         turns=True,
         words="{hosts} run{s} for only {share} of every {period_s} s, {during}",
     ),
@@ -359,7 +371,7 @@ KINDS: dict[str, Kind] = {
         ("down", "up"),
         (*WHEN, *LENGTH, *_NODES, "router", "link", "reroute_s", "share", "period_s"),
         needs=("share", "period_s"),
-        course=flapping,
+        course=generate_flap_steps,
         turns=True,
         words="{links} {is} down for {share} of every {period_s} s, {during}",
     ),
@@ -384,7 +396,7 @@ KINDS: dict[str, Kind] = {
         ("kill", "restart"),
         (*_AT_ONCE, *LENGTH, *_NODES, "leave_ratio", "away_rounds"),
         needs=("leave_ratio", "away_rounds"),
-        course=churning,
+        course=generate_churn_steps,
         needs_time=False,
         words="{hosts} crash{es} with a chance of {leave_ratio} a round, and restart{s} after a "
         "mean of {away_rounds} rounds, {during}",
@@ -393,7 +405,7 @@ KINDS: dict[str, Kind] = {
         ("weather",),
         (*_AT_ONCE, "profile"),
         needs=("profile",),
-        course=by_rows,
+        course=generate_weather_steps,
         together=True,
         spares_source=False,
         words="a weather changes {changes}, {during}",

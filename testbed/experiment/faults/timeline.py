@@ -44,11 +44,11 @@ BEGINS = {effect.begin: name for name, effect in EFFECTS.items()}
 ENDS = {effect.end: name for name, effect in EFFECTS.items()}
 
 Key = int | str
-"""The place of an effect: a node, a link between routers (see `link_of`), or the fault that affects
-paths."""
+"""The place of an effect: a node, a link between routers (see `find_link_by_key`), or the fault
+that affects paths."""
 
 
-def link_of(graph: Graph, key: str) -> Link:
+def find_link_by_key(graph: Graph, key: str) -> Link:
     """Returns the link between routers that has this key: its name or, in a tree, its lower
     router."""
     return (not graph.has_cycles and graph.link_above(key)) or graph.link_named(key)
@@ -164,7 +164,7 @@ class State:
 
     def links(self, graph: Graph) -> tuple[frozenset[Link], frozenset[Link]]:
         """Returns the links between routers that are down, and the subset that routes avoid."""
-        down = {key: link_of(graph, key) for key in self.severed}
+        down = {key: find_link_by_key(graph, key) for key in self.severed}
         return frozenset(down.values()), frozenset(down[key] for key in self._avoided)
 
     @property

@@ -28,9 +28,9 @@ from typing import Any, TypeVar
 from testbed.errors import Notice, UsageError, suggest_names
 from testbed.experiment.files import spreadsheet, text, toml
 from topologies.graph import Graph, router_port
-from topologies.parts._precedence import Layer, combine, layer_of
+from topologies.parts._precedence import Layer, combine, make_layer
 from topologies.parts.errors import GraphError
-from topologies.parts.impairments import FIELDS, Impairment, field_value
+from topologies.parts.impairments import FIELDS, Impairment, parse_field_value
 
 T = TypeVar("T")
 
@@ -135,7 +135,9 @@ def _parse_row(where: str, table: Any) -> Row:
     if not link.isprintable():  # errors quote it, and have one line
         raise UsageError(f"{where}: link = {link!r}: give access, core, or a port like h1 or r1>r0")
     try:
-        fields = {name: field_value(name, str(value).strip()) for name, value in given.items()}
+        fields = {
+            name: parse_field_value(name, str(value).strip()) for name, value in given.items()
+        }
     except GraphError as error:
         raise UsageError(f"{where}: {error}") from error
     if not fields:
@@ -149,7 +151,7 @@ def with_added_loss(rows: tuple[Row, ...], loss_ratio: float, per_link: bool) ->
     return (replace(rows[0], added_loss=(loss_ratio, loss_ratio * per_link)), *rows[1:])
 
 
-def ports(graph: Graph) -> dict[str, Impairment]:
+def map_port_impairments(graph: Graph) -> dict[str, Impairment]:
     """Returns the impairment of each direction of each link, by port name: "h3", "h3>" or
     "r1>r0"."""
     by_port: dict[str, Impairment] = {}
@@ -161,9 +163,9 @@ def ports(graph: Graph) -> dict[str, Impairment]:
     return by_port
 
 
-def members(graph: Graph, link: str) -> list[str]:
+def list_link_ports(graph: Graph, link: str) -> list[str]:
     """Returns the ports that a row's `link` stands for. Raises `UsageError`."""
-    if link in ports(graph):
+    if link in map_port_impairments(graph):
         return [link]
     if link not in CLASSES:
         raise UsageError(
@@ -209,20 +211,20 @@ class Weather:
         links: dict[str, list[str]] = {}
         for row in {row.link: row for row in reversed(rows)}.values():  # the first row of each link
             try:
-                for name in members(graph, row.link):
+                for name in list_link_ports(graph, row.link):
                     links.setdefault(name, []).append(row.link)
             except UsageError as error:
                 raise UsageError(f"{row}: {error}") from error
         alike: dict[tuple[Impairment, float, tuple[str, ...]], _Alike] = {}
         self._of_link: dict[str, list[_Alike]] = {row.link: [] for row in rows}
-        at_first = ports(graph)
+        at_first = map_port_impairments(graph)
         for name, link_rows in links.items():
             # A link that the topology keeps perfect has no added loss.
             added_loss = rows[0].added_loss[">" in name] * bool(at_first[name].loss_ratio)
             key = at_first[name], added_loss, tuple(link_rows)
             if key not in alike:
                 alike[key] = _Alike(
-                    [], at_first[name], added_loss, layer_of("the link's own value", *key[:2])
+                    [], at_first[name], added_loss, make_layer("the link's own value", *key[:2])
                 )
                 for link in link_rows:
                     self._of_link[link].append(alike[key])
@@ -280,7 +282,7 @@ def check(graph: Graph, traces: Mapping[int, Sequence[Row]]) -> None:
     owners: dict[str, int] = {}
     for number, rows in traces.items():
         try:
-            changed = needs(graph, [rows])
+            changed = collect_port_states(graph, [rows])
         except UsageError as error:
             raise UsageError(f"[[faults]] number {number}, {error}") from error
         for override in sorted(_trace_weather(graph, tuple(rows))[1]):
@@ -294,7 +296,9 @@ def check(graph: Graph, traces: Mapping[int, Sequence[Row]]) -> None:
                 )
 
 
-def needs(graph: Graph, traces: Iterable[Sequence[Row]]) -> dict[str, tuple[Impairment, ...]]:
+def collect_port_states(
+    graph: Graph, traces: Iterable[Sequence[Row]]
+) -> dict[str, tuple[Impairment, ...]]:
     """Returns all impairments that the weather gives each port, so that the ports can be shaped
     from the start.
 
@@ -320,7 +324,7 @@ def _trace_weather(
     return [*weather.courses()], weather.overridden
 
 
-def places(graph: Graph, changes: Mapping[str, T]) -> dict[tuple[str, str], T]:
+def key_by_router_port(graph: Graph, changes: Mapping[str, T]) -> dict[tuple[str, str], T]:
     """Returns the changes keyed by (router, direction), as traffic shaping names ports: `h1>`
     becomes ("r1", "p0 in")."""
     hosts = {host.name: host for host in graph.hosts}

@@ -40,7 +40,7 @@ def read_overlay(path: Path) -> Overlay:
     """Reads an edge list, and returns it with nodes numbered from 0. Raises `OptionError`."""
     try:
         whole = path.absolute()
-        return _read_cached(whole, path.stat().st_mtime_ns, catalog.reading(str(whole)))
+        return _read_cached(whole, path.stat().st_mtime_ns, catalog.get_cache_version(str(whole)))
     except OSError as error:
         raise OptionError(f"overlay {path}: {error.strerror}; name an edge list") from None
     except ValueError as error:

@@ -36,12 +36,12 @@ _Weights = Annotated[
 ]
 
 
-def find(name: str) -> Callable[..., Graph]:
+def load_builder(name: str) -> Callable[..., Graph]:
     """Returns the `build` function of the network in a data file. Raises GraphError."""
     path = text.user_path(name).absolute()
     if not os.path.isfile(path):
         raise GraphError(f"topology {name}: no such file; check the path")
-    return _read_cached(path, path.stat().st_mtime_ns, catalog.reading(str(path)))
+    return _read_cached(path, path.stat().st_mtime_ns, catalog.get_cache_version(str(path)))
 
 
 @lru_cache(maxsize=16)
@@ -69,10 +69,12 @@ def _read_cached(path: Path, _changed_ns: int, _reading: int) -> Callable[..., G
     return _make_builder(replace(mesh, name=plain.stem), notes, path.name)
 
 
-def of_networkx(graph: Any) -> Callable[..., Graph]:
+def make_networkx_builder(graph: Any) -> Callable[..., Graph]:
     """Returns the `build` function of a networkx graph. Raises GraphError."""
     notes: list[str] = []
-    return _make_builder(replace(networkx_graph.read(graph, notes), name=name_of(graph)), notes)
+    return _make_builder(
+        replace(networkx_graph.read(graph, notes), name=make_graph_name(graph)), notes
+    )
 
 
 def parameters() -> tuple[Parameter, ...]:
@@ -80,7 +82,7 @@ def parameters() -> tuple[Parameter, ...]:
     return describe(_make_builder(Mesh((), ()), ()))
 
 
-def name_of(graph: Any) -> str:
+def make_graph_name(graph: Any) -> str:
     """Returns a networkx graph's name in a form that is safe as a file name."""
     return "_".join(re.findall(r"\w+", str(graph.name)))[:60] or "graph"
 

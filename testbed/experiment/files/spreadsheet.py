@@ -107,7 +107,7 @@ def _iterate_rows(text: str) -> Iterator[Row]:
         yield line, row if any(row[:margin]) else row[margin:]
 
 
-def plain(text: str) -> str:
+def escape_formula(text: str) -> str:
     """Returns the text with a leading quote if a spreadsheet would take it for a formula. Users
     choose the names of their files."""
     return f"'{text}" if text.startswith(("=", "+", "-", "@", "\t", "\r")) else text
@@ -118,7 +118,7 @@ def write(table: pd.DataFrame, file: Path) -> None:
     stay numbers, also negative ones."""
 
     def escape_value(value: Any) -> Any:
-        return plain(value) if isinstance(value, str) else value
+        return escape_formula(value) if isinstance(value, str) else value
 
     texts = table.select_dtypes(exclude=["number", "bool"]).columns
     copy = table.copy()

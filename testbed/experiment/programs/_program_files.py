@@ -17,9 +17,9 @@ from pathlib import Path
 
 from testbed.experiment._private_files import (
     UNREADABLE,
+    explain_private,
     find_environment,
     is_user_file,
-    why_private,
 )
 from testbed.experiment.programs import catalog
 
@@ -38,11 +38,11 @@ _NAMED = 10
 """So many names fit into a notice."""
 
 
-def choose(description: Path) -> tuple[set[Path], str]:
+def choose_files_to_send(description: Path) -> tuple[set[Path], str]:
     """Returns the program's files to send, and a notice about the files left behind; "" if there
     are none."""
     sent, private, left = classify_files(description)
-    code = {Path(os.path.normpath(file)) for file in catalog.files(str(description))}
+    code = {Path(os.path.normpath(file)) for file in catalog.list_code_files(str(description))}
     left |= {*private, *(file for file in code - sent if is_user_file(file))}
     private |= dict.fromkeys(venvs := find_environments(description), "a virtual environment")
     left = {path for path in left if venvs.isdisjoint(path.parents)} | venvs
@@ -73,7 +73,7 @@ def classify_files(description: Path) -> tuple[set[Path], dict[Path, str], set[P
 
     def explain_private_file(file: Path) -> str:
         # A path such as `{here}/../common` makes the folder above one of the user's.
-        return why_private(file, [Path(os.path.commonpath([description.parent, file]))])
+        return explain_private(file, [Path(os.path.commonpath([description.parent, file]))])
 
     files, left = _add_mentioned_files({description, *_list_named_files(description)})
     private = {file: why for file in files - {description} if (why := explain_private_file(file))}
@@ -85,13 +85,13 @@ def classify_command_files(named: set[Path]) -> tuple[set[Path], dict[Path, str]
     has only a command. `named` are the files in that command."""
     files, left = _add_mentioned_files(named)
     folders = {file.parent for file in named}
-    private = {file: why for file in files if (why := why_private(file, folders))}
+    private = {file: why for file in files if (why := explain_private(file, folders))}
     return files - private.keys(), private, left
 
 
 def find_environments(description: Path) -> set[Path]:
     """Returns the virtual environments that contain a path from a program's description."""
-    paths = (*_list_named_paths(description), *map(Path, catalog.files(str(description))))
+    paths = (*_list_named_paths(description), *map(Path, catalog.list_code_files(str(description))))
     return {*filter(None, map(find_environment, paths))} - {*description.parents}
 
 

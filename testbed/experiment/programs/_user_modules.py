@@ -87,7 +87,7 @@ def track_script_modules(script: Path) -> list[Path]:
 
 def _find_imported(readers: Collection[Path]) -> dict[str, Path]:
     """Returns the modules that these files have imported so far, also by `import_module`."""
-    opened = {path for reader in readers for path in _opened_files.opened_by(reader)}
+    opened = {path for reader in readers for path in _opened_files.list_opened_files(reader)}
     stems = {Path(path.removesuffix("/__init__.py")).stem for path in opened}
     names = [name for name in [*sys.modules] if name.rpartition(".")[2] in stems] if stems else []
     found = {
@@ -119,7 +119,7 @@ def forget_edited() -> None:
     user has reloaded stays. A module whose data have changed is run again, unless a script may have
     set its variables. No script holds a protocol's own file, so that is loaded again if it has read
     data."""
-    _opened_files.log_again()
+    _opened_files.forget_logged_accesses()
     edited = {name for name, (path, text) in _first_read.items() if _read_source(path) != text}
     with_new_data = {name for name, (path, _) in _first_read.items() if find_stale_data(path)}
     readers = [*filter(_opened_files.has_read_data, _protocols)]

@@ -99,7 +99,11 @@ def load(name: str) -> Plugin:
         if is_path or name in registry.names():
             raise
     beside = next((each for each in (name, f"{name}.toml") if os.path.isfile(each)), None)
-    hint = f"for the file, write ./{beside}" if beside else suggest_names(name, known(), None)
+    hint = (
+        f"for the file, write ./{beside}"
+        if beside
+        else suggest_names(name, list_known_names(), None)
+    )
     raise OptionError(f"protocol {name!r}: not found; {hint}")
 
 
@@ -111,7 +115,7 @@ def forget_edited() -> None:
     _mistaken.is_program.cache_clear()
 
 
-def files(name: str) -> list[str]:
+def list_code_files(name: str) -> list[str]:
     """Returns the files with the code of a protocol or program: its own, the user's modules that it
     imports, and the files that its commands name by a whole path."""
     program = find(name)
@@ -124,7 +128,7 @@ def files(name: str) -> list[str]:
     return [str(program.path), *program.code_files()]
 
 
-def known() -> list[str]:
+def list_known_names() -> list[str]:
     """Returns the names of all protocols and shipped programs."""
     return [*registry.names(), *names()]
 

@@ -293,7 +293,7 @@ class Program:
         totals = dict.fromkeys(self.counts, 0)
         for log in logs:
             for name, pattern in self.counts.items():
-                matches = _plain_text.matches(pattern, log)
+                matches = _plain_text.find_matches(pattern, log)
                 if "count" in re.compile(pattern).groupindex:
                     parts = [match["count"] for match in matches[-1:]]
                 else:

@@ -17,7 +17,7 @@ FALSE_ALARM = 1e-6
 """The error rate for all ratios of one network. A full validation builds some 100 networks."""
 
 
-def complaints(by_ratio: Mapping[float, tuple[int, int]]) -> list[str]:
+def describe_wrong_ratios(by_ratio: Mapping[float, tuple[int, int]]) -> list[str]:
     """Returns a message for each configured loss ratio that the measured loss contradicts.
     `by_ratio` maps each ratio to its numbers of dropped and offered packets."""
     return [

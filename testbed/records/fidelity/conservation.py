@@ -53,7 +53,7 @@ def imbalances(
     """
     return [
         Unexplained.find_in(balance)
-        for balance in balances(graph, terms, agents, kills)
+        for balance in compute_balances(graph, terms, agents, kills)
         if balance.unexplained
     ]
 
@@ -69,12 +69,12 @@ def unplanned_losses(
     agents = {host.node: AgentCounts(0, 0, kills.get(host.node, 0)) for host in graph.hosts}
     return [
         unplanned_loss_reason(balance, packets)
-        for balance in balances(graph, terms, agents)
+        for balance in compute_balances(graph, terms, agents)
         if (packets := balance.lost(spared))
     ]
 
 
-def balances(
+def compute_balances(
     graph: Graph,
     terms: KernelCounts,
     agents: Mapping[int, AgentCounts] | None = None,
@@ -330,12 +330,12 @@ def _balance_multicast_copies(
     nothing if the router saw no multicasts."""
     if not (fanned.arrived or fanned.forwarded):
         return
-    for came in multicast_reach.sides(graph, router):
+    for came in multicast_reach.list_sides(graph, router):
         yield Balance(
             f"{router}, multicasts of {came}",
             {
                 "copies due": sum(
-                    packets * len(multicast_reach.outputs(graph, router, came, group))
+                    packets * len(multicast_reach.find_output_sides(graph, router, came, group))
                     for (side, group), packets in fanned.arrived.items()
                     if side == came
                 )
@@ -356,7 +356,7 @@ def _count_bridge_copies(graph: Graph, subnet: Subnet, fanned: MulticastCounts) 
     A multicast from the router is one datagram already. For a multicast from a host of the subnet,
     the datagram that comes to the router is counted there.
     """
-    return multicast_reach.spread(graph, subnet.name, fanned) * (
+    return multicast_reach.count_flooded(graph, subnet.name, fanned) * (
         len(graph.hosts_of(subnet.name)) - 1
     )
 

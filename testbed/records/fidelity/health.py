@@ -87,7 +87,7 @@ LOOK_BACK_ROUNDS = 10
 spread. Serf takes 3 periods to reach 128 hosts."""
 
 
-def disturbed(
+def find_disturbed_runs(
     runs: pd.DataFrame, events: pd.DataFrame, look_back_ns: float | None = None
 ) -> set[int]:
     """Returns the runs that started at most `look_back_ns` before a late timer at any host. The
@@ -146,7 +146,9 @@ def void_runs(runs: pd.DataFrame, events: pd.DataFrame) -> pd.DataFrame:
         ]
         reasons.append("; ".join([*filter(None, [earlier_reasons]), *new_reasons]))
         all_causes.append(
-            void_reasons.joined([*earlier_causes.split(), *map(void_reasons.of, new_reasons)])
+            void_reasons.join_causes(
+                [*earlier_causes.split(), *map(void_reasons.get_cause, new_reasons)]
+            )
         )
     judged["reasons"], judged["causes"] = reasons, all_causes
     judged["voided"] = judged["reasons"] != ""
@@ -167,7 +169,7 @@ def add_void_reasons(
         for before, more in zip(runs["reasons"], added, strict=True)
     ]
     causes = [
-        void_reasons.joined([*before.split(), *map(void_reasons.of, more)])
+        void_reasons.join_causes([*before.split(), *map(void_reasons.get_cause, more)])
         for before, more in zip(runs["causes"], added, strict=True)
     ]
     return runs.assign(reasons=joined, causes=causes, voided=[text != "" for text in joined])
@@ -179,10 +181,10 @@ def _describe_lateness(run: Mapping[Any, Any], has_failed: bool) -> Iterator[str
     if not (has_failed or any(np.isfinite(run[name]) for name in ("tick_p99_s", "receive_p99_s"))):
         yield "neither a round nor a receipt was recorded"
     for name, (word, _) in GATES.items():
-        yield late(word, run[name], run["round_s"])
+        yield describe_if_late(word, run[name], run["round_s"])
 
 
-def late(what: str, late_s: float, round_s: float, *, at: str = " at p99") -> str:
+def describe_if_late(what: str, late_s: float, round_s: float, *, at: str = " at p99") -> str:
     """Returns a void reason if `late_s` is too large a share of the round, and "" otherwise. `what`
     names the late events in the message."""
     limit_s = MAX_LATE_SHARE * round_s
@@ -271,12 +273,12 @@ def summarize(
             if not failed and any((text.partition(": ")[2] or text) in why for text in unexplained):
                 continue  # it voids every cell of its network, and is among the reasons already
             program = pd.isna(void_example.get("timing", ""))  # nobody knows when its rounds begin
-            remedy = void_reasons.remedy(void_example.get("causes", ""), program=program)
+            remedy = void_reasons.suggest_remedy(void_example.get("causes", ""), program=program)
             if could_skip and void_example.get("causes") == void_reasons.LATE:
                 remedy += "; no run is late if hosts skip idle time (--set clock=skip)"
             reasons.append(
                 f"{_name_cell(cell.iloc[0], runs)}: "
-                f"{share:.0%} of {len(cell)} runs voided, e.g. {first_reasons(why)}; "
+                f"{share:.0%} of {len(cell)} runs voided, e.g. {shorten_reasons(why)}; "
                 f"the remedy is {remedy}"
             )
     return {
@@ -308,7 +310,7 @@ def _name_cell(run: pd.Series[Any], runs: pd.DataFrame) -> str:
     return f"{run['protocol']}{f' ({varied})' if varied else ''}, {run['nodes']} nodes"
 
 
-def first_reasons(reasons: str) -> str:
+def shorten_reasons(reasons: str) -> str:
     """Shortens a list of void reasons to the first few. One bug in a protocol can give a thousand
     agents the same error."""
     parts = reasons.split("; ")
@@ -316,7 +318,7 @@ def first_reasons(reasons: str) -> str:
     return f"{'; '.join(parts[:REASONS])}; and {more} more" if more > 0 else reasons
 
 
-def merged(documents: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
+def merge_documents(documents: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
     """Combines the `health.json` documents of several run directories into one."""
     return {
         "ok": all(each["ok"] for each in documents),

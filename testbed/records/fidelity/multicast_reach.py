@@ -25,7 +25,7 @@ def check(graph: Graph) -> None:
     call it."""
 
 
-def marks(devices: Iterable[str]) -> dict[str, int]:
+def assign_marks(devices: Iterable[str]) -> dict[str, int]:
     """Returns the packet mark that a router gives to copies of a multicast, by the device through
     which the multicast arrived.
 
@@ -34,7 +34,7 @@ def marks(devices: Iterable[str]) -> dict[str, int]:
     return {device: mark for mark, device in enumerate(devices, 1)}
 
 
-def sides(graph: Graph, router: str) -> tuple[str, ...]:
+def list_sides(graph: Graph, router: str) -> tuple[str, ...]:
     """Returns a router's sides in the spanning tree: its subnets, its child routers, and "up" if it
     has a parent."""
     subnets = [subnet.name for subnet in graph.subnets_of(router)]
@@ -51,25 +51,25 @@ def device_names(graph: Graph, router: str) -> dict[str, str]:
     return names | {link.device(router): link.side(router) for link in links}
 
 
-def groups(graph: Graph) -> range:
+def list_groups(graph: Graph) -> range:
     """Returns the numbers of a network's multicast groups: one for all hosts, and one for each
     subnet."""
     return range(len(graph.subnets) + 1)
 
 
 @lru_cache(maxsize=1024)
-def subnets(graph: Graph) -> tuple[str, ...]:
+def list_subnets(graph: Graph) -> tuple[str, ...]:
     """Returns the names of all subnets, sorted by their first node as in `View.subnets`."""
     names = [subnet.name for subnet in graph.subnets]
     return tuple(sorted(names, key=lambda name: graph.span(name).start))
 
 
 @lru_cache(maxsize=65536)
-def towards(graph: Graph, router: str, group: int) -> frozenset[str]:
+def find_member_sides(graph: Graph, router: str, group: int) -> frozenset[str]:
     """Returns the sides of a router on which a group has members."""
     if group == ALL:
-        return frozenset(sides(graph, router))
-    subnet = subnets(graph)[group - 1]
+        return frozenset(list_sides(graph, router))
+    subnet = list_subnets(graph)[group - 1]
     span, home = graph.span(subnet), graph.subnet(subnet).router
     if home == router:
         return frozenset((subnet,))
@@ -80,23 +80,23 @@ def towards(graph: Graph, router: str, group: int) -> frozenset[str]:
     return frozenset(("up",))
 
 
-def outputs(graph: Graph, router: str, came: str, group: int) -> frozenset[str]:
+def find_output_sides(graph: Graph, router: str, came: str, group: int) -> frozenset[str]:
     """Returns the sides to which a router forwards a multicast that arrived from the side
     `came`."""
-    return towards(graph, router, group) - {came}
+    return find_member_sides(graph, router, group) - {came}
 
 
-def floods(graph: Graph, subnet: str, group: int) -> bool:
+def is_subnet_in_group(graph: Graph, subnet: str, group: int) -> bool:
     """Returns whether the hosts of a subnet belong to a multicast group."""
-    return group == ALL or subnets(graph)[group - 1] == subnet
+    return group == ALL or list_subnets(graph)[group - 1] == subnet
 
 
-def spread(graph: Graph, subnet: str, fanned: MulticastCounts) -> int:
+def count_flooded(graph: Graph, subnet: str, fanned: MulticastCounts) -> int:
     """Returns the number of multicasts that the bridge of a subnet sent to all its ports except the
     sender's."""
     number = sum(packets for (_, went), packets in fanned.forwarded.items() if went == subnet)
     for (came, group), packets in (*fanned.arrived.items(), *fanned.ended.items()):
-        if came == subnet and floods(graph, subnet, group):
+        if came == subnet and is_subnet_in_group(graph, subnet, group):
             number += packets
     return number
 
@@ -106,5 +106,5 @@ def expected_copies(graph: Graph, router: str, side: str, fanned: MulticastCount
     return sum(
         packets
         for (came, group), packets in fanned.arrived.items()
-        if side in outputs(graph, router, came, group)
+        if side in find_output_sides(graph, router, came, group)
     )

@@ -245,7 +245,7 @@ def _subtract_losses(later: Loss, earlier: Loss) -> Loss:
     )
 
 
-def leaving_core(graph: Graph, counts: Iterable[Count]) -> list[Count]:
+def select_leaving_core(graph: Graph, counts: Iterable[Count]) -> list[Count]:
     """Selects the counts of packets where they leave the core. So a packet that crosses several
     core routers counts once. Unicast packets that the next router returns to the core will leave it
     again, so they are included as negative numbers. Each copy of a multicast counts."""

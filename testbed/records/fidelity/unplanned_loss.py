@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from testbed.experiment.void_reasons import first_with_count
+from testbed.experiment.void_reasons import summarize_errors
 from testbed.records.fidelity import conservation
 from testbed.records.fidelity.packet_counts import KernelCounts
 from topologies.graph import Graph
@@ -37,7 +37,7 @@ class UnplannedLoss:
         """Returns messages on the unplanned losses between the last count and the reading `stood`.
         `kills` has the number of kills by node."""
         added = stood if self._stood is None else stood.since(self._stood)
-        losses = first_with_count(
+        losses = summarize_errors(
             conservation.unplanned_losses(self._graph, added, kills, self.unplugged)
         )
         overflows = sum(host.overflows for host in added.hosts.values()) - self.excused

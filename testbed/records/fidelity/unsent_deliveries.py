@@ -11,7 +11,7 @@ from testbed.experiment.void_reasons import FAILED, VoidReason
 _NAME = ["run", "origin", "sequence"]
 
 
-def find(events: pd.DataFrame, deliveries: pd.DataFrame) -> NDArray[np.bool_]:
+def flag_unsent(events: pd.DataFrame, deliveries: pd.DataFrame) -> NDArray[np.bool_]:
     """Returns a mask of the deliveries whose multicast nobody sent.
 
     A source names its multicast when it sends it, or else when it delivers it. If a source has not
@@ -34,10 +34,10 @@ def find(events: pd.DataFrame, deliveries: pd.DataFrame) -> NDArray[np.bool_]:
     return ~known & np.isin(got["run"], sent["run"])
 
 
-def reasons(events: pd.DataFrame) -> dict[int, VoidReason]:
+def find_void_reasons(events: pd.DataFrame) -> dict[int, VoidReason]:
     """Returns a void reason for each run in which a node delivers a multicast that nobody sent."""
     deliveries = events.loc[events["event"] == "deliver", [*_NAME, "host"]]
-    first = deliveries[find(events, deliveries)].drop_duplicates("run")
+    first = deliveries[flag_unsent(events, deliveries)].drop_duplicates("run")
     return {
         int(run): VoidReason(
             f"node {host} delivers ({origin}, {sequence}), which nobody sent; deliver a "

@@ -13,11 +13,11 @@ from testbed.experiment import expectations, experiment_file, loader, plugin_ind
 from testbed.experiment.files import networks
 from testbed.experiment.settings import ENGINE_DESCRIPTIONS, Grid, RunSettings
 from testbed.reports.docs import interfaces
-from testbed.reports.docs.markdown import head, table
+from testbed.reports.docs.markdown import format_header, format_table
 from topologies.graph import Impairment
 
 
-def pages() -> dict[str, str]:
+def make_pages() -> dict[str, str]:
     """Returns the text of each page, by the name of its file."""
     return {
         "experiment-file.md": _make_experiment_file_page(),
@@ -28,9 +28,16 @@ def pages() -> dict[str, str]:
 
 
 def _make_experiment_file_page() -> str:
-    heading = table(("Key", "Meaning"), ((f"`{k}`", v) for k, v in experiment_file.ABOUT.items()))
-    bound = [(f"`{name}`", about) for name, _, _, about in interfaces.fields(expectations.Bound)]
-    return f"""{head("The experiment file", "testbed/experiment/settings.py and its neighbours")}
+    heading = format_table(
+        ("Key", "Meaning"), ((f"`{k}`", v) for k, v in experiment_file.ABOUT.items())
+    )
+    bound = [
+        (f"`{name}`", about) for name, _, _, about in interfaces.list_fields(expectations.Bound)
+    ]
+    header = format_header(
+        "The experiment file", "testbed/experiment/settings.py and its neighbours"
+    )
+    return f"""{header}
 An experiment is a TOML file; the [tutorial](../tutorial.md#4-write-an-experiment) has an example.
 Every table is optional. A list in `[grid]`, `[protocol]`, `[topology]` or `[[faults]]` is an axis,
 and the experiment has a cell for each combination, up to {loader.MOST_CELLS:,}.
@@ -86,7 +93,7 @@ What goes wrong in every run: see the [guide](../guides/faults.md), and the
 [Bounds](../guides/experiments.md#claims-and-bounds) for [metrics](metrics.md), such as
 `seconds_to_all = {expectations.EXAMPLE}`.
 
-{table(("Key", "Meaning"), bound[1:])}
+{format_table(("Key", "Meaning"), bound[1:])}
 ## `[quick]`, `[default]` and `[full]`
 
 Changes of single values, with the keys of `--set`. `[quick]` applies with `--quick`, `[default]`
@@ -97,23 +104,25 @@ without it, and `[full]` with `--full`, after `[default]`.
 def _make_experiments_page() -> str:
     experiments = (
         (f"`{each['name']}`", each["about"], ", ".join(each["claims"]))
-        for each in plugin_index.entries("experiments")
+        for each in plugin_index.list_entries("experiments")
     )
-    programs = ((f"`{each['name']}`", each["about"]) for each in plugin_index.entries("programs"))
-    return f"""{head("Shipped experiments", "testbed/experiment/shipped/")}
+    programs = (
+        (f"`{each['name']}`", each["about"]) for each in plugin_index.list_entries("programs")
+    )
+    return f"""{format_header("Shipped experiments", "testbed/experiment/shipped/")}
 `testbed run NAME` runs an experiment on hosts, and `testbed simulate NAME` in virtual time. To
 change one, use `--set`, or copy its file from `testbed/experiment/shipped/`.
 
-{table(("Name", "Measures", "Claims"), experiments)}
+{format_table(("Name", "Measures", "Claims"), experiments)}
 ## Programs
 
 `--protocol NAME` runs one of these [programs](../guides/programs.md) on every host.
 
-{table(("Name", "Program (package)"), programs)}"""
+{format_table(("Name", "Program (package)"), programs)}"""
 
 
 def _make_topologies_page() -> str:
-    listed = plugin_index.entries("topologies")
+    listed = plugin_index.list_entries("topologies")
     common = [o for o in listed[0]["options"] if all(o in each["options"] for each in listed)]
     sections = "".join(
         f"## {each['name']}\n\n{each['about']}.\n\n"
@@ -128,9 +137,10 @@ def _make_topologies_page() -> str:
         if each.name not in shared
     )
     impairments = (
-        (f"`{name}`", default, about) for name, _, default, about in interfaces.fields(Impairment)
+        (f"`{name}`", default, about)
+        for name, _, default, about in interfaces.list_fields(Impairment)
     )
-    return f"""{head("Topologies", "topologies/")}
+    return f"""{format_header("Topologies", "topologies/")}
 Choose a topology with `--set topology=NAME`, and set a parameter with `--set topology.KEY=VALUE`.
 As a script, `sudo python3 topologies/NAME.py --help` lists the same parameters as flags.
 [Networks](../guides/networks.md) says how to bring your own.
@@ -150,26 +160,29 @@ An experiment sets `hosts` and `loss_ratio` from `nodes` and `loss_ratio` of its
 
 Texts such as `core = "delay_ms=20,jitter_ms=2"` have these fields. Ratios are 0..1.
 
-{table(("Field", "Default", "Meaning"), impairments)}"""
+{format_table(("Field", "Default", "Meaning"), impairments)}"""
 
 
 def _make_metrics_page() -> str:
     metrics = (
         (f"`{each['name']}`", each["unit"], each["about"])
-        for each in plugin_index.entries("metrics")
+        for each in plugin_index.list_entries("metrics")
     )
-    plots = ((f"`{each['name']}`", each["about"]) for each in plugin_index.entries("plots"))
-    return f"""{head("Metrics and plots", "testbed/analysis/metrics/ and testbed/reports/plots/")}
+    plots = ((f"`{each['name']}`", each["about"]) for each in plugin_index.list_entries("plots"))
+    header = format_header(
+        "Metrics and plots", "testbed/analysis/metrics/ and testbed/reports/plots/"
+    )
+    return f"""{header}
 A metric is one number for each run. The terminal shows the main ones, and `--json` all that the
 runs have. A value that a run cannot give is missing, not 0.
 [Load](#load) says which figure of the load answers which question.
 
-{table(("Metric", "Unit", "Meaning"), metrics)}
+{format_table(("Metric", "Unit", "Meaning"), metrics)}
 ## Plots
 
 A command draws the plots that fit its runs. `testbed plot` draws them again from the stored tables.
 
-{table(("Plot", "Shows"), plots)}"""
+{format_table(("Plot", "Shows"), plots)}"""
 
 
 def _tabulate_settings(kind: type) -> str:
@@ -182,7 +195,7 @@ def _tabulate_unsupported_settings() -> str:
         (words, ", ".join(f"`{info.name}`" for info in infos if engine not in info.honoured_by))
         for engine, words in ENGINE_DESCRIPTIONS.items()
     )
-    return table(("Engine", "Settings that it lacks"), rows)
+    return format_table(("Engine", "Settings that it lacks"), rows)
 
 
 def _tabulate_options(options: Iterable[Mapping[str, Any]]) -> str:
@@ -196,4 +209,4 @@ def _tabulate_options(options: Iterable[Mapping[str, Any]]) -> str:
         )
         for each in options
     )
-    return table(("Key", "Default", "Values", "Unit", "Meaning"), rows)
+    return format_table(("Key", "Default", "Values", "Unit", "Meaning"), rows)

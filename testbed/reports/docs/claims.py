@@ -26,7 +26,7 @@ from testbed.reports.docs import lecture, markdown
 
 PAGE = markdown.REFERENCE / "claims.md"
 
-HEAD = f"""{markdown.head("Claims", "testbed/analysis/claims/")}
+HEAD = f"""{markdown.format_header("Claims", "testbed/analysis/claims/")}
 What each claim predicts, and the rule that decides it. [Verdicts](verdicts.md) says what was found.
 Rules are fixed before each validation; [Upgrading](../guides/upgrading.md) lists changes.
 
@@ -53,7 +53,7 @@ Definitions, questions to the audience and systems that are only named have no l
 
 """
 VERDICTS = "\n## Verdicts\n"
-_VERDICTS_HEAD = f"""{markdown.head("Verdicts", "the validations that RUN names")}
+_VERDICTS_HEAD = f"""{markdown.format_header("Verdicts", "the validations that RUN names")}
 [Claims](claims.md) says what each part measures, and within which margin it holds. The brackets are
 confidence intervals, whose levels are adjusted by Holm's procedure.
 
@@ -71,17 +71,20 @@ _CLOCKS = {
 WIDTH = 110
 
 
-def registered() -> str:
+def make_claims_page() -> str:
     """Returns the Markdown page that describes all registered claims."""
     by_id = _load_claims()
     listed = ((f"{c.id}: {c.title}", c.source, c.family, ", ".join(c.evidence)) for c in by_id)
-    lines = [HEAD, markdown.table(("claim", "source", "family", "evidence"), listed).rstrip()]
+    lines = [
+        HEAD,
+        markdown.format_table(("claim", "source", "family", "evidence"), listed).rstrip(),
+    ]
     return "\n".join(
-        [*lines, LECTURE + lecture.table(by_id), "", *map(_format_claim_section, by_id)]
+        [*lines, LECTURE + lecture.make_table(by_id), "", *map(_format_claim_section, by_id)]
     )
 
 
-def verdicts(judged: Mapping[str, tuple[str, Sequence[Mapping[str, Any]]]]) -> str:
+def make_verdicts_page(judged: Mapping[str, tuple[str, Sequence[Mapping[str, Any]]]]) -> str:
     """Returns the Markdown page of verdicts, with a row for each part and set of conditions.
 
     `judged` has the description of the validation, and its rows, by claim.
@@ -96,7 +99,9 @@ def verdicts(judged: Mapping[str, tuple[str, Sequence[Mapping[str, Any]]]]) -> s
         title = f"\n## {claim}: {titles.get(claim, '')}\n"
         lines += [
             title,
-            markdown.table((*columns, "runs", "verdict", "remark"), map(_format_verdict_row, rows)),
+            markdown.format_table(
+                (*columns, "runs", "verdict", "remark"), map(_format_verdict_row, rows)
+            ),
         ]
     return "\n".join(lines).replace("\n\n\n", "\n\n")
 
@@ -115,7 +120,7 @@ def _format_verdict_row(row: Mapping[str, Any]) -> tuple[str, ...]:
         verdict.unit,
         _format_number(row["predicted"]),
         _format_measurement(row),
-        wording.rule(verdict),
+        wording.describe_margin(verdict),
         str(row["runs"] or ""),
         f"{word}, as expected" if expected else word,
         "; ".join(remarks),
@@ -139,7 +144,7 @@ def _describe_validation(run: Path) -> str:
     path = run / "manifest.json"
     if not path.exists():
         return run.resolve().name
-    manifest = schema_checks.document(path)
+    manifest = schema_checks.read_document(path)
     changed = " with local changes" if manifest["modified"] else ""
     return (
         f"`{manifest['command']}`, at commit {manifest['commit'][:7]}{changed}, "
@@ -147,7 +152,7 @@ def _describe_validation(run: Path) -> str:
     )
 
 
-def kept(page: str) -> str:
+def extract_verdicts_section(page: str) -> str:
     """Returns the section "Verdicts" of a page that also has the claims; "" if there is none."""
     return VERDICTS + page.partition(VERDICTS)[2] if VERDICTS in page else ""
 
@@ -174,7 +179,8 @@ def _format_claim_section(claim: Claim) -> str:
         "| part | holds within | measured value, and why this margin | expected |",
         "|---|---|---|---|",
         *(
-            f"| {name} | {_format_margin(part.margin)} | {markdown.cell(_explain_margin(part))} | "
+            f"| {name} | {_format_margin(part.margin)} | "
+            f"{markdown.escape_cell(_explain_margin(part))} | "
             f"{'a check of the testbed' if part.check else part.expected} |"
             for name, part in claim.parts.items()
         ),
@@ -246,24 +252,24 @@ def _format_measurement(row: Mapping[str, Any]) -> str:
     )
 
 
-def judged(runs: Sequence[Path]) -> str:
+def make_verdicts_page_from_runs(runs: Sequence[Path]) -> str:
     """Returns the page of the verdicts stored in these run directories. Raises `RunError` if one
     has none."""
     by_claim: dict[str, tuple[str, list[Mapping[str, Any]]]] = {}
     for run in runs:
         path = run / "verdicts.json"
         try:
-            rows = schema_checks.document(path)["verdicts"]
+            rows = schema_checks.read_document(path)["verdicts"]
             of_run = {
                 claim: (_describe_validation(run), [row for row in rows if row["claim"] == claim])
                 for claim in dict.fromkeys(row["claim"] for row in rows)
             }
-            verdicts(of_run)
+            make_verdicts_page(of_run)
         except (KeyError, TypeError, ValueError, AttributeError) as error:
             reason = f"{type(error).__name__}: {error}".splitlines()[0]
             raise RunError(f"{path}: not verdicts ({reason}); validate again") from error
         by_claim |= of_run
-    return verdicts(
+    return make_verdicts_page(
         {claim.id: by_claim[claim.id] for claim in _load_claims() if claim.id in by_claim}
     )
 
@@ -272,12 +278,12 @@ def main(arguments: Sequence[str]) -> int:
     """Writes the pages. `arguments` are run directories. Returns 2 if one has no verdicts."""
     if arguments:
         try:
-            page = judged([Path(each) for each in arguments])
+            page = make_verdicts_page_from_runs([Path(each) for each in arguments])
         except RunError as error:
             print(f"testbed: {error}", file=sys.stderr)
             return 2
         PAGE.with_name("verdicts.md").write_text(page, encoding="utf-8")
-    PAGE.write_text(registered(), encoding="utf-8")
+    PAGE.write_text(make_claims_page(), encoding="utf-8")
     return 0
 
 

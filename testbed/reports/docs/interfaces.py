@@ -14,19 +14,19 @@ from itertools import chain, islice
 from types import ModuleType
 from typing import Any
 
-from testbed.reports.docs.markdown import table
+from testbed.reports.docs.markdown import format_table
 
 _Function = ast.FunctionDef | ast.AsyncFunctionDef
 _WIDTH = 100
 
 
-def section(module: ModuleType, names: Sequence[str] = (), *, members: bool = True) -> str:
+def document_module(module: ModuleType, names: Sequence[str] = (), *, members: bool = True) -> str:
     """Returns the Markdown reference for these names of a module, by default those of `__all__`.
     Without `members`, a class has only its docstring."""
     return "\n".join(_document_name(module, name, members) for name in names or module.__all__)
 
 
-def fields(kind: type) -> list[tuple[str, str, str, str]]:
+def list_fields(kind: type) -> list[tuple[str, str, str, str]]:
     """Returns the name, type, default and docstring of each public field that the class itself
     declares."""
     return list(_list_assignments(_find_definition(kind).body))
@@ -68,9 +68,9 @@ def _find_definition(value: Any) -> ast.ClassDef | _Function:
 def _document_class(kind: type) -> Iterator[str]:
     definition = _find_definition(kind)
     yield f"{ast.get_docstring(definition) or ''}\n"
-    if declared := fields(kind):
+    if declared := list_fields(kind):
         rows = [(f"`{n}`", t and f"`{t}`", d and f"`{d}`", about) for n, t, d, about in declared]
-        yield table(("Field", "Type", "Default", "Meaning"), rows)
+        yield format_table(("Field", "Type", "Default", "Meaning"), rows)
     private = [base for base in kind.__mro__[1:] if base.__name__.startswith("_")]
     shared = [base for base in private if base.__module__ == kind.__module__]
     for each in chain(definition.body, *(_find_definition(base).body for base in shared)):

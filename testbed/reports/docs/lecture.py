@@ -155,7 +155,7 @@ SENTENCES = (
 )
 
 
-def table(claims: Sequence[Claim]) -> str:
+def make_table(claims: Sequence[Claim]) -> str:
     """Returns a Markdown table with a row for each sentence of the lecture, and for each system
     that it names."""
     systems = [

@@ -9,17 +9,17 @@ from pathlib import Path
 REFERENCE = Path(__file__).parents[3] / "docs" / "reference"
 
 
-def head(title: str, source: str) -> str:
+def format_header(title: str, source: str) -> str:
     """Returns the title of a page, and a hidden line that says from what it is generated."""
     return f"<!-- `make docs` writes this page from {source}. -->\n\n# {title}\n"
 
 
-def table(headings: Sequence[str], rows: Iterable[Sequence[object]]) -> str:
+def format_table(headings: Sequence[str], rows: Iterable[Sequence[object]]) -> str:
     lines = [headings, ["---"] * len(headings), *rows]
-    return "".join(f"| {' | '.join(cell(str(each)) for each in line)} |\n" for line in lines)
+    return "".join(f"| {' | '.join(escape_cell(str(each)) for each in line)} |\n" for line in lines)
 
 
-def cell(text: str) -> str:
+def escape_cell(text: str) -> str:
     """Returns a text for a table cell: on one line, with `|` and the starts of HTML tags
     escaped."""
     pieces = re.split(r"(`[^`]*`)", " ".join(text.split()))

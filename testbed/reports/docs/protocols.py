@@ -26,7 +26,7 @@ PROMISES = {
     "AGREES": "the same data at all nodes that are up, once losses end",
 }
 
-HEAD = f"""{markdown.head("Protocols", "agents/protocols/")}
+HEAD = f"""{markdown.format_header("Protocols", "agents/protocols/")}
 `--protocol` takes a protocol's name, and `--set protocol.NAME.OPTION=VALUE` sets an option. Byte 0
 of a datagram is its message type, and routers count packets by it. *Data* messages carry a payload,
 *control* messages do not.
@@ -41,7 +41,7 @@ this declaration.
 """
 
 
-def page() -> str:
+def make_page() -> str:
     """Returns the Markdown page that describes all protocols."""
     plugins = [registry.load(name) for name in registry.names()]
     lines = [HEAD, "| protocol | messages | promises |", "|---|---|---|"]
@@ -52,7 +52,7 @@ def page() -> str:
     return "\n".join([*lines, "", *map(_format_protocol_section, plugins)])
 
 
-def items(docstring: str) -> dict[str, str]:
+def parse_items(docstring: str) -> dict[str, str]:
     """Returns the items `Reference`, `Timers` and `Order` at the end of a protocol's docstring, by
     name."""
     last = docstring.rstrip().rpartition("\n\n")[2]
@@ -64,7 +64,7 @@ def items(docstring: str) -> dict[str, str]:
 def _format_protocol_section(plugin: Plugin) -> str:
     docstring = inspect.getdoc(inspect.getmodule(plugin.protocol)) or ""
     title, _, rest = docstring.rpartition("\n\n")[0].partition("\n\n")
-    entries = items(docstring)
+    entries = parse_items(docstring)
     promised = [text for name, text in PROMISES.items() if getattr(plugin.protocol, name)]
     lines = [
         f"## {plugin.name}\n",
@@ -92,18 +92,21 @@ def _format_message_row(kind: type[Message]) -> str:
     sort = "data" if kind.DATA else "control"
     if kind.DRAWN:
         about += f" Receivers: {kind.DRAWN}."
-    return f"| {kind.TYPE:#04x} | `{kind.__name__}` | {sort} | {markdown.cell(about)} |"
+    return f"| {kind.TYPE:#04x} | `{kind.__name__}` | {sort} | {markdown.escape_cell(about)} |"
 
 
 def _format_option_row(info: OptionInfo) -> str:
     default = str(info.default).lower() if info.kind is bool else f"{info.default}"
     domain = f"{info.domain} {info.unit}".rstrip()
-    return f"| `{info.name}` | {default} | {markdown.cell(domain)} | {markdown.cell(info.help)} |"
+    return (
+        f"| `{info.name}` | {default} | {markdown.escape_cell(domain)} | "
+        f"{markdown.escape_cell(info.help)} |"
+    )
 
 
 def main() -> int:
     """Writes the page."""
-    PAGE.write_text(page(), encoding="utf-8")
+    PAGE.write_text(make_page(), encoding="utf-8")
     return 0
 
 

@@ -105,7 +105,7 @@ def _name_curves(group: Sequence[tuple[Verdict, Curve]]) -> list[Curve]:
     for row, curve in group:
         alike = [other for other, each in group if each["name"] == curve["name"]]
         named = curve.copy()
-        named["name"] = wording.part(row, alike, title=curve["name"] or "measured")
+        named["name"] = wording.name_part(row, alike, title=curve["name"] or "measured")
         curves.append(named)
     return curves
 
@@ -119,7 +119,7 @@ def _make_axis(label: str, values: Sequence[float], log: bool, start: float, end
     if end == RIGHT and len(different) <= MOST_TICKS + 2 and all(v % 1 == 0 for v in different):
         low, ticks = different[0], different
     else:
-        ticks = _choose_log_ticks(low, high) if log else charts.ticks(high, MOST_TICKS)
+        ticks = _choose_log_ticks(low, high) if log else charts.choose_ticks(high, MOST_TICKS)
     if log and min(values) <= 0:
         low, ticks = low / 2, [0, *ticks]  # room for its label
     labels = {tick: _format_tick(tick) for tick in ticks}

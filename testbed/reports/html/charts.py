@@ -31,17 +31,17 @@ class Strip:
     measured: float
 
 
-def strip(row: Verdict) -> Strip | None:
+def make_verdict_strip(row: Verdict) -> Strip | None:
     """Returns the chart of a verdict's interval and margin; None if nothing was measured."""
     from testbed.analysis.stats.estimates import Interval
 
     predicted = row.predicted
     if not isinstance(predicted, Interval):
         predicted = Interval(predicted, predicted)
-    return drawn(row.measured, Interval(row.low, row.high), row.margin, predicted)
+    return make_strip(row.measured, Interval(row.low, row.high), row.margin, predicted)
 
 
-def drawn(
+def make_strip(
     measured: float, interval: Interval, margin: Interval | None, predicted: Interval
 ) -> Strip | None:
     """Returns the chart of a measured value and its interval, beside a margin and a prediction;
@@ -69,14 +69,16 @@ def drawn(
     )
 
 
-def ticks(top: float, most: int = 8) -> list[float]:
+def choose_ticks(top: float, most: int = 8) -> list[float]:
     """Returns round numbers from 0 up to `top` in at most `most` equal steps: 0, 5, .. 20 for
     23."""
     step = next(step for step in STEPS if top / step <= most)
     return [n * step for n in range(math.floor(top / step) + 1)]
 
 
-def curve(times: Sequence[float], most: int, right: float, width: float, height: float) -> str:
+def make_step_path(
+    times: Sequence[float], most: int, right: float, width: float, height: float
+) -> str:
     """Returns the SVG path of a step curve that rises by one at each of the sorted times. The count
     `most` is at the top."""
     if not times or right <= 0:

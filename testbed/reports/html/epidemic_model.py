@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from itertools import pairwise
 
-from agents.groups import ALL, NEIGHBOURS, peer
+from agents.groups import ALL, NEIGHBOURS, encode_group_as_peer
 from testbed.reports.html.network_layout import Layout
 from topologies.graph import Graph
 
@@ -118,17 +118,17 @@ class Epidemic:
         return len(self.curve)
 
 
-def way(
+def find_route(
     graph: Graph, subnets: Sequence[str], home: int, target: int
 ) -> tuple[frozenset[str], bool]:
     """Returns the links of a tree from the subnet `home` to another subnet or a multicast group,
     and whether they pass the core. Each link is named by its lower router."""
     if target == NEIGHBOURS:
         targets = {home}
-    elif target == peer(ALL):
+    elif target == encode_group_as_peer(ALL):
         targets = set(range(len(subnets)))
     else:
-        targets = {target if target >= 0 else peer(ALL) - 1 - target}
+        targets = {target if target >= 0 else encode_group_as_peer(ALL) - 1 - target}
     first = [graph.span(subnet).start for subnet in subnets]
     paths = [graph.path(first[home], first[other]) for other in targets - {home}]
     links = {

@@ -22,7 +22,7 @@ from testbed.analysis.queries import cell_conditions, networks, outcomes, progra
 from testbed.records.fidelity import multicast_reach
 from testbed.records.tables import RunTables
 from testbed.reports.html import _map, network_layout
-from testbed.reports.html.epidemic_model import Epidemic, Link, way
+from testbed.reports.html.epidemic_model import Epidemic, Link, find_route
 from topologies.graph import Graph, GraphError
 
 __all__ = ["Epidemic", "Link", "of"]
@@ -39,7 +39,7 @@ def of(tables: RunTables, *, with_failed: bool = False) -> list[Epidemic]:
     if runs.empty or tables.deliveries.empty or tables.hosts.empty:
         return []
     cells = {cell["index"]: cell for cell in tables.manifest["experiment"]["cells"]}
-    runs = runs.set_index("run").assign(missed=outcomes.by_run(tables)["missed"])
+    runs = runs.set_index("run").assign(missed=outcomes.tabulate_outcomes(tables)["missed"])
     typical = {
         _find_median_run(tables, runs[runs["cell"] == index]): index
         for index in _find_largest_cells(runs, cells)
@@ -74,7 +74,7 @@ def _make_epidemic(
     tables: RunTables, runs: pd.DataFrame, cell: Mapping[str, Any], run: int
 ) -> Epidemic | None:
     try:
-        graph = networks.graph(cell)
+        graph = networks.rebuild_graph(cell)
     except GraphError:  # a topology that has been renamed or changed since
         return None
     rooted = graph.follows_tree and graph.cores == {graph.core.name}
@@ -110,18 +110,20 @@ def _make_epidemic(
         parents=parents,
         faulty=frozenset(map(int, row["faulty"])),
         links=links,
-        whole=not (row["faults"] or cell_conditions.of(tables)[cell["index"]].loses_packets),
+        whole=not (
+            row["faults"] or cell_conditions.read_conditions(tables)[cell["index"]].loses_packets
+        ),
         core_router=graph.core.name if places else "",
         core=core,
         layout=places or _map.lay_out(graph, links),
         large=bool((sends["bytes"] > MAX_DATAGRAM).any()),
-        traced=not program_runs.runs(tables)[run],
+        traced=not program_runs.is_program_run(tables)[run],
     )
 
 
 def _find_median_run(tables: RunTables, runs: pd.DataFrame) -> int:
     """Returns the run of median duration. Runs that missed a host count as the longest."""
-    times = spread.last_infection_ns(tables).reindex(runs.index)
+    times = spread.find_last_infection_ns(tables).reindex(runs.index)
     order = times.sort_values(kind="stable").index.to_numpy(int)
     return int(order[(len(order) - 1) // 2])
 
@@ -133,7 +135,7 @@ def _trace_traffic(graph: Graph, sends: pd.DataFrame) -> tuple[list[Link], list[
     This is computed from the hosts' sends and the usual routes. Routers copy a packet for a group,
     so it counts once on each link of the spanning tree.
     """
-    subnets = multicast_reach.subnets(graph)
+    subnets = multicast_reach.list_subnets(graph)
     homes = np.zeros(graph.nodes, int)
     for place, subnet in enumerate(subnets):
         span = graph.span(subnet)
@@ -153,7 +155,7 @@ def _trace_traffic(graph: Graph, sends: pd.DataFrame) -> tuple[list[Link], list[
     core = []
     for (here, there), times in pairs.items():
         if there < 0:
-            lower, through_core = way(tree, subnets, int(homes[here]), there)
+            lower, through_core = find_route(tree, subnets, int(homes[here]), there)
             crossed = [*filter(None, map(graph.link_above, lower))]
         else:
             path = graph.path(here, there)

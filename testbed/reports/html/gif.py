@@ -30,7 +30,7 @@ HEAD, CURVE = 70, 190
 """Heights of the headline and of the curve."""
 
 
-def picture(said: Content) -> bytes:
+def render_gif(said: Content) -> bytes:
     """Returns the animated GIF of a run. Raises `RunError` if it has no epidemic that can be
     played."""
     shown = [each for each in said.epidemics if each.epidemic.last][:2]

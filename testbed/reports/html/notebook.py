@@ -20,7 +20,7 @@ from testbed.reports.text_tables import Column
 Rows = Sequence[Row]
 
 
-def experiment(
+def render_experiment(
     headline: str,
     summary: Rows,
     verdicts: Sequence[Verdict],
@@ -29,19 +29,19 @@ def experiment(
 ) -> str:
     """Returns the HTML of an experiment's answer, with the verdicts on the claims that its runs
     decide."""
-    judged = wording.judgeable(verdicts)
+    judged = wording.select_judgeable(verdicts)
     undecided = wording.undecided_claims(judged)
     decided = [row for row in judged if row.claim == BOUND or row.claim not in undecided]
     answer = _answer.make_answer(summary, verdicts).with_headline(headline)
     return _render_html(
         answer,
         [_tabulate_verdicts(decided)],
-        [_settings.fixed_line(summary), *answer.remarks, *remarks],
+        [_settings.format_fixed_settings(summary), *answer.remarks, *remarks],
         png,
     )
 
 
-def validation(
+def render_validation(
     headline: str, verdicts: Sequence[Verdict], remarks: Sequence[str], png: bytes | None
 ) -> str:
     return _render_html(Answer([headline]), [_tabulate_verdicts(verdicts)], remarks, png)
@@ -52,13 +52,13 @@ def sweep(
 ) -> str:
     answer = _answer.make_answer(rows, swept=keys).with_headline(headline)
     return _render_html(
-        answer, [], [_settings.fixed_line(rows, keys), *answer.remarks, *remarks], png
+        answer, [], [_settings.format_fixed_settings(rows, keys), *answer.remarks, *remarks], png
     )
 
 
 def comparison(found: Comparison) -> str:
     names = "" if found.labels == found.names else "A: {}, B: {}".format(*found.names)
-    answer, columns, notes = _effects_table.for_comparison(found)
+    answer, columns, notes = _effects_table.prepare_comparison(found)
     return _render_html(answer, [(columns, ())], [names, *notes])
 
 
@@ -68,7 +68,7 @@ def _tabulate_verdicts(verdicts: Sequence[Verdict]) -> tuple[list[Column], list[
     run = [row for row in verdicts if row.verdict != NOT_RUN]
     rows = [row for row in run if not row.check or row.reasons]
     where = ["on hosts" if row.evidence == "emulated" else "in simulation" for row in rows]
-    columns = [*text_tables.of_verdicts("claim", rows), Column("judged", where)]
+    columns = [*text_tables.make_verdict_columns("claim", rows), Column("judged", where)]
     why = ["verdict_table has the reasons."] if any(row.reasons for row in rows) else []
     return (columns if rows else []), why
 
@@ -80,7 +80,7 @@ def _render_html(
     png: bytes | None = None,
 ) -> str:
     picture = png and base64.b64encode(png).decode()
-    return rendering.fill(
+    return rendering.fill_template(
         "notebook.html",
         answer=answer,
         laws=_law_verdicts.make_blocks(answer),

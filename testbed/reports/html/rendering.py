@@ -49,17 +49,17 @@ def render(template: str, folder: Path = TEMPLATES, **content: Any) -> str:
     )
     digest = base64.b64encode(hashlib.sha256(script.encode()).digest()).decode()
     own = {"script": script, "script_hash": f"sha256-{digest}", "style": style}
-    return fill(template, folder, **own, **content)
+    return fill_template(template, folder, **own, **content)
 
 
-def fill(template: str, folder: Path = TEMPLATES, **content: Any) -> str:
+def fill_template(template: str, folder: Path = TEMPLATES, **content: Any) -> str:
     """Renders a template in `folder`, which may use those of `templates/`. Characters that change
     the direction of text are escaped."""
     text = _get_environment(folder).get_template(template).render(**content)
     return TURNING.sub(lambda found: f"\\u{ord(found[0]):04x}", text)
 
 
-def picture(png: Path) -> Picture:
+def embed_picture(png: Path) -> Picture:
     """Converts a PNG plot to lossless WebP for a page, which halves its size. Raises `RunError`."""
     from PIL import Image
 

@@ -94,7 +94,9 @@ class ResultsServer(ThreadingHTTPServer):
             made = f"{datetime.fromtimestamp(time_s):%Y-%m-%d %H:%M}"
         else:
             return None
-        return Entry(path, made, run_directory.current_headline(run_dir), _read_evidence(run_dir))
+        return Entry(
+            path, made, run_directory.read_current_headline(run_dir), _read_evidence(run_dir)
+        )
 
     def run(self, path: str) -> Path:
         """Returns the directory of the listed run with that path. Raises `UsageError` for any other
@@ -120,22 +122,24 @@ class ResultsServer(ThreadingHTTPServer):
 
         try:
             with self.reading:
-                headline = content.of(run_dir)[0].headline
+                headline = content.load_content(run_dir)[0].headline
         except TestbedError as error:
             return f"It cannot be read: {error}"
         with suppress(TestbedError):  # a folder that cannot be written can still be read
-            run_directory.keep_headline(run_dir, headline)
+            run_directory.store_headline(run_dir, headline)
         return headline
 
     def under_way(self) -> Iterator[dict[str, Any]]:
         """Yields the name of each run in progress, with its numbers of finished and of all
         cells."""
         for path in sorted(self.folder.glob(f"*/{unfinished.PREFIX}*")):
-            if (lock := atomic_files.lock_of(path, fcntl.LOCK_NB)) >= 0:  # nobody works on it
+            if (
+                lock := atomic_files.lock_directory(path, fcntl.LOCK_NB)
+            ) >= 0:  # nobody works on it
                 os.close(lock)
                 continue
             with suppress(TestbedError, OSError):
-                done, cells = unfinished.cells(path)
+                done, cells = unfinished.count_cells(path)
                 yield {"name": path.parent.name, "done": done, "cells": cells}
 
     def answer(self, address: str) -> tuple[str, str]:
@@ -173,7 +177,7 @@ class ResultsServer(ThreadingHTTPServer):
                 Group(f"{path.parent.name}/{path.name}", run_directory.load(path))
                 for path in (first, second)
             )
-            return html.comparison(text_tables.compared(one, other))
+            return html.comparison(text_tables.compare_groups(one, other))
 
 
 def _read_evidence(run_dir: Path) -> str:
@@ -182,7 +186,7 @@ def _read_evidence(run_dir: Path) -> str:
     name = run_directory.MANIFEST
     for file in chain([run_dir / name], run_dir.glob(f"*/[0-9]*/{name}")):
         with suppress(TestbedError):
-            manifest = schema_checks.document(file)
+            manifest = schema_checks.read_document(file)
             if "experiment" not in manifest:
                 return ""
             return "simulated" if manifest.get("evidence") == "simulated" else "on hosts"

@@ -36,7 +36,7 @@ def write(run_dir: Path, file: Path | None = None, metrics: Sequence[str] = ()) 
     """
     from testbed.experiment import _metric_names
 
-    file, metrics = file or run_dir / NAME, _metric_names.check(metrics)
+    file, metrics = file or run_dir / NAME, _metric_names.parse_names(metrics)
     if file.suffix.lower() == ".csv":
         from testbed.reports import _table_csv
 
@@ -50,7 +50,7 @@ def write(run_dir: Path, file: Path | None = None, metrics: Sequence[str] = ()) 
 
         if metrics:
             raise UsageError(f"{file}: a moving picture shows no metrics; leave them out")
-        return _write_file(file, gif.picture(content.of(run_dir)[0]))
+        return _write_file(file, gif.render_gif(content.load_content(run_dir)[0]))
     _refuse_other_format(
         file, ".html for the page, .gif for the epidemic, or .csv, .md, .tex or .txt for the table"
     )
@@ -70,10 +70,10 @@ def text(run_dir: Path, metrics: Sequence[str] = ()) -> str:
     from testbed.reports import _effects_table, plots, redraw
     from testbed.reports.html import _claim_charts, charts, content, network_layout, rendering
 
-    page, tables = content.of(run_dir, metrics)
+    page, tables = content.load_content(run_dir, metrics)
     with tempfile.TemporaryDirectory() as folder:
         drawn = {path.stem: path for path in sorted((run_dir / "plots").glob("*.png"))}
-        view = plots.View(random=redraw.random_settings([run_dir]))
+        view = plots.View(random=redraw.find_random_settings([run_dir]))
         if not drawn and tables:
             several = len(page.experiments) > 1
             of = claims.experiments(tables) if several else None
@@ -89,22 +89,22 @@ def text(run_dir: Path, metrics: Sequence[str] = ()) -> str:
                 not name.startswith(tuple(own)),
             ),
         )
-        pictures = {name: rendering.picture(drawn[name]) for name in first}
+        pictures = {name: rendering.embed_picture(drawn[name]) for name in first}
     titles = {name: plots.load(name).TITLE for name in pictures if name in plots.names()}
     return rendering.render(
         "report.html",
         run=page,
         **_effects_table.make_template_values(page._answer),
-        networks=network_line.of_runs(tables) if len(page.experiments) == 1 else [],
+        networks=network_line.describe_run_networks(tables) if len(page.experiments) == 1 else [],
         pictures=pictures,
         titles=titles,
-        number=wording.number,
-        measured=wording.measured,
+        number=wording.format_number,
+        measured=wording.format_measurement,
         word=wording.word,
-        rule=wording.rule,
+        rule=wording.describe_margin,
         origin=_claim_charts.describe_evidence,
-        curve=charts.curve,
-        ticks=charts.ticks,
+        curve=charts.make_step_path,
+        ticks=charts.choose_ticks,
         width=network_layout.WIDTH,
     )
 
@@ -119,13 +119,13 @@ def write_comparison(found: Comparison, file: Path) -> Path:
 def comparison(found: Comparison) -> str:
     """Returns the HTML page of a comparison."""
     from testbed.analysis.stats.estimates import Interval
-    from testbed.analysis.summaries.differences import words
+    from testbed.analysis.summaries.differences import format_condition_value
     from testbed.analysis.summaries.headline import ALIKE
     from testbed.reports import _effects_table, text_tables
     from testbed.reports.html import charts, rendering
 
     strips = [
-        charts.drawn(
+        charts.make_strip(
             row.difference,
             Interval(row.low, row.high),
             Interval(-ALIKE * abs(row.first), ALIKE * abs(row.first)),
@@ -138,9 +138,9 @@ def comparison(found: Comparison) -> str:
         found=found,
         **_effects_table.make_template_values(found._answer),
         strips=strips,
-        words=words,
-        texts=text_tables.difference_texts,
-        left_out=text_tables.not_compared(found),
+        words=format_condition_value,
+        texts=text_tables.format_difference,
+        left_out=text_tables.list_comparison_notes(found),
     )
 
 
@@ -151,6 +151,6 @@ def _write_file(file: Path, page: str | bytes) -> Path:
         data = page if isinstance(page, bytes) else page.encode()
         atomic_files.write_atomically_by(file, lambda partial: partial.write_bytes(data))
     except atomic_files.ResultsError as error:
-        option = _spelling.either("--output FILE", "file=...")
+        option = _spelling.choose_spelling("--output FILE", "file=...")
         raise error.keeping(f"name another file with {option}") from error
     return file

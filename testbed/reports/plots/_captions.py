@@ -8,9 +8,9 @@ from typing import Any
 import numpy as np
 from matplotlib.figure import Figure
 
-from testbed.analysis.queries.cell_conditions import UNRECORDED, Conditions, loss_in_words
+from testbed.analysis.queries.cell_conditions import UNRECORDED, Conditions, describe_loss
 from testbed.analysis.summaries import _long_values, _settings
-from testbed.analysis.summaries._equal_terms import round_words
+from testbed.analysis.summaries._equal_terms import describe_round_lengths
 from testbed.analysis.summaries._fault_line import name_live_faults
 from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment.faults import Fault
@@ -61,7 +61,7 @@ def describe_conditions(
     and one `in_bytes` the size of a payload. `with_paired` adds the settings that change with the
     size."""
     cells = [cell for each in drawn for cell in (each.cells if isinstance(each, Arm) else [each])]
-    evidence = _style.either((EVIDENCE[cell.evidence] for cell in cells), "and")
+    evidence = _style.join_distinct((EVIDENCE[cell.evidence] for cell in cells), "and")
     words = [
         evidence,
         *_describe_shared_settings(cells, but),
@@ -75,7 +75,9 @@ def describe_conditions(
         sentences += _describe_paired_settings(cells, but)
     if any(cell.faults for cell in cells):
         sentences.append(f"Faults: {_describe_faults(cells)}")
-    rounds = round_words((cell.protocol, each) for cell in cells for each in cell.rounds_s)
+    rounds = describe_round_lengths(
+        (cell.protocol, each) for cell in cells for each in cell.rounds_s
+    )
     if in_seconds and rounds:
         sentences.append(rounds[0].upper() + rounds[1:])
     return " ".join(f"{sentence}." for sentence in sentences)
@@ -109,18 +111,18 @@ def _describe_clock(cells: Sequence[Conditions]) -> Iterator[str]:
 
 def find_fixed_settings(cells: Iterable[Conditions]) -> dict[str, str]:
     """Returns the settings that come with a protocol or a topology, and so are in no legend."""
-    return _settings.fixed([*map(_settings.as_row, cells)])
+    return _settings.describe_fixed_settings([*map(_settings.make_naming_row, cells)])
 
 
 def _describe_paired_settings(cells: Sequence[Conditions], but: Collection[str]) -> Iterator[str]:
     """Yields a sentence on each run setting that changes with the size, such as `With N,
     payload_bytes changes too: 100 at N = 8, 20000 at N = 16`."""
     settings = [cell.effective_settings for cell in sorted(cells, key=lambda cell: cell.nodes)]
-    settings = _long_values.without_digests(settings, [{}] * len(cells))
-    for name in _settings.paired(settings):
+    settings = _long_values.replace_digests(settings, [{}] * len(cells))
+    for name in _settings.list_paired_with_size(settings):
         if name not in but and hasattr(cells[0].run, name):
             values = dict.fromkeys(
-                f"{_settings.value_words(each[name])} at N = {each['nodes']:,}"
+                f"{_settings.format_value(each[name])} at N = {each['nodes']:,}"
                 for each in settings
                 if name in each
             )
@@ -138,9 +140,9 @@ def _describe_transport(cells: Sequence[Conditions]) -> Iterator[str]:
 def _describe_network(cells: Sequence[Conditions], in_bytes: bool) -> Iterator[str]:
     """Yields phrases on the loss, delay and rates of the network. A shared payload size follows if
     it matters: with rates, with messages of several packets, or `in_bytes`."""
-    yield loss_in_words(cells, name_faults=False)
+    yield describe_loss(cells, name_faults=False)
     impairments = [each for cell in cells for each in cell.impairments]
-    if delay_ms := max(map(_effects.fixed_delay_ms, impairments)):
+    if delay_ms := max(map(_effects.compute_fixed_delay_ms, impairments)):
         yield f"up to {delay_ms:.4g} ms on a link"
     if limited := [cell for cell in cells if cell.has_queues and not cell.skips_idle_time]:
         yield "links with a rate or a queue"
@@ -171,7 +173,7 @@ def _describe_fault(fault: Fault) -> str:
         if field == "nodes" and isinstance(value, int):
             text = f"({value} host{plural})"
         elif field == "nodes" and isinstance(value, float):
-            text = f"({_style.percent(value)} of the hosts)"
+            text = f"({_style.format_percent(value)} of the hosts)"
         words.append(_FAULT_FIELDS.get(field, f"{field} {{}}").format(text, s=plural))
     return " ".join(words)
 
@@ -182,7 +184,7 @@ def name_claims(arms: Iterable[Arm], by_protocol: Mapping[str, str]) -> str:
     return ", ".join(claim for protocol, claim in by_protocol.items() if protocol in protocols)
 
 
-def legend(figure: Figure, panels: Any, entries: Sequence[tuple[Any, str]]) -> None:
+def add_legend(figure: Figure, panels: Any, entries: Sequence[tuple[Any, str]]) -> None:
     """Puts a legend above the axes `panels`, where it covers no data. Call it after the title and
     the footnote."""
     for artist, label in entries:

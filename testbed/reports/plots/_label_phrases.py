@@ -61,7 +61,7 @@ def _find_phrases(label: Label, cells: Sequence[PlotCell]) -> Iterator[str]:
         if isinstance(value, str):
             yield from (value, value.replace("_", " "), value.upper())  # as in SRM
         elif name == "loss_ratio":
-            yield f"{_style.percent(value)} loss"
+            yield f"{_style.format_percent(value)} loss"
             if not value:
                 yield "no loss"
         elif name == "nodes":
@@ -75,4 +75,4 @@ def _matches_typed_value(name: str, value: Any, typed: str) -> bool:
     with suppress(ValueError):
         if is_number(value):
             return bool(float(typed) == value)
-    return typed in (str(value), _settings.value_words(value), labels.format_value(name, value))
+    return typed in (str(value), _settings.format_value(value), labels.format_value(name, value))

@@ -80,7 +80,7 @@ def draw(
     axes: Axes,
     lines: Sequence[NamedLine],
     styles: _style.Looks,
-    called: Callable[[str, str], str] = _settings.label,
+    called: Callable[[str, str], str] = _settings.format_label,
     markers: bool = True,
     names: bool = True,
 ) -> str:
@@ -104,7 +104,7 @@ def draw(
             style.line if named else "-",
             color=colour,
             marker=style.marker if named and markers else "",
-            mfc=_style.face(line.evidence, style),
+            mfc=_style.choose_marker_fill(line.evidence, style),
             lw=_style.scale_mark(2.2 if named else 1.2),
             ms=_style.scale_mark(7),
             zorder=3 if named else 1,

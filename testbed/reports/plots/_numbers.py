@@ -37,7 +37,7 @@ def record_true_x(line: Line2D, x: ArrayLike) -> None:
 def record_clock(axes: Axes, cells: Iterable[Conditions]) -> None:
     """Records the clock of these cells for the lines that were drawn since the last call, for the
     CSV file."""
-    clock = _host_clock.name_for_cells(cells)
+    clock = _host_clock.name_cell_clocks(cells)
     for line in axes.lines:
         _clocks.setdefault(line, clock)
 

@@ -23,7 +23,9 @@ def mark_healing(
         return {}
     joins = []
     for each in tables:
-        indices = [index for index, cell in cell_conditions.of(each).items() if cell in cells]
+        indices = [
+            index for index, cell in cell_conditions.read_conditions(each).items() if cell in cells
+        ]
         runs = {*each.runs["run"][each.runs["cell"].isin(indices)]}
         for timeline in each.manifest.get("timelines", ()):
             if runs.intersection(timeline["runs"]):

@@ -20,7 +20,9 @@ def predict_rounds_to_all(nodes: int, conditions: Mapping[str, Any], *, aware: b
         sample = rules.reference_sample(nodes, conditions, topology_aware=aware)
         return float(sample.rounds_to_all.mean())
 
-    return _computed.prediction(("rounds", aware, nodes, *make_cache_key(conditions)), compute)
+    return _computed.memoize_prediction(
+        ("rounds", aware, nodes, *make_cache_key(conditions)), compute
+    )
 
 
 def predict_gossiping_hosts(nodes: int, conditions: Mapping[str, Any]) -> float:
@@ -32,7 +34,7 @@ def predict_gossiping_hosts(nodes: int, conditions: Mapping[str, Any]) -> float:
         turns = np.ceil(sample.sends / conditions["fan_out"])
         return float((turns / np.maximum(sample.rounds_to_all, 1)).mean())
 
-    return _computed.prediction(("gossiping", nodes, *make_cache_key(conditions)), compute)
+    return _computed.memoize_prediction(("gossiping", nodes, *make_cache_key(conditions)), compute)
 
 
 def make_cache_key(conditions: Mapping[str, Any]) -> list[float]:

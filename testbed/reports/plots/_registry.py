@@ -178,7 +178,7 @@ def write(
             paths[name + suffix] = _style.save(figure, path, begun, formats)[0]
             if size_suffix and (caption := _style.captions.get(figure)):
                 write_caption = partial(Path.write_text, data=f"{caption}\n", encoding="utf-8")
-                _style.write_whole(path.with_suffix(".txt"), write_caption)
+                _style.write_atomically(path.with_suffix(".txt"), write_caption)
         if hasattr(module, "table"):
             csv_tables = {"": module.table(shown_tables)}
         else:
@@ -188,7 +188,7 @@ def write(
         }
         for suffix, table in csv_tables.items():
             write_csv = partial(spreadsheet.write, _add_clock(table, shown_tables))
-            _style.write_whole(folder / f"{name}{suffix}{size_suffix}.csv", write_csv)
+            _style.write_atomically(folder / f"{name}{suffix}{size_suffix}.csv", write_csv)
     return paths
 
 
@@ -196,7 +196,7 @@ def _add_clock(table: pd.DataFrame, shown_tables: Sequence[RunTables]) -> pd.Dat
     """Adds the column `clock`, which says whether the runs on hosts ran in real time or skipped
     idle time. Returns the table unchanged if it has that column, or if these runs have no common
     clock."""
-    clock = _host_clock.name_for_runs(shown_tables)
+    clock = _host_clock.name_run_clocks(shown_tables)
     if "clock" in table or clock not in ("real", "skip"):
         return table
     table = table.assign(clock=clock)

@@ -88,4 +88,4 @@ def explain_labels(footnote: str) -> str:
 
 def format_label(label: Label) -> str:
     """Returns the label as the user has typed it."""
-    return _spelling.either(f"--label {label.old}={label.new}", f"labels={dict([label])}")
+    return _spelling.choose_spelling(f"--label {label.old}={label.new}", f"labels={dict([label])}")

@@ -24,7 +24,9 @@ def select_cells(
 ) -> list[_general.PlotCell]:
     """Returns the cells whose conditions are `wanted`, for the general plot; empty if none of them
     has a result."""
-    having = [each for each in tables if any(map(wanted, cell_conditions.of(each).values()))]
+    having = [
+        each for each in tables if any(map(wanted, cell_conditions.read_conditions(each).values()))
+    ]
     chosen = [cell for cell in _general.cells_of(having) if wanted(cell.conditions)]
     return chosen if any(figures.has_result(cell.row) for cell in chosen) else []
 
@@ -48,7 +50,7 @@ def select_measured(
 
 def add_conditions(runs: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
     """Returns the runs of one directory with the added columns `conditions` and `evidence`."""
-    of_cell = cell_conditions.of(tables)
+    of_cell = cell_conditions.read_conditions(tables)
     column = pd.Series([of_cell[cell] for cell in runs["cell"]], runs.index, object)
     return runs.assign(conditions=column, evidence=tables.evidence)
 
@@ -56,9 +58,9 @@ def add_conditions(runs: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
 def add_cost_until(runs: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
     """Adds the column `cost_until` to healthy rows of `metrics.per_run`. It says until when the
     costs of a run's cell were counted."""
-    of_cell = cell_conditions.of(tables)
+    of_cell = cell_conditions.read_conditions(tables)
     words = {
-        cell: _costs.counted_until(tables, runs[runs["cell"] == cell], of_cell[cell])
+        cell: _costs.describe_count_end(tables, runs[runs["cell"] == cell], of_cell[cell])
         for cell in runs["cell"].unique()
     }
     return runs.assign(cost_until=runs["cell"].map(words))
@@ -84,7 +86,9 @@ def describe_omitted_cells(tables: Sequence[RunTables], drawn: Iterable[Conditio
     """Returns a sentence that names or counts the cells which are not `drawn`; "" if there are
     none."""
     shown = {*drawn}
-    every = dict.fromkeys(cell for each in tables for cell in cell_conditions.of(each).values())
+    every = dict.fromkeys(
+        cell for each in tables for cell in cell_conditions.read_conditions(each).values()
+    )
     cells = [*every, *shown]
     settings = dict(zip(cells, _long_values.list_settings(cells), strict=True))
     omitted = [settings[cell] for cell in every if cell not in shown]
@@ -94,7 +98,7 @@ def describe_omitted_cells(tables: Sequence[RunTables], drawn: Iterable[Conditio
 
 def count_largest_cells(tables: Sequence[RunTables]) -> int:
     """Counts the distinct cells that have the largest size."""
-    different = {cell for each in tables for cell in cell_conditions.of(each).values()}
+    different = {cell for each in tables for cell in cell_conditions.read_conditions(each).values()}
     sizes = [cell.nodes for cell in different]
     return sizes.count(max(sizes, default=0))
 
@@ -110,6 +114,8 @@ def select_comparable(arms: Sequence[Arm], shown: Collection[str]) -> tuple[list
     `shown`, each at one size. Also returns the number of cells that are left out."""
     every = split_by_size(arms)
     kept = [
-        arm for arm in every if not cell_conditions.differences(every[0].cells + arm.cells, shown)
+        arm
+        for arm in every
+        if not cell_conditions.find_differences(every[0].cells + arm.cells, shown)
     ]
     return kept, len(every) - len(kept)

@@ -157,7 +157,7 @@ def line_styles(arms: Sequence[tuple[str, str]]) -> dict[tuple[str, str], Series
     return variant_styles(arms)
 
 
-def face(evidence: str, look: SeriesStyle) -> str:
+def choose_marker_fill(evidence: str, look: SeriesStyle) -> str:
     """Returns the colour that fills a marker. Markers of simulated runs are hollow."""
     return look.colour if evidence == "emulated" else "white"
 
@@ -169,7 +169,7 @@ def tint(colour: str, strength: float) -> str:
     return to_hex((red, green, blue))
 
 
-def glyph(letter: str) -> Outline:
+def make_letter_marker(letter: str) -> Outline:
     """Returns the outline of a letter, for use as a marker."""
     outline = TextPath((0, 0), letter, prop=FontProperties(family=["DejaVu Sans"]))
     centre = outline.get_extents().get_points().mean(axis=0)
@@ -186,7 +186,7 @@ def evidence_label(evidence: str, every: Iterable[str]) -> str:
     return "" if set(every) <= {evidence} else f", {evidence}"
 
 
-def either(values: Iterable[Any], word: str = "or") -> str:
+def join_distinct(values: Iterable[Any], word: str = "or") -> str:
     """Joins the distinct values in sorted order, as in `2 or 4`."""
     return f" {word} ".join(map(str, sorted(set(values))))
 
@@ -197,14 +197,14 @@ def span(counts: Iterable[int]) -> str:
     return f"{ends[0]}..{ends[-1]}" if len(ends) > 1 else f"{ends[0]}"
 
 
-def means(counts: Iterable[int], level: float | None = None) -> str:
+def describe_run_counts(counts: Iterable[int], level: float | None = None) -> str:
     """Returns a phrase on the number of runs behind a plot's means: `Means of 8 or 10 runs`.
     `level` is that of their intervals, if it shows some; single runs have none."""
     different = set(counts)
     if different == {1}:
         return "Single runs"
     intervals = "" if level is None else f", with {level:.0%} intervals"
-    return f"Means of {either(different)} runs{intervals}"
+    return f"Means of {join_distinct(different)} runs{intervals}"
 
 
 def left_out(count: int) -> str:
@@ -216,7 +216,7 @@ _size: ContextVar[str] = ContextVar("size", default="")
 
 
 @contextmanager
-def sized(size: str) -> Iterator[None]:
+def use_size(size: str) -> Iterator[None]:
     """Sets the size of the plots drawn in this context: a key of `WIDTHS`, `LENT`, or "" for the
     screen."""
     token = _size.set(size)
@@ -258,10 +258,10 @@ _canvases: ContextVar[tuple[_Made, Mapping[int, Sequence[Axes]]]] = ContextVar("
 
 
 @contextmanager
-def canvases(lent: Mapping[int, Sequence[Axes]] | None = None) -> Iterator[_Made]:
-    """Yields a dict that collects the figures and axes that `grid_canvas` makes in this context.
-    `lent` are a user's axes for some of its calls, by their number. The figure of such a call takes
-    the title and the footnote, and is not used."""
+def collect_canvases(lent: Mapping[int, Sequence[Axes]] | None = None) -> Iterator[_Made]:
+    """Yields a dict that collects the figures and axes that `make_grid_canvas` makes in this
+    context. `lent` are a user's axes for some of its calls, by their number. The figure of such a
+    call takes the title and the footnote, and is not used."""
     made: _Made = {}
     token = _canvases.set((made, lent or {}))
     try:
@@ -270,7 +270,7 @@ def canvases(lent: Mapping[int, Sequence[Axes]] | None = None) -> Iterator[_Made
         _canvases.reset(token)
 
 
-def canvas(
+def make_canvas(
     columns: int = 1,
     *,
     rows: int = 1,
@@ -289,7 +289,7 @@ def canvas(
         places = [(place, 0) for place in range(len(places))] if is_stacked else places
         # Text shrinks to two thirds, and title and footnote need no room.
         width, height = paper, height / 2 * (columns if is_stacked else 1.2)
-    figure, axes = grid_canvas(places, width, height)
+    figure, axes = make_grid_canvas(places, width, height)
     for other, (_, column) in (
         zip(axes[1:], places[1:], strict=True) if shared and rows == 1 else ()
     ):
@@ -300,7 +300,7 @@ def canvas(
     return figure, (axes[0] if len(axes) == 1 else axes)
 
 
-def grid_canvas(
+def make_grid_canvas(
     places: Sequence[tuple[int, int]], width: float, height: float
 ) -> tuple[Figure, list[Axes]]:
     """Makes a figure of this size in inches, and returns it with axes at each (row, column)."""
@@ -322,7 +322,7 @@ def wrap(text: str, columns: int) -> str:
     return textwrap.fill(text, columns, break_long_words=False, break_on_hyphens=False)
 
 
-def title(figure: Figure, claim: str, says: str) -> None:
+def set_title(figure: Figure, claim: str, says: str) -> None:
     """Sets a figure's title to the text `says`, followed by the claim's id. A plot for a paper gets
     no title."""
     if paper_size():
@@ -336,7 +336,7 @@ captions: WeakKeyDictionary[Figure, str] = WeakKeyDictionary()
 """The footnote of each figure, also of one for a paper, which does not show it."""
 
 
-def footnote(figure: Figure, text: str) -> None:
+def set_footnote(figure: Figure, text: str) -> None:
     """Writes a footnote below the axes, and stores it in `captions`. In a plot for a paper it is
     only stored."""
     captions[figure] = text = _renaming.explain_labels(text)
@@ -346,7 +346,7 @@ def footnote(figure: Figure, text: str) -> None:
     figure.supxlabel(wrap(text, columns), x=0.012, ha="left", fontsize=8.5, color=GREY)
 
 
-def labelled(axes: Axes, evidence: Iterable[str]) -> list[tuple[Any, str]]:
+def collect_legend_entries(axes: Axes, evidence: Iterable[str]) -> list[tuple[Any, str]]:
     """Returns the legend entries of the axes, each label once. If `evidence` includes simulated
     runs, an entry explains their hollow markers."""
     handles, labels = axes.get_legend_handles_labels()
@@ -357,20 +357,20 @@ def labelled(axes: Axes, evidence: Iterable[str]) -> list[tuple[Any, str]]:
     return [*((artist, label) for label, artist in once.items()), *hollow]
 
 
-def estimate(values: ArrayLike) -> Estimate:
+def estimate_mean(values: ArrayLike) -> Estimate:
     """Returns the mean of some values with its standard error, which is 0 for a single value."""
     samples = np.asarray(values, dtype=float)
     return estimates.mean(samples) if len(samples) > 1 else Estimate(float(samples[0]), 0.0)
 
 
-def with_interval(column: str, mean: Estimate) -> dict[str, float]:
+def make_interval_columns(column: str, mean: Estimate) -> dict[str, float]:
     """Returns a mean and the ends of its interval as the table columns `column`, `column_low` and
     `column_high`."""
     low, high = mean.interval(LEVEL)
     return {column: mean.value, f"{column}_low": low, f"{column}_high": high}
 
 
-def intervals(
+def draw_intervals(
     axes: Axes, at: ArrayLike, means: Iterable[Estimate], look: SeriesStyle, **more: Any
 ) -> Any:
     """Draws means with their intervals at the places `at`."""
@@ -381,14 +381,14 @@ def intervals(
     return axes.errorbar(at, middle, yerr=errors, **(style | {"capsize": 3} | more))
 
 
-def bars(rows: pd.DataFrame, column: str) -> Any:
+def compute_error_bars(rows: pd.DataFrame, column: str) -> Any:
     """Returns the lengths of the error bars below and above a column's values, from the columns
     that end in `_low` and `_high`."""
     value = rows[column]
     return np.array([value - rows[f"{column}_low"], rows[f"{column}_high"] - value]).clip(min=0)
 
 
-def with_unit(words: str, metric: str) -> str:
+def append_unit(words: str, metric: str) -> str:
     """Appends a metric's unit to an axis label: `time to the last node (rounds)`.
 
     A gossip period is what the lecture calls a round.
@@ -396,17 +396,17 @@ def with_unit(words: str, metric: str) -> str:
     return f"{words} ({metrics.load(metric).UNIT.replace('period', 'round')})"
 
 
-def percent(share: float, _: object = None) -> str:
+def format_percent(share: float, _: object = None) -> str:
     """Formats a share (0..1) as a percentage, such as 0.5% or 50%."""
     return f"{100 * share:.3g}%"
 
 
-def percents() -> FuncFormatter:
+def make_percent_formatter() -> FuncFormatter:
     """Returns a tick formatter that shows shares as percentages."""
-    return FuncFormatter(percent)
+    return FuncFormatter(format_percent)
 
 
-def size_axis(axes: Axes, sizes: Sequence[int]) -> None:
+def set_up_size_axis(axes: Axes, sizes: Sequence[int]) -> None:
     """Makes the x axis a logarithmic axis of the number of hosts, with ticks at these sizes."""
     axes.set_xscale("log", base=2)
     axes.set_xlim(min(sizes) / 1.25, max(sizes) * 1.25)
@@ -443,7 +443,7 @@ def save(
     files = [path.with_suffix(f".{each}") for each in formats]
     FigureCanvasAgg(figure)  # it keeps its renderer, so texts are measured once for layout and PNG
     with style_context():
-        plain_powers(figure.axes)
+        use_unicode_powers(figure.axes)
         if engine := figure.get_layout_engine():
             # Once for both files: otherwise each would compute the layout again, and draw
             # everything twice.
@@ -456,7 +456,7 @@ def save(
         with start_task(partial(_render_figure, figure, formats[-1])) as wait_for_last:
             contents = [*(_render_figure(figure, each) for each in formats[:-1]), wait_for_last()]
     for file, content in zip(files, contents, strict=True):
-        write_whole(file, partial(Path.write_bytes, data=content))
+        write_atomically(file, partial(Path.write_bytes, data=content))
     return files
 
 
@@ -471,7 +471,7 @@ class _Powers(LogFormatterSciNotation):
         return re.sub(r"\^\{(.*?)\}", lambda power: power[1].translate(self.RAISED), text)
 
 
-def plain_powers(panels: Iterable[Axes]) -> None:
+def use_unicode_powers(panels: Iterable[Axes]) -> None:
     """Makes the logarithmic axes of these panels write powers in Unicode, and not as formulas."""
     for axes in panels:
         _replace_power_formatters(axes.xaxis)
@@ -523,7 +523,7 @@ def _hide_overlapping_labels(axis: Axis, along: str) -> None:
             end = high
 
 
-def write_whole(file: Path, write: Callable[[Path], object]) -> None:
+def write_atomically(file: Path, write: Callable[[Path], object]) -> None:
     """Writes a file under another name until it is complete, so that a killed command leaves no
     half plot."""
     if file.is_file() or not file.exists():  # a symbolic link stays, unless it leads to a device

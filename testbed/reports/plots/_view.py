@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from testbed._spelling import either, option
+from testbed._spelling import choose_spelling, spell_option
 from testbed.errors import UsageError
 
 OVERVIEW = "overview"
@@ -70,7 +70,7 @@ class View:
                     f"settings, use {self._suggest_command()}"
                 )
             if name not in WITH_HUE or replace(self, hue="").is_chosen:
-                but = f", and takes only {option('hue')}" if name in WITH_HUE else ""
+                but = f", and takes only {spell_option('hue')}" if name in WITH_HUE else ""
                 raise UsageError(
                     f"plot {name} has fixed axes{but}; to choose them, leave out its name"
                 )
@@ -83,8 +83,10 @@ class View:
         settings = [name for name in self.y if name not in metrics.names()]
         roles = [("x", self.x or "SETTING"), *(("y", n) for n in self.y if n not in settings)]
         roles.append(("hue", self.hue or next(iter(settings), "SETTING")))
-        options = [option(*pair) for pair in roles]
-        return either(f"testbed plot RUN {' '.join(options)}", f"plot({', '.join(options)})")
+        options = [spell_option(*pair) for pair in roles]
+        return choose_spelling(
+            f"testbed plot RUN {' '.join(options)}", f"plot({', '.join(options)})"
+        )
 
     @property
     def file_name(self) -> str:

@@ -24,7 +24,7 @@ from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import variant_names
-from testbed.analysis.summaries._equal_terms import partial_words
+from testbed.analysis.summaries._equal_terms import describe_partial_costs
 from testbed.analysis.theory import k_ary_tree
 from testbed.analysis.verdicts.assumptions import (
     NO_DUPLICATES,
@@ -103,7 +103,7 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
 def _draw_figure(
     tables: Sequence[RunTables], numbers: pd.DataFrame, asked: Question, styles: _style.Looks
 ) -> Figure:
-    figure, axes = _style.canvas(width=8.6)
+    figure, axes = _style.make_canvas(width=8.6)
     rows = numbers[(numbers[asked.column] > 0) & np.isfinite(numbers[asked.column])]
     predicted = f"predicted_{asked.column}"
     _set_up_axes(axes, sorted(set(numbers["nodes"])), rows[[asked.column, predicted]], asked)
@@ -111,15 +111,15 @@ def _draw_figure(
         axes, _lines.split_table(rows, "way", "nodes", asked.column), styles, _name_line
     )
     (crosses,) = axes.plot(rows["nodes"], rows[predicted], "x", color=_style.INK, zorder=4)
-    _style.title(figure, "C15", asked.title)
+    _style.set_title(figure, "C15", asked.title)
     label = "predicted slope, at a fitted height" if asked.column == "t_last_ms" else "predicted"
     omitted = " Points that are 0 or infinite are not drawn." if len(rows) < len(numbers) else ""
     if asked.column != "t_last_ms":
         summary = [cell.row for cell in _general.cells_of(tables)]
-        if words := partial_words(asked.column, summary):
+        if words := describe_partial_costs(asked.column, summary):
             omitted += f" Protocols that had not stopped count {words}."
-    _style.footnote(figure, f"{grey}{omitted} {_make_footnote(tables, numbers)}".strip())
-    _captions.legend(figure, axes, [(crosses, label)] if rows[predicted].notna().any() else [])
+    _style.set_footnote(figure, f"{grey}{omitted} {_make_footnote(tables, numbers)}".strip())
+    _captions.add_legend(figure, axes, [(crosses, label)] if rows[predicted].notna().any() else [])
     return figure
 
 
@@ -173,7 +173,7 @@ def _predict_counts(run: pd.Series[Any]) -> dict[str, float]:
     if options.get("tree") == "kary":
         children = k_ary_tree.most_children(nodes, options["k"])
         tops = range(1, children + 1)
-        inner = sum(bool(k_ary_tree.below(nodes, options["k"], top)) for top in tops)
+        inner = sum(bool(k_ary_tree.list_descendants(nodes, options["k"], top)) for top in tops)
     if not hold((NO_DUPLICATES, ONE_PACKET), [run["conditions"]]):
         return {f"predicted_{column}": math.nan for column in COLUMNS[:2]}
     heard = {CENTRAL: nodes - 1, EACH: nodes - 1, GATHERED: children + inner}
@@ -198,7 +198,7 @@ def _select_runs(tables: Sequence[RunTables]) -> pd.DataFrame:
     frames = []
     for one in tables:
         runs = _selection.add_conditions(metrics.per_run(one), one)
-        cells = cell_conditions.of(one)
+        cells = cell_conditions.read_conditions(one)
         lossless = [index for index, cell in cells.items() if hold((NO_FAULTS, NO_LOSS), [cell])]
         runs = runs[(runs["kind"] == "stream") & runs["cell"].isin(lossless)]
         runs = _selection.add_cost_until(runs[~runs["voided"].astype(bool)], one)
@@ -208,7 +208,7 @@ def _select_runs(tables: Sequence[RunTables]) -> pd.DataFrame:
         ]
         runs = runs.assign(way=ways, t_last_ms=runs["t_last"] * runs["round_s"] * 1e3)
         frames.append(runs[runs["way"] != ""])
-    named = variant_names.named(tables, frames, among="way", beside=("nodes",))
+    named = variant_names.add_variant_column(tables, frames, among="way", beside=("nodes",))
     return pd.concat(named, ignore_index=True)
 
 
@@ -233,7 +233,7 @@ def _set_up_axes(axes: Axes, sizes: Sequence[int], shown: pd.DataFrame, asked: Q
         axes.locator_params("x", integer=True)
         axes.set_xlabel("number of hosts N")
         return
-    _style.size_axis(axes, sizes)
+    _style.set_up_size_axis(axes, sizes)
     axes.set_yscale("log")
     axes.set_ylim(lowest / 1.5, highest * 2)
     axes.yaxis.set_major_locator(LogLocator(subs=(1.0, 2.0, 5.0)))
@@ -245,7 +245,7 @@ def _make_footnote(tables: Sequence[RunTables], numbers: pd.DataFrame) -> str:
     runs = _select_runs(tables)
     return (
         "In the tree each host acknowledges to the source, or the answers are gathered on the way "
-        f"up. n = {_style.either(numbers['runs'])} streams a point, of "
-        f"{_style.either(runs['messages'])} multicasts each; bars: {LEVEL:.0%} interval of the "
-        f"mean, from three streams on. {_captions.describe_conditions(runs['conditions'])}"
+        f"up. n = {_style.join_distinct(numbers['runs'])} streams a point, of "
+        f"{_style.join_distinct(runs['messages'])} multicasts each; bars: {LEVEL:.0%} interval of "
+        f"the mean, from three streams on. {_captions.describe_conditions(runs['conditions'])}"
     )

@@ -70,7 +70,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     if not every:
         return None
     curves, cells = every[: _style.ROOM], cells[: _style.ROOM]
-    figure, axes = _style.canvas()
+    figure, axes = _style.make_canvas()
     styles = _choose_styles(curves)
     means = [*map(_tabulate_curve, curves)]
     has_bands = sum((m["share_high"] - m["share_low"]).mean() for m in means) <= _MOST_SHADED
@@ -101,17 +101,21 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes.axhline(_MARKED_SHARE, color=_style.GREY, lw=0.8, ls=":")
     axes.set(xlim=(0, end_ms / unit_ms), ylim=(0, 1.02), yticks=np.linspace(0, 1, 5))
     axes.set(xlabel=f"time since the multicast was sent ({unit})", ylabel="hosts that have it")
-    axes.yaxis.set_major_formatter(_style.percents())
+    axes.yaxis.set_major_formatter(_style.make_percent_formatter())
     healing = _partitions.mark_healing(axes, tables, cells, unit_ms / 1e3)
-    _style.title(figure, "", TITLE)
-    runs = _style.means((len(c.shares) for c in curves), _style.LEVEL if has_bands else None)
-    _style.footnote(
+    _style.set_title(figure, "", TITLE)
+    runs = _style.describe_run_counts(
+        (len(c.shares) for c in curves), _style.LEVEL if has_bands else None
+    )
+    _style.set_footnote(
         figure,
         f"{runs}.{''.join(dict.fromkeys(notes))}{_describe_absent_hosts(curves)} "
         f"{_captions.describe_conditions(cells, in_seconds=True)}"
         f"{_selection.describe_omitted_cells(tables, cells)}",
     )
-    _captions.legend(figure, axes, [*entries, *((line, text) for text, line in healing.items())])
+    _captions.add_legend(
+        figure, axes, [*entries, *((line, text) for text, line in healing.items())]
+    )
     return figure
 
 
@@ -152,7 +156,7 @@ def _describe_absent_hosts(curves: Sequence[Curve]) -> str:
 
 def _tabulate_curve(curve: Curve) -> pd.DataFrame:
     steps, step_at = np.unique(curve.shares.T, axis=0, return_inverse=True)
-    means = (_style.with_interval("share", _style.estimate(each)) for each in steps)
+    means = (_style.make_interval_columns("share", _style.estimate_mean(each)) for each in steps)
     shares = pd.DataFrame(means).clip(0, 1).iloc[step_at.ravel()].reset_index(drop=True)
     return pd.DataFrame({"protocol": curve.name, "ms": curve.ms, **shares})
 
@@ -161,13 +165,15 @@ def _collect_curves(tables: Sequence[RunTables]) -> tuple[list[Curve], list[Cond
     """Returns the curves of all run directories, with names that tell them apart, and the
     conditions of each."""
     pairs = [
-        (c, cell_conditions.of(one)[c.row["cell"]]) for one in tables for c in _compute_curves(one)
+        (c, cell_conditions.read_conditions(one)[c.row["cell"]])
+        for one in tables
+        for c in _compute_curves(one)
     ]
     curves = []
     for curve, cell in pairs:
         alike = [each for other, each in pairs if other.name == curve.name]
         settings = _long_values.list_settings(alike)[alike.index(cell)]
-        more = [f"{key} = {settings.get(key)}" for key in cell_conditions.differences(alike)]
+        more = [f"{key} = {settings.get(key)}" for key in cell_conditions.find_differences(alike)]
         curves.append(curve._replace(name=", ".join([curve.name, *more])))
     return curves, [cell for _, cell in pairs]
 
@@ -178,7 +184,8 @@ def _compute_curves(tables: RunTables) -> list[Curve]:
     rows = [cell.row for cell in _general.cells_of([tables]) if "seconds_to_p95" in cell.row]
     rows = [row for row in rows if row["nodes"] == max(each["nodes"] for each in rows)]
     if not any(
-        cell_summary.at_once(row) or _has_delay_or_rate(tables, row["cell"]) for row in rows
+        cell_summary.forwards_on_receipt(row) or _has_delay_or_rate(tables, row["cell"])
+        for row in rows
     ):
         return []
     healthy = tables.healthy()
@@ -186,7 +193,7 @@ def _compute_curves(tables: RunTables) -> list[Curve]:
     # A share is of all hosts, but only arrivals at correct hosts are due.
     correct = dict(zip(healthy["run"], healthy["survivors"] / healthy["nodes"], strict=True))
     runs: dict[int, list[_Run]] = {row["cell"]: [] for row in rows}
-    for run, seconds, due in _arrivals.by_run(tables):
+    for run, seconds, due in _arrivals.split_arrivals_by_run(tables):
         if cells.get(run) in runs and due:
             runs[cells[run]].append(_Run(1e3 * seconds, due, correct[run]))
     last_ms = max((run.ms.max(initial=0) for each in runs.values() for run in each), default=0)
@@ -196,7 +203,7 @@ def _compute_curves(tables: RunTables) -> list[Curve]:
     losses = len({row["loss_ratio"] for row in rows}) > 1
     return [
         Curve(
-            f"{name}, {_style.percent(row['loss_ratio'])} loss" if losses else name,
+            f"{name}, {_style.format_percent(row['loss_ratio'])} loss" if losses else name,
             _row.merge(row, {"marked_ms": _find_marked_time(runs[row["cell"]])}),
             at,
             np.array([run.compute_shares(at) * run.correct_share for run in runs[row["cell"]]]),
@@ -220,6 +227,6 @@ def _find_marked_time(runs: Sequence[_Run]) -> float:
 def _has_delay_or_rate(tables: RunTables, index: int) -> bool:
     """Whether a link of the cell's network has a delay or a rate."""
     return any(
-        _effects.has(each, "delays", "throttles")
-        for each in cell_conditions.of(tables)[index].impairments
+        _effects.has_effect(each, "delays", "throttles")
+        for each in cell_conditions.read_conditions(tables)[index].impairments
     )

@@ -43,13 +43,13 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     arms = [
         arm
         for name in names
-        for arm in proportions.arms(tables, name)
+        for arm in proportions.select_arms(tables, name)
         if len(_select_eventful_runs(arm.healthy))
     ]
     if not arms:
         return None
     shown = arms[:MOST]
-    figure, panels = _style.canvas(
+    figure, panels = _style.make_canvas(
         rows=len(shown), width=9.6, height=1.3 + 3.2 * len(shown), shared=False
     )
     colours: set[str] = set()
@@ -59,15 +59,15 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         colours |= _draw_panel(axes, tables, arm, name)
     meanings = {TRUE: "out of reach", BELIEVED: "taken for dead"}
     entries = [(Patch(color=each), text) for each, text in meanings.items() if each in colours]
-    _style.title(figure, "membership", TITLE)
-    _style.footnote(
+    _style.set_title(figure, "membership", TITLE)
+    _style.set_footnote(
         figure,
         "Each panel has the first run in which a host was out of reach or taken for dead. "
         "The darker, the more of the other hosts: pale is one of them, dark is all. "
         f"{_captions.describe_conditions(shown, in_seconds=True)}"
         + _style.left_out(len(arms) - len(shown)),
     )
-    _captions.legend(figure, panels, entries)
+    _captions.add_legend(figure, panels, entries)
     return figure
 
 
@@ -81,7 +81,10 @@ def _draw_panel(axes: Axes, tables: Sequence[RunTables], arm: Arm, name: str) ->
     Returns the colours that it has used."""
     row = _select_eventful_runs(arm.healthy).sort_values(["nodes", "run"]).iloc[0]
     run_tables, run, nodes = tables[row["directory"]], int(row["run"]), int(row["nodes"])
-    truth, belief = membership.absences(run_tables, run), membership.beliefs(run_tables, run)
+    truth, belief = (
+        membership.list_unreachable_intervals(run_tables, run),
+        membership.list_beliefs(run_tables, run),
+    )
     hosts, length_s = list(range(nodes)), (row["stop_ns"] - row["start_ns"]) / 1e9
     if nodes > ROOM:
         hosts = sorted({each.other for each in (*truth, *belief)})

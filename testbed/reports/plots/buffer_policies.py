@@ -66,20 +66,20 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
     runs = _collect_runs(tables)
     figures = {}
     for ending, (column, title, label) in FIGURES.items():
-        figure, axes = _style.canvas(width=8.6)
+        figure, axes = _style.make_canvas(width=8.6)
         _set_up_load_axis(axes, sorted(set(numbers["load"])))
         if column == "delay_s":
             axes.set_ylim(0, 1.1 * numbers[column].max())
         else:
             axes.set_ylim(0, 1.04)
-            axes.yaxis.set_major_formatter(_style.percents())
+            axes.yaxis.set_major_formatter(_style.make_percent_formatter())
         grey = _lines.draw(
             axes, _lines.split_table(numbers, "policy", "load", column), styles, _name_line
         )
         bounds = _draw_bounds(axes, numbers["load"]) if column == "delivered" else ""
         axes.set_ylabel(label)
-        _style.title(figure, "", title)
-        _style.footnote(
+        _style.set_title(figure, "", title)
+        _style.set_footnote(
             figure, " ".join(filter(None, [grey, bounds, _make_footnote(runs, numbers)]))
         )
         figures[ending] = figure
@@ -87,7 +87,7 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
 
 
 def _name_line(policy: str, variant: str) -> str:
-    return _settings.label(policy, variant).replace("_", " ")
+    return _settings.format_label(policy, variant).replace("_", " ")
 
 
 def _draw_bounds(axes: Axes, loads: pd.Series[float]) -> str:
@@ -107,8 +107,8 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
         row: dict[str, Any] = {**dict(zip(ARM, arm, strict=True)), "runs": len(arm_runs)}
         for column in (*COLUMNS, "priority_inversions", "duplicates_per_message"):
             values = arm_runs[column].dropna()
-            mean = _style.estimate(values if len(values) else [np.nan])
-            for key, number in _style.with_interval(column, mean).items():
+            mean = _style.estimate_mean(values if len(values) else [np.nan])
+            for key, number in _style.make_interval_columns(column, mean).items():
                 row[key] = float(np.clip(number, *traits(column).range))
         rows.append(row | {"cost_until": arm_runs["cost_until"].max()})
     return pd.DataFrame(rows, columns=None if rows else ARM)
@@ -116,14 +116,16 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
 
 def _collect_runs(tables: Sequence[RunTables]) -> pd.DataFrame:
     """Returns the runs of all directories, with the name of each one's variant."""
-    frames = variant_names.named(tables, [*map(_read_runs, tables)], among="policy", beside=LOAD)
+    frames = variant_names.add_variant_column(
+        tables, [*map(_read_runs, tables)], among="policy", beside=LOAD
+    )
     return pd.concat(frames, ignore_index=True)
 
 
 def _read_runs(tables: RunTables) -> pd.DataFrame:
     """Returns one directory's healthy streams of `buffered_push` without faults, with the columns
     that `table` needs."""
-    streamed = streams.streams(tables)
+    streamed = streams.select_streams(tables)
     if not (streamed["protocol"] == PROTOCOL).any():
         return pd.DataFrame(columns=[*ARM, "cell"])
     runs = _selection.add_conditions(metrics.per_run(tables), tables)
@@ -166,8 +168,8 @@ def _compute_delivery_share(
         priority = selected["sequence"] % selected["run"].map(levels)
         return selected[priority == selected["run"].map(level)]
 
-    due = select_level(streams.wanted(tables)).groupby("run")["hosts"].sum()
-    came = select_level(streams.pairs(tables)).groupby("run").size()
+    due = select_level(streams.count_due_receivers(tables)).groupby("run")["hosts"].sum()
+    came = select_level(streams.tabulate_first_deliveries(tables)).groupby("run").size()
     share: pd.Series[float] = came.reindex(due.index, fill_value=0) / due
     return share
 
@@ -187,11 +189,11 @@ def _set_up_load_axis(axes: Axes, loads: Sequence[float]) -> None:
 
 def _make_footnote(runs: pd.DataFrame, numbers: pd.DataFrame) -> str:
     def join_values(name: str, form: str = "") -> str:
-        return _style.either(format(value, form) for value in runs[name])
+        return _style.join_distinct(format(value, form) for value in runs[name])
 
     limits = [f"{limit:g}" for limit in sorted(set(numbers["packet_limit"]))]
     return (
-        f"n = {_style.either(numbers['runs'])} streams a point. "
+        f"n = {_style.join_distinct(numbers['runs'])} streams a point. "
         f"{_captions.describe_conditions(runs['conditions'], ('fan_out', 'retention'))} "
         f"{join_values('senders', 'g')} sources with a multicast every "
         f"{join_values('interval_s', 'g')} s each, "

@@ -21,7 +21,7 @@ BUSY, IDLE = "core_packets_per_round", "idle_core_packets_per_round"
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    if not any(program_runs.programs(each) for each in tables):
+    if not any(program_runs.get_programs(each) for each in tables):
         return None
     cells = [cell for cell in _general.cells_of(tables) if BUSY in cell.row]
     if not cells:

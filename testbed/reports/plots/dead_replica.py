@@ -20,23 +20,23 @@ CLAIMS = ("refdbms",)
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    killed = proportions.with_fault(tables, PROTOCOL, "kill")
+    killed = proportions.select_arms_with_fault(tables, PROTOCOL, "kill")
     timed = [arm for arm in killed if len(arm.faults) == 1 and arm.faults[0].at_s is not None]
     arms, left_out = _selection.select_comparable(timed, ["kill for_s"])
     if not arms:
         return None
     lines = [_make_log_length_line(tables, arm) for arm in arms]
-    figure, axes = _style.canvas(width=8.6)
+    figure, axes = _style.make_canvas(width=8.6)
     axes.set_ylim(0, 1.08 * max(max(line.y) for line in lines))
     styles = _style.variant_styles([line.arm for line in lines], [line.arm[0] for line in lines])
     grey = _lines.draw(axes, lines, styles, called=lambda name, _: name, markers=False)
     axes.axvline(arms[0].faults[0].at_s or 0, color=_style.GREY, ls=":")
     axes.set_xlabel("seconds")
     axes.set_ylabel("updates in a log")
-    _style.title(figure, "refdbms", TITLE)
+    _style.set_title(figure, "refdbms", TITLE)
     run = arms[0].cells[0].run
-    counts = _style.means(len(arm.healthy) for arm in arms)
-    _style.footnote(
+    counts = _style.describe_run_counts(len(arm.healthy) for arm in arms)
+    _style.set_footnote(
         figure,
         f"{counts}, over all replicas. Dotted: the kill. Writers: {run.sources}, "
         f"each with {run.messages} updates, one every {run.interval_s:g} s. "

@@ -34,27 +34,29 @@ OUTAGE = "#dddddd"
 def draw(tables: Sequence[RunTables]) -> Figure | None:
     columns: dict[float, list[Arm]] = {}
     parted = [
-        arm for arm in proportions.arms(tables, PROTOCOL) if _has_deletion_and_outage(arm.cells[0])
+        arm
+        for arm in proportions.select_arms(tables, PROTOCOL)
+        if _has_deletion_and_outage(arm.cells[0])
     ]
     every, left_out = _selection.select_comparable(parted, ["certificates", "partition for_s"])
     for arm in every:
         columns.setdefault(arm.faults[0].for_s or 0, []).append(arm)
     if not columns:
         return None
-    figure, axes = _style.canvas(len(columns), width=max(7.4, 4.8 * len(columns)), height=4.4)
+    figure, axes = _style.make_canvas(len(columns), width=max(7.4, 4.8 * len(columns)), height=4.4)
     panels = axes if isinstance(axes, list) else [axes]
     for panel, for_s in zip(panels, sorted(columns), strict=True):
         _draw_panel(tables, panel, columns[for_s])
         panel.set_title(f"cut off for {for_s:g} s")
     panels[0].set_ylabel("replicas that have the item")
-    _style.title(figure, "clearinghouse", TITLE)
-    _style.footnote(
+    _style.set_title(figure, "clearinghouse", TITLE)
+    _style.set_footnote(
         figure,
-        f"{_style.means(len(arm.healthy) for arm in every)}. Dotted: the last update. Grey: "
-        f"the outage. {_captions.describe_conditions(every, in_seconds=True)}"
+        f"{_style.describe_run_counts(len(arm.healthy) for arm in every)}. Dotted: the last "
+        f"update. Grey: the outage. {_captions.describe_conditions(every, in_seconds=True)}"
         f"{_style.left_out(left_out)}",
     )
-    _captions.legend(figure, panels, _style.labelled(panels[0], ()))
+    _captions.add_legend(figure, panels, _style.collect_legend_entries(panels[0], ()))
     return figure
 
 
@@ -80,7 +82,7 @@ def _draw_panel(tables: Sequence[RunTables], panel: Axes, arms: Sequence[Arm]) -
     panel.axvspan(cut_s, cut_s + (fault.for_s or 0), color=OUTAGE, zorder=0)
     panel.axvline(deleted_s, color=_style.GREY, ls=":")
     panel.set_xlabel("seconds")
-    panel.yaxis.set_major_formatter(_style.percents())
+    panel.yaxis.set_major_formatter(_style.make_percent_formatter())
 
 
 def _compute_share_with_item(
@@ -88,7 +90,7 @@ def _compute_share_with_item(
 ) -> replica_agreement.Times:
     """Returns the mean share of the replicas that have the item, at each time."""
     curves = [
-        replica_agreement.curve(tables[place], run, times_s * 1e9, 0.0)
+        replica_agreement.compute_wrong_share_curve(tables[place], run, times_s * 1e9, 0.0)
         for place, run in zip(arm.healthy["directory"], arm.healthy["run"], strict=True)
     ]
     return np.asarray(np.mean(curves, axis=0))

@@ -21,7 +21,7 @@ from testbed.analysis.stats import estimates, growth_fit
 from testbed.analysis.summaries import _settings
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, user_protocols
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.records.tables import RunTables
 from testbed.reports.plots import (
     _captions,
@@ -51,39 +51,39 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         drawn = {cell for arm in arms for cell in arm.cells}
         view = _general.View(x="nodes", y=("rounds_to_all",))
         return _general.draw(_selection.select_cells(tables, drawn.__contains__), view)
-    figure, axes = _style.canvas()
+    figure, axes = _style.make_canvas()
     entries: list[tuple[Any, str]] = []
-    names = _settings.variants(arms)
+    names = _settings.name_variants(arms)
     styles = _style.line_styles(
         [(arm.protocol, name) for arm, name in zip(arms, names, strict=True)]
     )
     for arm, name in zip(arms, names, strict=True):
-        called = _settings.label(arm.protocol, name)
+        called = _settings.format_label(arm.protocol, name)
         own = _draw_arm(axes, arm, called, styles[arm.protocol, name])
         _numbers.record_clock(axes, arm.cells)
         entries += own if len(arms) <= FORMULAS else own[:1]
     modelled = [arm for arm in arms if rules.has_reference(arm)]
     if predicted := [line for arm in modelled for line in _draw_reference(axes, arm)]:
         entries.append((predicted[0], "predicted mean (independent reference)"))
-    _style.size_axis(axes, sorted({n for arm in arms for n in arm.sizes}))
+    _style.set_up_size_axis(axes, sorted({n for arm in arms for n in arm.sizes}))
     axes.set_ylim(bottom=0)
     _label_figure(figure, axes, arms)
     left_out = [p for p in protocols if all(arm.protocol != p for arm in arms)]
     not_drawn = f" Not drawn: {', '.join(left_out)}." if left_out else ""
-    _style.footnote(figure, _make_footnote(arms) + not_drawn)
-    _captions.legend(figure, axes, entries)
+    _style.set_footnote(figure, _make_footnote(arms) + not_drawn)
+    _captions.add_legend(figure, axes, entries)
     return figure
 
 
 def _select_arms(tables: Sequence[RunTables], protocols: Sequence[str]) -> list[Arm]:
     """Returns the arms with enough sizes and a finished run. Of shipped protocols, only those that
     gossip forever count."""
-    brought = {name for t in tables for name in program_runs.programs(t)}
-    brought.update(user_protocols.protocols(tables))
+    brought = {name for t in tables for name in program_runs.get_programs(t)}
+    brought.update(user_protocols.list_user_protocols(tables))
     return [
         arm
         for p in protocols
-        for arm in dissemination(tables, p)
+        for arm in select_dissemination_arms(tables, p)
         if (arm.conditions["retention"] == "forever" or p in brought)
         and len(arm.sizes) >= LEAST_SIZES
         and any(len(_select_finite_times(arm, nodes)) for nodes in arm.sizes)
@@ -94,9 +94,9 @@ def _label_figure(figure: Figure, axes: Axes, arms: Sequence[Arm]) -> None:
     """Sets the label of the y axis and the title."""
     some_dead = any((arm.healthy["survivors"] < arm.healthy["nodes"]).any() for arm in arms)
     words = f"time to reach all {'reachable ' if some_dead else ''}hosts"
-    axes.set_ylabel(_style.with_unit(words, "rounds_to_all"))
+    axes.set_ylabel(_style.append_unit(words, "rounds_to_all"))
     calm = [arm for arm in arms if arm.meets(assume.NO_FAULTS)]
-    _style.title(
+    _style.set_title(
         figure, _captions.name_claims(calm, {"push": "C1", "topology_aware": "C12"}), TITLE
     )
 
@@ -144,13 +144,15 @@ def _draw_arm(
     if not (means := _estimate_complete_means(arm)):
         return [(dots, f"{name}, runs")]
     style = {"ls": "none", "zorder": 3}
-    bars = _style.intervals(axes, [n * aside for n in means], means.values(), series_style, **style)
+    bars = _style.draw_intervals(
+        axes, [n * aside for n in means], means.values(), series_style, **style
+    )
     _numbers.record_true_x(bars.lines[0], [*means])
     measured = (bars, f"{name}, measured mean")
     if len(means) < LEAST_SIZES or np.isinf(arm.healthy["rounds_to_all"]).any():
         return [measured]
     smooth = np.geomspace(min(means), max(means), 50)
-    law = growth_fit.fit(list(means), list(means.values()), with_power=False)["log N"]
+    law = growth_fit.fit_laws(list(means), list(means.values()), with_power=False)["log N"]
     (line,) = axes.plot(
         smooth, law.predict(smooth), series_style.line, color=series_style.colour, zorder=2
     )

@@ -18,7 +18,7 @@ from testbed.analysis.summaries import _long_values
 from testbed.analysis.theory.branching import infect_and_die_extinction
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.assumptions import LOSS_RATIO_ONLY
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _selection, _style
 
@@ -38,7 +38,7 @@ def fits(tables: Sequence[RunTables]) -> bool:
 
 def _select_arms(tables: Sequence[RunTables]) -> list[Arm]:
     arms = _selection.split_by_size(
-        [arm for arm in dissemination(tables, "push") if _describe_condition(arm)]
+        [arm for arm in select_dissemination_arms(tables, "push") if _describe_condition(arm)]
     )
     arms = [arm for arm in arms if arm.healthy["reach"].notna().all() and _has_ended(tables, arm)]
     return sorted(arms, key=lambda arm: (arm.conditions["fan_out"], arm.cells[0].path_loss))
@@ -49,7 +49,9 @@ def _has_ended(tables: Sequence[RunTables], arm: Arm) -> bool:
     stopped at the horizon."""
     small = arm.healthy[arm.healthy["reach"] < die_out.SMALL]
     return arm.meets(*assume.INSTANT, assume.watched(rounds=8)) or not any(
-        (outcomes.by_run(tables[int(str(place))])["ended"][runs] == outcomes.HORIZON).any()
+        (
+            outcomes.tabulate_outcomes(tables[int(str(place))])["ended"][runs] == outcomes.HORIZON
+        ).any()
         for place, runs in small.groupby("directory")["run"]
     )
 
@@ -58,7 +60,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     arms = _select_arms(tables)[:_MOST_PANELS]
     if not arms:
         return None
-    figure, axes = _style.canvas(len(arms), width=max(7.4, 3.7 * len(arms)), height=4.4)
+    figure, axes = _style.make_canvas(len(arms), width=max(7.4, 3.7 * len(arms)), height=4.4)
     panels = axes if isinstance(axes, list) else [axes]
     for panel, arm in zip(panels, arms, strict=True):
         predicted = _predict_extinction(arm) if arm.meets(*_BRANCHING) else None
@@ -68,10 +70,10 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     panels[0].set_ylim(0, top)
     panels[0].set_yticks([tick for tick in panels[0].get_yticks() if tick <= min(top, 1)])
     panels[0].set_ylabel("share of the multicasts")
-    panels[0].yaxis.set_major_formatter(_style.percents())
-    _style.title(figure, "C7" if any(arm.meets(*_BRANCHING) for arm in arms) else "", TITLE)
+    panels[0].yaxis.set_major_formatter(_style.make_percent_formatter())
+    _style.set_title(figure, "C7" if any(arm.meets(*_BRANCHING) for arm in arms) else "", TITLE)
     counts = " and ".join(dict.fromkeys(str(len(arm.healthy)) for arm in arms))
-    _style.footnote(
+    _style.set_footnote(
         figure,
         f"n = {counts} multicasts a panel; the reach counts hosts that "
         f"failed later, too. Dashed: a tenth of the hosts, below which a multicast has died out; "
@@ -89,7 +91,7 @@ def _describe_condition(arm: Arm) -> str:
     if arm.faults == die_out.CRASHES:
         return f"fan-out {c['fan_out']}: a fifth of the hosts\nleft is killed in each round"
     if c["retention"] == "infect_and_die" and not arm.faults:
-        loss = _style.wrap(cell_conditions.loss_in_words(arm.cells), 30)
+        loss = _style.wrap(cell_conditions.describe_loss(arm.cells), 30)
         return f"fan-out {c['fan_out']}: one round each,\n{loss}"
     return ""
 
@@ -100,7 +102,7 @@ def _make_panel_title(arm: Arm, arms: Sequence[Arm]) -> str:
     alike = [
         each.cells[0] for each in arms if _describe_condition(each) == _describe_condition(arm)
     ]
-    differing = cell_conditions.differences(alike)
+    differing = cell_conditions.find_differences(alike)
     values = _long_values.list_settings(alike)[alike.index(arm.cells[0])]
     settings = [_style.wrap(f"{name} = {values.get(name)}", 30) for name in differing]
     return "\n".join([_describe_condition(arm), *settings])
@@ -113,7 +115,7 @@ def _draw_panel(panel: Axes, arm: Arm, style: _style.SeriesStyle, predicted: flo
         reach, bins=[k / 20 for k in range(21)], weights=weights, color=style.colour, alpha=0.85
     )
     panel.axvline(die_out.SMALL, color=_style.INK, linestyle="--", linewidth=1.2)
-    died = die_out.died_out(arm)
+    died = die_out.count_died_out(arm)
     low, high = died.interval(LEVEL)
     label = f"died out: {died.value:.1%}\n[{low:.1%}, {high:.1%}]"
     if predicted is not None:
@@ -121,7 +123,7 @@ def _draw_panel(panel: Axes, arm: Arm, style: _style.SeriesStyle, predicted: flo
     panel.text(0.14, 0.97, label, transform=panel.transAxes, va="top")
     panel.set_xlim(0, 1)
     panel.set_xticks([0, 0.5, 1])
-    panel.xaxis.set_major_formatter(_style.percents())
+    panel.xaxis.set_major_formatter(_style.make_percent_formatter())
     panel.set_xlabel("share of the hosts reached")
 
 

@@ -83,7 +83,7 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     """Returns one row for each point, with its prediction if there is one."""
     cells = _selection.select_cells(tables, _is_infect_and_die)
     columns = ["evidence", "nodes", "loss_ratio", "fan_out"]
-    varied = cell_conditions.differences([cell.conditions for cell in cells], columns)
+    varied = cell_conditions.find_differences([cell.conditions for cell in cells], columns)
     rows = []
     for place, cell in enumerate(cells):
         if "residue" not in cell.row:  # all its runs are void

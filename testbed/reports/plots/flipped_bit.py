@@ -13,7 +13,7 @@ from matplotlib.figure import Figure
 
 from testbed.analysis.claims.state_gossip import NAME_BITS, PROTOCOL
 from testbed.analysis.queries import bit_flips, replica_agreement
-from testbed.analysis.queries.streams import with_data
+from testbed.analysis.queries.streams import is_data_event
 from testbed.analysis.verdicts import proportions
 from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
@@ -31,7 +31,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     columns: dict[int, list[Arm]] = {}
     flipped = [
         arm
-        for arm in proportions.with_fault(tables, PROTOCOL, "flip")
+        for arm in proportions.select_arms_with_fault(tables, PROTOCOL, "flip")
         if len(arm.faults) == 1 and arm.healthy["misled"].notna().all()
     ]
     every, _ = _selection.select_comparable(flipped, ["checksum", "flip bit"])
@@ -40,7 +40,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     if not columns:
         return None
     size = max(7.4, 4.8 * len(columns))
-    figure, panels = _style.canvas(len(columns), rows=2, width=size, height=7.0)
+    figure, panels = _style.make_canvas(len(columns), rows=2, width=size, height=7.0)
     wrong, sent = panels[: len(columns)], panels[len(columns) :]
     lines = {
         bit: [_make_lines(tables, arm) for arm in sorted(arms, key=_get_checksum_index)]
@@ -60,20 +60,20 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         part = "name" if bit < NAME_BITS else "version" if bit < 2 * NAME_BITS else "value"
         for panel in (wrong[place], sent[place]):
             panel.set_title(f"a bit of the {part} flips")
-        wrong[place].yaxis.set_major_formatter(_style.percents())
+        wrong[place].yaxis.set_major_formatter(_style.make_percent_formatter())
         sent[place].set_xlabel("rounds since the flip")
     wrong[0].set_ylabel("servers with\na wrong state")
     sent[0].set_ylabel("datagrams with data,\nper server and round")
-    _style.title(figure, "state_gossip", TITLE)
-    counts = _style.means(len(arm.healthy) for arm in every)
-    limit = _style.either(arm.options["news_limit"] for arm in every)
-    _style.footnote(
+    _style.set_title(figure, "state_gossip", TITLE)
+    counts = _style.describe_run_counts(len(arm.healthy) for arm in every)
+    limit = _style.join_distinct(arm.options["news_limit"] for arm in every)
+    _style.set_footnote(
         figure,
         f"{counts}. A link carries {limit} datagrams with news in a round. "
         f"{_captions.describe_conditions(every)}"
         f"{_selection.describe_omitted_cells(tables, (a.cells[0] for a in every))}",
     )
-    _captions.legend(figure, panels, _style.labelled(panels[0], ()))
+    _captions.add_legend(figure, panels, _style.collect_legend_entries(panels[0], ()))
     return figure
 
 
@@ -87,14 +87,16 @@ def _make_lines(tables: Sequence[RunTables], arm: Arm) -> tuple[NamedLine, Named
     wrong, sent, rounds = [], [], np.arange(0)
     for _, run in arm.healthy.iterrows():
         of = tables[run["directory"]]
-        round_ns, flip_ns = run["round_s"] * 1e9, bit_flips.times_ns(of)[run["run"]]
+        round_ns, flip_ns = run["round_s"] * 1e9, bit_flips.find_flip_times_ns(of)[run["run"]]
         rounds = np.arange(-5, (run["stop_ns"] - run["start_ns"] - flip_ns) // round_ns)
         times_ns = flip_ns + rounds * round_ns
         wrong.append(
-            replica_agreement.curve(of, run["run"], times_ns, bit_flips.right(of, run["run"]))
+            replica_agreement.compute_wrong_share_curve(
+                of, run["run"], times_ns, bit_flips.find_right_state(of, run["run"])
+            )
         )
         events = of.events[(of.events["run"] == run["run"]) & (of.events["event"] == "send")]
-        data_ns = events[with_data(of, events)]["time_ns"]
+        data_ns = events[is_data_event(of, events)]["time_ns"]
         sent.append(np.histogram(data_ns, [*times_ns, times_ns[-1] + round_ns])[0] / run["nodes"])
     name, evidence = (arm.options["checksum"], ""), str(arm.conditions["evidence"])
     return (

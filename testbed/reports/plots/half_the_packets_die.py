@@ -37,7 +37,7 @@ _DOUBLES = (assume.ONE_PACKET, *NETWORK, assume.NEGLIGIBLE_DELAY)
 
 def fits(tables: Sequence[RunTables]) -> bool:
     """Returns whether all cells have a loss ratio of 0 or 50%."""
-    cells = (cell for each in tables for cell in cell_conditions.of(each).values())
+    cells = (cell for each in tables for cell in cell_conditions.read_conditions(each).values())
     return all(cell.loss_ratio in (0, LOSS) for cell in cells)
 
 
@@ -59,35 +59,35 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     lossy, clean = min(both, key=lambda pair: int(pair[0].conditions["fan_out"]))
     b = int(lossy.conditions["fan_out"])
     doubled = find_counterpart(lossy, arms, fan_out=2 * b)
-    figure, axes = _style.canvas(width=7.8)
-    entries = [(line(axes, lossy, 1, 0), f"fan-out {b}, 50% loss")]
+    figure, axes = _style.make_canvas(width=7.8)
+    entries = [(draw_mean_times(axes, lossy, 1, 0), f"fan-out {b}, 50% loss")]
     unmet = assume.unmet(_DOUBLES, clean.cells)
     if not unmet:
         entries.append(
             (_draw_doubled_times(axes, clean), "the lecture's prediction: twice the time")
         )
     if doubled:
-        entries.append((line(axes, doubled, 2, 0.04), f"fan-out {2 * b}, 50% loss"))
-    entries.append((line(axes, clean, 0, 0), f"fan-out {b}, no loss"))
-    _style.size_axis(axes, sorted({*clean.sizes, *lossy.sizes}))
-    axes.set_ylabel(_style.with_unit("time to reach all hosts", "rounds_to_all"))
+        entries.append((draw_mean_times(axes, doubled, 2, 0.04), f"fan-out {2 * b}, 50% loss"))
+    entries.append((draw_mean_times(axes, clean, 0, 0), f"fan-out {b}, no loss"))
+    _style.set_up_size_axis(axes, sorted({*clean.sizes, *lossy.sizes}))
+    axes.set_ylabel(_style.append_unit("time to reach all hosts", "rounds_to_all"))
     axes.set_ylim(bottom=0)
     ratios = [
         mean_time(lossy, n).value / mean_time(clean, n).value
         for n in _find_shared_sizes(lossy, clean)
     ]
     factor = " to ".join(dict.fromkeys(f"{end(ratios):.1f}" for end in (min, max)))
-    _style.title(figure, "" if unmet else "C5", f"{TITLE}: {factor} times the mean time")
+    _style.set_title(figure, "" if unmet else "C5", f"{TITLE}: {factor} times the mean time")
     drawn = [arm for arm in (lossy, clean, doubled) if arm]
     lecture = unmet and f"The lecture's factor of 2 {unmet}. "
-    _style.footnote(
+    _style.set_footnote(
         figure,
         f"Markers: means of {_format_run_counts(drawn)} runs a size, "
         f"bars: their {LEVEL:.0%} interval. "
         f"{lecture}{_captions.describe_conditions(drawn)}"
         f"{_style.left_out(len(every) - len(drawn))}",
     )
-    _captions.legend(figure, axes, entries)
+    _captions.add_legend(figure, axes, entries)
     return figure
 
 
@@ -97,22 +97,22 @@ def _find_shared_sizes(one: Arm, other: Arm) -> set[int]:
 
 def _is_drawable(arm: Arm) -> bool:
     halved = ADDED_LOSS, assume.setting("loss_ratio", 0, LOSS)
-    return arm.meets(assume.KEEP_GOSSIPING, assume.NO_FAULTS, *halved) and measured(arm)
+    return arm.meets(assume.KEEP_GOSSIPING, assume.NO_FAULTS, *halved) and has_complete_times(arm)
 
 
-def measured(arm: Arm) -> bool:
+def has_complete_times(arm: Arm) -> bool:
     """Returns whether each size of an arm has at least two healthy runs, all of which reached every
     host."""
     values = [arm.values("rounds_to_all", n) for n in arm.sizes]
     return all(len(each) > 1 and bool(np.isfinite(each).all()) for each in values)
 
 
-def line(axes: Axes, arm: Arm, look: int, shift: float, *, at: float = 1.0) -> Any:
+def draw_mean_times(axes: Axes, arm: Arm, look: int, shift: float, *, at: float = 1.0) -> Any:
     """Draws an arm's mean times to all hosts with their intervals, at `at` times each size. `look`
     is the index of the style, and `shift` moves the points aside."""
     means = [estimates.mean(arm.values("rounds_to_all", n)) for n in arm.sizes]
     places = [n * at * 2**shift for n in arm.sizes]
-    bars = _style.intervals(axes, places, means, _style.nth_style(look))
+    bars = _style.draw_intervals(axes, places, means, _style.nth_style(look))
     _numbers.record_true_x(bars.lines[0], [n * at for n in arm.sizes])
     _numbers.record_clock(axes, arm.cells)
     return bars

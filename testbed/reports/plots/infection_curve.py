@@ -18,13 +18,13 @@ from matplotlib.ticker import FuncFormatter
 from numpy.typing import NDArray
 
 from testbed.analysis.queries.cell_conditions import Conditions
-from testbed.analysis.queries.spread import delays, of_correct
+from testbed.analysis.queries.spread import select_correct_nodes, tabulate_delays
 from testbed.analysis.summaries import _settings
 from testbed.analysis.theory import logistic
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules
 from testbed.analysis.verdicts.assumptions import LOSS_RATIO_ONLY, NO_FAULTS
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.records import _computed
 from testbed.records.tables import RunTables
 from testbed.reports.plots import (
@@ -71,7 +71,7 @@ def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None
     """Draws a panel for each cell of the largest size. Cells that differ only in the setting
     `view.hue` share a panel, and have no predictions there."""
     hue, protocols = view.hue if view else "", _selection.list_protocols(tables)
-    every = [arm for p in protocols for arm in dissemination(tables, p)]
+    every = [arm for p in protocols for arm in select_dissemination_arms(tables, p)]
     largest = max((n for arm in every for n in arm.sizes), default=0)
     series = _collect_series(tables, every, protocols, largest, hue)
     if not series:
@@ -84,7 +84,7 @@ def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None
     arms = [each.arm for each in series]
     rows = math.ceil(len(groups) / PANELS)
     across = math.ceil(len(groups) / rows)
-    figure, axes = _style.canvas(
+    figure, axes = _style.make_canvas(
         across, rows=rows, width=max(7.4, 3.9 * across), height=1 + 3.5 * rows
     )
     panels = axes if isinstance(axes, list) else [axes]
@@ -100,10 +100,10 @@ def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None
     claims = _captions.name_claims(calm, {"push": "C1", "topology_aware": "C12"})
     if _MODEL in entries:
         claims += ", C21"
-    _style.title(figure, claims, TITLE if hue == "nodes" else f"{TITLE}, N = {largest}")
+    _style.set_title(figure, claims, TITLE if hue == "nodes" else f"{TITLE}, N = {largest}")
     footnote = _make_footnote(tables, series, hue, has_prediction=_PREDICTED in entries)
-    _style.footnote(figure, footnote)
-    _captions.legend(figure, panels, [(artist, label) for label, artist in entries.items()])
+    _style.set_footnote(figure, footnote)
+    _captions.add_legend(figure, panels, [(artist, label) for label, artist in entries.items()])
     return figure
 
 
@@ -122,7 +122,7 @@ def _collect_series(
         if n == largest or hue == "nodes"
         # No run that counts, or an engine that keeps no events: a panel would show predictions
         # only. Without delays and rounds, all nodes have the multicast at once.
-        if (np.isfinite(curves := curves_of(tables, arm, n)) & (curves > 0)).any()
+        if (np.isfinite(curves := compute_infection_times(tables, arm, n)) & (curves > 0)).any()
     ]
 
 
@@ -146,7 +146,7 @@ def _draw_panels(
         if len({*rounds_s}) == 1:
             entries |= _partitions.mark_healing(panel, tables, [e.cell for e in own], rounds_s[0])
         panel.set_title(_style.wrap(name, 36))
-        panel.yaxis.set_major_formatter(_style.percents())
+        panel.yaxis.set_major_formatter(_style.make_percent_formatter())
     return entries
 
 
@@ -214,7 +214,7 @@ def _group_into_panels(
     ]
 
 
-def curves_of(tables: Sequence[RunTables], arm: Arm, nodes: int) -> Floats:
+def compute_infection_times(tables: Sequence[RunTables], arm: Arm, nodes: int) -> Floats:
     """Returns a row for each healthy run, with the rounds after which 1, 2, .. nodes had the
     multicast; infinite if never. nodes had the multicast, in periods; infinite if never. Nodes that
     were dead or cut off at the end are left out: their places are NaN."""
@@ -222,7 +222,7 @@ def curves_of(tables: Sequence[RunTables], arm: Arm, nodes: int) -> Floats:
     rows = []
     for place, of_directory in wanted.groupby("directory"):
         one = tables[int(str(place))]
-        arrivals = of_correct(one, delays(one))
+        arrivals = select_correct_nodes(one, tabulate_delays(one))
         survivors = of_directory.set_index("run")["survivors"]
         for run, group in arrivals[arrivals["run"].isin(of_directory["run"])].groupby("run"):
             row = np.full(nodes, np.inf)
@@ -232,7 +232,7 @@ def curves_of(tables: Sequence[RunTables], arm: Arm, nodes: int) -> Floats:
     return np.array(rows).reshape(-1, nodes)
 
 
-def share_of(curves: Floats, times: Floats) -> Floats:
+def compute_infected_share(curves: Floats, times: Floats) -> Floats:
     """Returns the share of infected nodes at each time, with one row for each run."""
     infected = [row.searchsorted(times, side="right") for row in curves]
     share: Floats = np.asarray(infected, dtype=float) / np.sum(~np.isnan(curves), 1, keepdims=True)
@@ -247,7 +247,7 @@ def _draw_series(axes: Axes, series: _Series, end: float, round_s: float) -> dic
     if end < 1:  # nodes do not wait for rounds
         axes.set_xlabel("time (s)")
         axes.xaxis.set_major_formatter(FuncFormatter(lambda rounds, _: f"{rounds * round_s:g}"))
-    share = share_of(curves, times)
+    share = compute_infected_share(curves, times)
     low, high = np.quantile(share, BAND, axis=0)
     band = axes.fill_between(times, low, high, color=style.colour, alpha=0.2, lw=0)
     (line,) = axes.plot(
@@ -284,7 +284,7 @@ def _predict_median(arm: Arm, nodes: int, times: Floats) -> list[float]:
 
     def compute() -> list[float]:
         sample = rules.reference_sample(nodes, arm.conditions, topology_aware=aware)
-        return [*map(float, np.median(share_of(sample.infected_at, times), axis=0))]
+        return [*map(float, np.median(compute_infected_share(sample.infected_at, times), axis=0))]
 
     key = "median", aware, nodes, float(times[-1]), *_reference_means.make_cache_key(arm.conditions)
-    return _computed.prediction(key, compute)
+    return _computed.memoize_prediction(key, compute)

@@ -50,14 +50,14 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     nodes = int(runs.loc[runs["tree"], "nodes"].max())
     numbers = table(tables)
     of_size = numbers[numbers["nodes"] == nodes]
-    figure, axes = _style.canvas(len(of_size), width=1.6 + 3.1 * len(of_size), height=4.9)
+    figure, axes = _style.make_canvas(len(of_size), width=1.6 + 3.1 * len(of_size), height=4.9)
     panels = axes if isinstance(axes, list) else [axes]
     shown = []
     for panel, (_, row) in zip(panels, of_size.iterrows(), strict=True):
         alike = (runs[[*ARM, "nodes"]] == row[[*ARM, "nodes"]]).all(axis=1)
         run = runs[alike].iloc[0]
         shown.append(run)
-        name = _settings.label(row["way"], row["variant"])
+        name = _settings.format_label(row["way"], row["variant"])
         name += _style.evidence_label(row["evidence"], of_size["evidence"])
         _draw_panel(panel, tables[run["place"]], run)
         panel.set_title(f"{_style.wrap(rename(name), TITLE_COLUMNS)}\n{_make_subtitle(row)}")
@@ -66,8 +66,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         panel.set_xlim(min(low for low, _ in limits), max(high for _, high in limits))
     panels[0].set_ylabel("survivors, a row for each")
     panels[0].set_yticks([])
-    _style.title(figure, "C14", TITLE)
-    _style.footnote(figure, _make_footnote(pd.DataFrame(shown), of_size))
+    _style.set_title(figure, "C14", TITLE)
+    _style.set_footnote(figure, _make_footnote(pd.DataFrame(shown), of_size))
     return figure
 
 
@@ -75,22 +75,23 @@ def _make_footnote(shown: pd.DataFrame, numbers: pd.DataFrame) -> str:
     trees = shown[shown["tree"]]
     return (
         f"A dot: a host delivers a multicast; orange if it is below the dead host in the tree. "
-        f"N = {_style.either(shown['nodes'])}, K = "
-        f"{_style.either(trees['k'])}, one of {_style.either(numbers['runs'])} runs each; "
-        f"predicted: {_style.either(f'{n:.0f}' for n in trees['below'])} hosts cut off. One "
-        f"source, a multicast every {_style.either(f'{s:g}' for s in shown['interval_s'])} s, "
-        f"heartbeats of {_style.either(f'{s:g}' for s in trees['heartbeat_s'])} s. "
+        f"N = {_style.join_distinct(shown['nodes'])}, K = "
+        f"{_style.join_distinct(trees['k'])}, one of {_style.join_distinct(numbers['runs'])} runs "
+        "each; "
+        f"predicted: {_style.join_distinct(f'{n:.0f}' for n in trees['below'])} hosts cut off. One "
+        f"source, a multicast every {_style.join_distinct(f'{s:g}' for s in shown['interval_s'])} "
+        f"s, heartbeats of {_style.join_distinct(f'{s:g}' for s in trees['heartbeat_s'])} s. "
         f"{_captions.describe_conditions(shown['conditions'], ['nodes'], in_seconds=True)}"
     )
 
 
 def _draw_panel(panel: Axes, tables: RunTables, run: pd.Series[Any]) -> None:
-    at_ns, victims = cut_off_nodes.kills(tables)[run["run"]]
-    sent = streams.multicasts(tables)
+    at_ns, victims = cut_off_nodes.find_first_kills(tables)[run["run"]]
+    sent = streams.tabulate_multicasts(tables)
     sent = sent[sent["run"] == run["run"]]
-    pairs = streams.pairs(tables).merge(sent, on=streams.NAME)
+    pairs = streams.tabulate_first_deliveries(tables).merge(sent, on=streams.NAME)
     origin, nodes = int(sent["origin"].iloc[0]), int(run["nodes"])
-    below = cut_off_nodes.below_victims(nodes, int(run["k"]), origin, victims)
+    below = cut_off_nodes.find_nodes_below_victims(nodes, int(run["k"]), origin, victims)
     others = sorted(set(range(nodes)) - below - set(victims) - {origin})
     place = {host: y for y, host in enumerate([*others, *sorted(below)])}
     at_s = (pairs["sent_ns"] - at_ns) / 1e9 + pairs["delay_s"]
@@ -142,7 +143,9 @@ def _select_runs(tables: Sequence[RunTables]) -> pd.DataFrame:
 
     Runs of trees have the survivors that were cut off. Without runs of trees the result is empty.
     """
-    frames = variant_names.named(tables, [*map(_read_runs, tables)], among="way", beside=("nodes",))
+    frames = variant_names.add_variant_column(
+        tables, [*map(_read_runs, tables)], among="way", beside=("nodes",)
+    )
     placed = [frame.assign(place=place) for place, frame in enumerate(frames)]
     runs = pd.concat(placed, ignore_index=True)
     if not runs["tree"].any():
@@ -156,8 +159,8 @@ def _read_runs(tables: RunTables) -> pd.DataFrame:
     the number of survivors that were cut off. `k` is NaN unless the protocol has a tree."""
     runs = _selection.add_conditions(metrics.per_run(tables), tables)
     runs = runs[(runs["kind"] == "stream") & runs["sources"].isin(["one", "1"])]
-    runs = runs[~runs["voided"].astype(bool) & ~cut_off_nodes.of_source(tables, runs)]
-    runs = runs[runs["run"].isin(cut_off_nodes.kills(tables).keys())]
+    runs = runs[~runs["voided"].astype(bool) & ~cut_off_nodes.kills_source(tables, runs)]
+    runs = runs[runs["run"].isin(cut_off_nodes.find_first_kills(tables).keys())]
     options = [json.loads(text) for text in runs["options"]]
     runs = runs.assign(
         k=pd.Series([each.get("k") for each in options], index=runs.index, dtype=float),
@@ -169,7 +172,7 @@ def _read_runs(tables: RunTables) -> pd.DataFrame:
     )
     kary = [each.get("tree", "kary") == "kary" for each in options]
     runs = runs[pd.Series(kary, index=runs.index, dtype=bool)]  # others have no prediction
-    runs = runs.merge(cut_off_nodes.trees(tables), on="run", how="left")
+    runs = runs.merge(cut_off_nodes.tabulate_tree_cuts(tables), on="run", how="left")
     tree, missed = runs["below"].notna(), runs["run"].map(_count_cut_off_survivors(tables))
     return runs.assign(
         tree=tree,
@@ -181,11 +184,13 @@ def _read_runs(tables: RunTables) -> pd.DataFrame:
 
 def _count_cut_off_survivors(tables: RunTables) -> dict[int, int]:
     """Counts, by run, the survivors that delivered none of the multicasts sent after the kill."""
-    pairs = streams.pairs(tables).merge(streams.multicasts(tables), on=streams.NAME)
+    pairs = streams.tabulate_first_deliveries(tables).merge(
+        streams.tabulate_multicasts(tables), on=streams.NAME
+    )
     survivors = tables.runs.set_index("run")["survivors"]
     return {
         run: int(survivors[run])
         - 1
         - pairs[(pairs["run"] == run) & (pairs["sent_ns"] >= at_ns)]["host"].nunique()
-        for run, (at_ns, _) in cut_off_nodes.kills(tables).items()
+        for run, (at_ns, _) in cut_off_nodes.find_first_kills(tables).items()
     }

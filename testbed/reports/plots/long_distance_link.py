@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from matplotlib.figure import Figure
 
-from testbed.analysis.claims.clearinghouse import CLAIM, LINK, PROTOCOL, comparing
+from testbed.analysis.claims.clearinghouse import CLAIM, LINK, PROTOCOL, select_anti_entropy_arms
 from testbed.analysis.stats.estimates import Estimate
 from testbed.analysis.summaries import _row
 from testbed.analysis.summaries.figures import LOAD
@@ -34,7 +34,7 @@ _NOTE = (
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    arms = _selection.split_by_size(comparing(tables, PROTOCOL))
+    arms = _selection.split_by_size(select_anti_entropy_arms(tables, PROTOCOL))
     loads = {
         arm.cells[0]: arm.core_load() for arm in arms if arm.rows["core_packets"].notna().all()
     }

@@ -24,7 +24,7 @@ CALENDARS, BOOKINGS = "different calendars", "tentative bookings"
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
     arms, left_out = _selection.select_comparable(
-        proportions.with_fault(tables, PROTOCOL, "partition"), ()
+        proportions.select_arms_with_fault(tables, PROTOCOL, "partition"), ()
     )
     if not arms:
         return None
@@ -34,7 +34,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         _make_calendar_count_line(tables, arm),
         NamedLine((BOOKINGS, ""), "", bookings.index.tolist(), bookings.tolist()),
     ]
-    figure, axes = _style.canvas(width=8.6)
+    figure, axes = _style.make_canvas(width=8.6)
     axes.set_ylim(0, 1.04 * max(max(line.y) for line in lines))
     styles = {line.arm: _style.nth_style(place) for place, line in enumerate(lines)}
     _lines.draw(axes, lines, styles, called=lambda name, _: name, markers=False)
@@ -45,10 +45,11 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     count = arm.cells[0].run.messages
     axes.set_xlabel("seconds")
     axes.set_ylabel("number")
-    _style.title(figure, "bayou", TITLE)
-    _style.footnote(
+    _style.set_title(figure, "bayou", TITLE)
+    _style.set_footnote(
         figure,
-        f"{_style.means([len(arm.healthy)])}. {'Grey: the partition. ' if outages else ''}"
+        f"{_style.describe_run_counts([len(arm.healthy)])}. "
+        f"{'Grey: the partition. ' if outages else ''}"
         "The primary may still move a tentative booking. Each writer makes "
         f"{'a booking' if count == 1 else f'{count} bookings'}, from 0 s on. "
         f"{_captions.describe_conditions([arm], in_seconds=True)}{_style.left_out(left_out)}",
@@ -61,7 +62,7 @@ def _make_calendar_count_line(tables: Sequence[RunTables], arm: Arm) -> NamedLin
     rows = arm.healthy
     times_s = np.linspace(0, float((rows["stop_ns"] - rows["start_ns"]).min()) / 1e9, 200)
     each = [
-        replica_agreement.counts(tables[place], run, times_s * 1e9)
+        replica_agreement.count_states_at(tables[place], run, times_s * 1e9)
         for place, run in zip(rows["directory"], rows["run"], strict=True)
     ]
     return NamedLine((CALENDARS, ""), "", times_s.tolist(), np.mean(each, axis=0).tolist())

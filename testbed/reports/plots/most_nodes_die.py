@@ -21,7 +21,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     x = "kill.nodes" if _selection.is_varied(cells, "kill.nodes") else ""
     view = _general.View(x=x, y=_selection.select_measured(cells, _METRICS))
-    shares = _style.either(_style.percent(cell.settings["kill.nodes"]) for cell in cells)
+    shares = _style.join_distinct(
+        _style.format_percent(cell.settings["kill.nodes"]) for cell in cells
+    )
     return _general.draw(cells, view, title=f"multicasts after {shares} of the hosts have died")
 
 

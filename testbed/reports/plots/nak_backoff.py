@@ -15,7 +15,7 @@ import pandas as pd
 from matplotlib.figure import Figure
 from numpy.typing import NDArray
 
-from testbed.analysis.claims.nak_storm import alike
+from testbed.analysis.claims.nak_storm import differ_only_in_switch
 from testbed.analysis.queries import srm_losses
 from testbed.analysis.verdicts import srm_arms
 from testbed.analysis.verdicts.selection import Arm
@@ -38,7 +38,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     numbers = table(tables)
     if numbers["variant"].nunique() < 2:
         return None
-    figure, axes = _style.canvas(2, width=9.6)
+    figure, axes = _style.make_canvas(2, width=9.6)
     for panel, (name, rows) in zip(axes, numbers.groupby("variant", sort=False), strict=True):
         place = list(VARIANTS.values()).index(str(name))
         style = _style.nth_style(1 - place)
@@ -49,10 +49,10 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         panel.set_xlim(0, numbers["delays"].max() + BIN)
     axes[0].set_ylabel("requests per network delay (mean)")
     arm, others = _find_backoff_pair(tables)[""], len(_select_arms(tables)) - len(VARIANTS)
-    _style.title(figure, "C16", f"{TITLE}, G = {numbers['nodes'].iloc[0]}")
-    _style.footnote(
+    _style.set_title(figure, "C16", f"{TITLE}, G = {numbers['nodes'].iloc[0]}")
+    _style.set_footnote(
         figure,
-        f"Means over n = {_style.either(numbers['losses'])} losses. The repair is sent "
+        f"Means over n = {_style.join_distinct(numbers['losses'])} losses. The repair is sent "
         f"{arm.options['d1']:g} delays after the first request. "
         f"C1 = {arm.options['c1']:g}, C2 = {arm.options['c2']:g}. "
         f"{_captions.describe_conditions([arm])}{_style.left_out(others)}",
@@ -85,7 +85,11 @@ def _find_backoff_pair(tables: Sequence[RunTables]) -> dict[str, Arm]:
     """Returns the first two arms that differ only in backoff, under the key "backoff" (switched
     off) and "" (switched on); empty if there are none."""
     for off, on in product(_select_arms(tables), repeat=2):
-        if srm_arms.plain(on) and srm_arms.plain(off, but="backoff") and alike(on, off, "backoff"):
+        if (
+            srm_arms.has_standard_mechanisms(on)
+            and srm_arms.has_standard_mechanisms(off, but="backoff")
+            and differ_only_in_switch(on, off, "backoff")
+        ):
             return {"backoff": off, "": on}
     return {}
 
@@ -93,9 +97,9 @@ def _find_backoff_pair(tables: Sequence[RunTables]) -> dict[str, Arm]:
 def _select_arms(tables: Sequence[RunTables]) -> list[Arm]:
     return [
         arm
-        for arm in srm_arms.lost_by_all(tables)
-        if srm_arms.slow(arm)
-        and any(srm_arms.plain(arm, but=off) for off in VARIANTS)
+        for arm in srm_arms.select_shared_loss_arms(tables)
+        if srm_arms.has_late_repairs(arm)
+        and any(srm_arms.has_standard_mechanisms(arm, but=off) for off in VARIANTS)
         and len(arm.healthy)
     ]
 
@@ -107,5 +111,5 @@ def _list_request_times(
     request. Runs in which no copy arrived are left out, because their delay is not known."""
     rows = arm.healthy[arm.healthy["nodes"] == nodes]
     names = rows[["directory", *srm_losses.NAME]].astype(int).itertuples(index=False, name=None)
-    times = [srm_losses.request_times(tables[place], loss) for place, *loss in names]
+    times = [srm_losses.list_request_times(tables[place], loss) for place, *loss in names]
     return [each for each in times if np.isfinite(each).all()]

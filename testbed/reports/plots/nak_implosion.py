@@ -50,7 +50,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     numbers = table(tables)
     if numbers.empty:
         return None
-    figure, axes = _style.canvas(2, width=9.6)
+    figure, axes = _style.make_canvas(2, width=9.6)
     lines = numbers[["variant", "differs"]].drop_duplicates().itertuples(index=False, name=None)
     styles = _style.variant_styles(list(lines), list(VARIANTS.values()))
     for panel, (column, says) in zip(axes, PANELS.items(), strict=True):
@@ -58,17 +58,17 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         panel.set_title(says)
     axes[0].set_ylabel("requests (mean)")
     axes[0].set_ylim(bottom=0)
-    entries = _style.labelled(axes[0], numbers["evidence"])
-    _style.title(figure, "C15, C16", TITLE)
+    entries = _style.collect_legend_entries(axes[0], numbers["evidence"])
+    _style.set_title(figure, "C15, C16", TITLE)
     arms = _select_arms(tables)
     if numbers["predicted_requests"].notna().any():
         entries.append((Line2D([], [], color=_style.GREY, lw=1.3), "lines: predicted"))
-    _style.footnote(
+    _style.set_footnote(
         figure,
-        f"Bars: {LEVEL:.0%} interval of the mean, n = {_style.either(numbers['losses'])} losses "
-        f"a point. {_describe_conditions(arms)}",
+        f"Bars: {LEVEL:.0%} interval of the mean, n = {_style.join_distinct(numbers['losses'])} "
+        f"losses a point. {_describe_conditions(arms)}",
     )
-    _captions.legend(figure, axes, entries)
+    _captions.add_legend(figure, axes, entries)
     return figure
 
 
@@ -85,8 +85,10 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
             row: dict[str, Any] = {"variant": VARIANTS[off], "differs": differs, "nodes": nodes}
             row |= {"evidence": arm.conditions["evidence"]}
             for column in PANELS:
-                row |= _style.with_interval(column, estimates.mean(arm.values(column, nodes)))
-            whole = srm_star.requests(nodes, float(arm.options["c2"]))
+                row |= _style.make_interval_columns(
+                    column, estimates.mean(arm.values(column, nodes))
+                )
+            whole = srm_star.expected_requests(nodes, float(arm.options["c2"]))
             row |= {"losses": len(arm.values("requests", nodes))}
             row |= {"predicted_requests": nodes - 1.0 if off else whole}
             row |= {"predicted_peak": PEAKS[off](nodes, whole)}
@@ -101,9 +103,9 @@ def _select_arms(tables: Sequence[RunTables]) -> list[Arm]:
     of suppression and random delays is switched off."""
     return [
         arm
-        for arm in srm_arms.lost_by_all(tables)
-        if any(srm_arms.plain(arm, but=name) for name in VARIANTS)
-        and not srm_arms.slow(arm)
+        for arm in srm_arms.select_shared_loss_arms(tables)
+        if any(srm_arms.has_standard_mechanisms(arm, but=name) for name in VARIANTS)
+        and not srm_arms.has_late_repairs(arm)
         and len(arm.healthy)
     ]
 
@@ -112,8 +114,8 @@ def _label_arms(arms: Sequence[Arm]) -> Iterator[tuple[str, Arm, str]]:
     """Yields each arm with the option that is switched off, and how it differs from other arms with
     the same one."""
     for off in VARIANTS:
-        plain_arms = [arm for arm in arms if srm_arms.plain(arm, but=off)]
-        for arm, differs in zip(plain_arms, _settings.variants(plain_arms), strict=True):
+        plain_arms = [arm for arm in arms if srm_arms.has_standard_mechanisms(arm, but=off)]
+        for arm, differs in zip(plain_arms, _settings.name_variants(plain_arms), strict=True):
             yield off, arm, differs
 
 
@@ -135,13 +137,13 @@ def _draw_panel(axes: Axes, numbers: pd.DataFrame, column: str, styles: _style.L
         axes.errorbar(
             rows["nodes"] + shift[name],
             rows[column],
-            yerr=_style.bars(rows, column),
+            yerr=_style.compute_error_bars(rows, column),
             fmt=style.marker,
             color=style.colour,
-            mfc=_style.face(rows["evidence"].iloc[0], style),
+            mfc=_style.choose_marker_fill(rows["evidence"].iloc[0], style),
             markersize=_style.scale_mark(6),
             capsize=3,
-            label=_settings.label(name, differs),
+            label=_settings.format_label(name, differs),
         )
     axes.set_xticks(sorted(set(numbers["nodes"])))
     axes.set_xlim(0, numbers["nodes"].max() * 1.08)
@@ -150,7 +152,7 @@ def _draw_panel(axes: Axes, numbers: pd.DataFrame, column: str, styles: _style.L
 
 def _describe_conditions(arms: Sequence[Arm]) -> str:
     def join_values(name: str) -> str:
-        return _style.either(f"{arm.options[name]:g}" for arm in arms)
+        return _style.join_distinct(f"{arm.options[name]:g}" for arm in arms)
 
     return (
         f"C1 = {join_values('c1')}, C2 = {join_values('c2')}. {_captions.describe_conditions(arms)}"

@@ -52,7 +52,7 @@ class _Panel(NamedTuple):
     name: str
     graph: Graph
     links: pd.DataFrame
-    """Rows of `loads.links`."""
+    """Rows of `loads.tabulate_links`."""
     runs: int
     cell: Conditions
     in_rounds: bool
@@ -74,7 +74,9 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     """Returns the loads of all drawn networks, with a row for each direction of each link."""
     return pd.concat(
         panel.links.assign(
-            protocol=panel.name, topology=panel.graph.name, **_host_clock.column([panel.cell])
+            protocol=panel.name,
+            topology=panel.graph.name,
+            **_host_clock.make_clock_field([panel.cell]),
         )
         for panels in _list_panels(tables)
         for panel in panels
@@ -86,7 +88,7 @@ def _list_panels(tables: Sequence[RunTables]) -> Iterator[list[_Panel]]:
     second ones."""
     frames = []
     for place, one in enumerate(tables):
-        links, runs = loads.links(one).groupby("cell")["link"].nunique(), one.healthy()
+        links, runs = loads.tabulate_links(one).groupby("cell")["link"].nunique(), one.healthy()
         if (saturated := runs["kind"] == "saturated").any():  # live gossip also saves its rumors
             runs = runs[saturated | ~runs["protocol"].isin(runs["protocol"][saturated])]
         frames.append(runs[runs["cell"].isin(links.index[links > 2])].assign(place=place))
@@ -97,7 +99,9 @@ def _list_panels(tables: Sequence[RunTables]) -> Iterator[list[_Panel]]:
         }
         protocols = Counter(nodes for nodes, _ in sizes)
         nodes = max(sorted(protocols, reverse=True), key=protocols.__getitem__)
-        named = variant_names.named(tables, [each[each["nodes"] == nodes] for each in selected])
+        named = variant_names.add_variant_column(
+            tables, [each[each["nodes"] == nodes] for each in selected]
+        )
         runs = pd.concat([each for each in named if len(each)], ignore_index=True)
         runs["runs"] = runs.groupby(["place", "cell"])["run"].transform("size")
         cells = runs.drop_duplicates(["place", "cell"])
@@ -105,8 +109,11 @@ def _list_panels(tables: Sequence[RunTables]) -> Iterator[list[_Panel]]:
         panels = []
         for row in cells.to_dict("records"):
             one = tables[row["place"]]
-            cell = cell_conditions.of(one)[row["cell"]]
-            name, every = _settings.label(row["protocol"], row["variant"]), loads.links(one)
+            cell = cell_conditions.read_conditions(one)[row["cell"]]
+            name, every = (
+                _settings.format_label(row["protocol"], row["variant"]),
+                loads.tabulate_links(one),
+            )
             own = every[every["cell"] == row["cell"]]
             at_once = metrics.per_run(one).groupby("cell")["forwarded_at_once"].mean() > 0.5
             timed = bool(own["packets_per_round"].notna().all() and not at_once[row["cell"]])
@@ -134,7 +141,7 @@ def _draw_figure(panels: Sequence[_Panel], left_out: str) -> Figure:
     maps = {graph: _lay_out_map(graph) for graph in {panel.graph for panel in panels}}
     columns = len(panels) if len(panels) <= 3 else math.ceil(len(panels) / 2)
     rows, height = math.ceil(len(panels) / columns), max(each.height for each in maps.values())
-    figure, made = _style.canvas(
+    figure, made = _style.make_canvas(
         columns,
         rows=rows,
         width=PANEL_INCHES * columns * (1 + 0.025 * columns),
@@ -158,13 +165,14 @@ def _draw_figure(panels: Sequence[_Panel], left_out: str) -> Figure:
         words = _describe_busiest_link(panel.graph, load, per)
         axes.text(0, 1, words, transform=axes.transAxes, va="bottom", color=BUSIEST)
     graph = panels[0].graph
-    _style.title(figure, "", f"{TITLE} of {graph.name}, with {graph.nodes:,} hosts")
-    _style.footnote(
+    _style.set_title(figure, "", f"{TITLE} of {graph.name}, with {graph.nodes:,} hosts")
+    _style.set_footnote(
         figure,
         "A link is as thick as its packets in both directions"
         f"{', on the same scale in all maps' if len(panels) > 1 else ''}. "
         "Dots are routers; filled ones have hosts. "
-        f"{_explain_hierarchy_marks(panels)}{_style.means(panel.runs for panel in panels)}. "
+        f"{_explain_hierarchy_marks(panels)}"
+        f"{_style.describe_run_counts(panel.runs for panel in panels)}. "
         + _captions.describe_conditions((panel.cell for panel in panels), ("topology", "nodes"))
         + left_out,
     )

@@ -22,29 +22,29 @@ CLAIMS = ("usenet",)
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    every = [arm for name in (INN, ASKING) for arm in proportions.arms(tables, name)]
+    every = [arm for name in (INN, ASKING) for arm in proportions.select_arms(tables, name)]
     every = _selection.split_by_size(every)
     arms = [arm for arm in every if arm.sizes == every[0].sizes][: _style.ROOM]
     if len({arm.cells[0].path_loss for arm in arms}) < 2:
         return None
-    figure, axes = _style.canvas()
+    figure, axes = _style.make_canvas()
     for place, (arm, name) in enumerate(zip(arms, _settings.name_arms(arms), strict=True)):
         style = _style.nth_style(place)
-        delays_s = _selection.query_runs(tables, arm, streams.pairs)["delay_s"]
-        due = _selection.query_runs(tables, arm, streams.wanted)["hosts"].sum()
+        delays_s = _selection.query_runs(tables, arm, streams.tabulate_first_deliveries)["delay_s"]
+        due = _selection.query_runs(tables, arm, streams.count_due_receivers)["hosts"].sum()
         at, share = np.sort(np.maximum(delays_s, 1e-3)), np.arange(1, len(delays_s) + 1) / due
         axes.step(at, share, where="post", color=style.colour, ls=style.line, label=name)
     axes.set_xscale("log")
     axes.xaxis.set_major_formatter(FuncFormatter(lambda value, _: f"{value:g}"))
     axes.set_xlabel("seconds since it was posted (log scale)")
     axes.set_ylabel("other servers that have it")
-    axes.yaxis.set_major_formatter(_style.percents())
+    axes.yaxis.set_major_formatter(_style.make_percent_formatter())
     axes.set_ylim(0, 1.02)
-    _style.title(figure, "usenet", TITLE)
-    _style.footnote(
+    _style.set_title(figure, "usenet", TITLE)
+    _style.set_footnote(
         figure,
-        f"All articles of {_style.either(len(arm.healthy) for arm in arms)} runs each. "
+        f"All articles of {_style.join_distinct(len(arm.healthy) for arm in arms)} runs each. "
         f"{_captions.describe_conditions(arms)}{_style.left_out(len(every) - len(arms))}",
     )
-    _captions.legend(figure, axes, _style.labelled(axes, ()))
+    _captions.add_legend(figure, axes, _style.collect_legend_entries(axes, ()))
     return figure

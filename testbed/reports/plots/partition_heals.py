@@ -15,10 +15,10 @@ from matplotlib.figure import Figure
 from matplotlib.patches import Patch
 
 from testbed.analysis.summaries import _settings
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _selection, _style
-from testbed.reports.plots.infection_curve import curves_of, share_of
+from testbed.reports.plots.infection_curve import compute_infected_share, compute_infection_times
 
 TITLE = "How far does a multicast get through faults?"
 NEEDS = "it needs runs under partitions or churn: the experiments partition_heals and churn"
@@ -31,13 +31,17 @@ WORDS = {"forever": "push that goes on", "rounds": "push that stops after some r
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    every = [arm for arm in dissemination(tables, "push") if _has_partition_or_churn(arm)]
+    every = [
+        arm for arm in select_dissemination_arms(tables, "push") if _has_partition_or_churn(arm)
+    ]
     if not every:
         return None
     # Only one timeline can be drawn, so this takes the first one.
     nodes, faults = max(every[0].sizes), every[0].faults
     alike = [arm for arm in every if arm.faults == faults]
-    pairs = [(arm, curves) for arm in alike if len(curves := curves_of(tables, arm, nodes))]
+    pairs = [
+        (arm, curves) for arm in alike if len(curves := compute_infection_times(tables, arm, nodes))
+    ]
     if not pairs:
         return None
     pairs = pairs[:SHOWN]
@@ -45,12 +49,12 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     steps, end = _list_fault_steps(tables, arms[0], nodes), max(map(_measure_longest_run, arms))
     end = min(end, max((step["at"] for step in steps), default=end) + AFTERWARDS)
     times = np.linspace(0, end, 200)
-    figure, axes = _style.canvas(width=7.8)
+    figure, axes = _style.make_canvas(width=7.8)
     entries: list[tuple[Any, str]] = []
     who = "reachable hosts" if any(np.isnan(curves).any() for _, curves in pairs) else "hosts"
-    labels = _settings.variants(arms)
+    labels = _settings.name_variants(arms)
     for place, (arm, curves) in enumerate(pairs):
-        style, share = _style.nth_style(place), share_of(curves, times)
+        style, share = _style.nth_style(place), compute_infected_share(curves, times)
         (drawn,) = axes.plot(times, np.median(share, axis=0), style.line, color=style.colour)
         low, high = np.quantile(share, BAND, axis=0)
         axes.fill_between(times, low, high, color=style.colour, alpha=0.18, linewidth=0)
@@ -65,19 +69,21 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     entries += _draw_faults(axes, steps, nodes, end)
     axes.set_xlim(0, end)
     axes.set_ylim(0, 1.03)
-    axes.yaxis.set_major_formatter(_style.percents())
+    axes.yaxis.set_major_formatter(_style.make_percent_formatter())
     axes.set_xlabel("rounds since the multicast")
     axes.set_ylabel(f"{who} that have had it")
-    _style.title(figure, "", f"{TITLE} N = {nodes}")
+    _style.set_title(figure, "", f"{TITLE} N = {nodes}")
     conditions = _captions.describe_conditions(arm.cell(nodes) for arm in arms)
     counts = {len(curves) for _, curves in pairs}
-    shown = f"medians of {_style.either(counts)} runs, bands: what 80% of them show at each time"
-    _style.footnote(
+    shown = (
+        f"medians of {_style.join_distinct(counts)} runs, bands: what 80% of them show at each time"
+    )
+    _style.set_footnote(
         figure,
         f"Lines: {'a single run each' if counts == {1} else shown}. {conditions}"
         f"{_selection.describe_omitted_cells(tables, (arm.cell(nodes) for arm in arms))}",
     )
-    _captions.legend(figure, axes, entries)
+    _captions.add_legend(figure, axes, entries)
     return figure
 
 
@@ -91,7 +97,7 @@ def _name_line(arm: Arm, label: str) -> str:
     return (
         WORDS.get(retention, retention)
         if label in ("", retention)
-        else _settings.label("push", label)
+        else _settings.format_label("push", label)
     )
 
 

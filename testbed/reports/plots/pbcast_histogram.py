@@ -40,7 +40,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     cells = every[:SHOWN]
     if not cells:
         return None
-    figure, axes = _style.canvas(len(cells), width=max(7.4, 5.2 * len(cells)), height=4.8)
+    figure, axes = _style.make_canvas(len(cells), width=max(7.4, 5.2 * len(cells)), height=4.8)
     panels = axes if isinstance(axes, list) else [axes]
     floor = 0.3 / max(cell["runs"] for cell in cells)
     for panel, cell in zip(panels, cells, strict=True):
@@ -48,12 +48,12 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         if where := _style.evidence_label(cell["evidence"], (each["evidence"] for each in cells)):
             panel.set_title(panel.get_title() + where)
     panels[0].set_ylabel("share of the multicasts\n(log scale)")
-    _style.title(figure, "pbcast", TITLE)
+    _style.set_title(figure, "pbcast", TITLE)
 
     def join_values(name: str, form: str = "") -> str:
-        return _style.either(format(cell[name], form) for cell in cells)
+        return _style.join_distinct(format(cell[name], form) for cell in cells)
 
-    _style.footnote(
+    _style.set_footnote(
         figure,
         f"n = {join_values('runs')} multicasts a panel. "
         f"Bars: {LEVEL:.0%} interval [Clopper-Pearson]; "
@@ -65,7 +65,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         f"receiver and {join_values('send_loss_ratio', '.0%')} at the sender."
         f"{_style.left_out(len(every) - len(cells))}",
     )
-    _captions.legend(figure, panels, _style.labelled(panels[0], ()))
+    _captions.add_legend(figure, panels, _style.collect_legend_entries(panels[0], ()))
     return figure
 
 
@@ -88,14 +88,14 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
 def _collect_histograms(tables: Sequence[RunTables]) -> list[dict[str, Any]]:
     """Returns the cells to which the exact distribution applies, with this distribution and the
     measured counts."""
-    every = [bimodal.histograms(one) for one in tables]
+    every = [bimodal.make_histograms(one) for one in tables]
     if not any(every):
         return []
     shown = [
         one.runs[one.runs["cell"].isin([cell.cell["index"] for cell in cells])]
         for one, cells in zip(tables, every, strict=True)
     ]
-    named = variant_names.named(tables, shown, beside=("buffer_rounds",))
+    named = variant_names.add_variant_column(tables, shown, beside=("buffer_rounds",))
     return [
         {
             **{name: cell.cell[name] for name in ("topology", "nodes")},

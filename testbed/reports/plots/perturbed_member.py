@@ -91,19 +91,19 @@ def _draw_against_sleep_share(
     tables: Sequence[RunTables], cells: Sequence[Cell], styles: _style.Looks
 ) -> Figure:
     numbers = table(tables)
-    figure, axes = _style.canvas(width=8.6)
+    figure, axes = _style.make_canvas(width=8.6)
     rates = {cell.rate for cell in cells}
     for rate in rates:
         axes.axhline(rate, color=_style.GREY, lw=1.2, ls=":")
         axes.text(0.5, rate, "sent by a source", transform=axes.get_yaxis_transform(), va="bottom")
     axes.set_ylim(0, 1.12 * max(numbers["others"].max(), *rates))
     axes.set_xlim(-0.02, max(cell.asleep for cell in cells) + 0.02)
-    axes.xaxis.set_major_formatter(_style.percents())
+    axes.xaxis.set_major_formatter(_style.make_percent_formatter())
     grey = _lines.draw(axes, _lines.split_table(numbers, "protocol", "asleep", "others"), styles)
     axes.set_xlabel("share of the time that a member sleeps")
     axes.set_ylabel("deliveries per second\nat each of the others")
-    _style.title(figure, "", TITLE)
-    _style.footnote(figure, f"{grey} {_make_footnote(cells)}".lstrip())
+    _style.set_title(figure, "", TITLE)
+    _style.set_footnote(figure, f"{grey} {_make_footnote(cells)}".lstrip())
     return figure
 
 
@@ -115,29 +115,31 @@ def _draw_over_time(cells: Sequence[Cell], styles: _style.Looks) -> Figure:
         delivered = np.cumsum(_average_by_window(cell.others)) * BIN_S
         ends_s = cell.times_s + BIN_S
         lines.append(_lines.NamedLine(cell.arm, cell.evidence, ends_s.tolist(), delivered.tolist()))
-    figure, axes = _style.canvas(width=8.6)
+    figure, axes = _style.make_canvas(width=8.6)
     axes.set_ylim(0, 1.08 * max(max(line.y) for line in lines))
     axes.set_xlim(0, max(line.x[-1] for line in lines))
     fault = shown[0].fault
     axes.axvspan(fault["at_s"], fault["at_s"] + fault["for_s"], color="#eeeeee", zorder=0)
     middle = fault["at_s"] + fault["for_s"] / 2
-    axes.text(middle, 0, f"asleep {_style.percent(most)} of the time", ha="center", va="bottom")
+    axes.text(
+        middle, 0, f"asleep {_style.format_percent(most)} of the time", ha="center", va="bottom"
+    )
     grey = _lines.draw(axes, lines, styles, markers=False)
     axes.set_xlabel("seconds since the first multicast")
     axes.set_ylabel("multicasts that each of the others has")
-    _style.title(figure, "", "Do the others catch up when the sleeper is awake again?")
-    _style.footnote(figure, f"{grey} {_make_footnote(shown)}".lstrip())
+    _style.set_title(figure, "", "Do the others catch up when the sleeper is awake again?")
+    _style.set_footnote(figure, f"{grey} {_make_footnote(shown)}".lstrip())
     return figure
 
 
 def _make_footnote(cells: Sequence[Cell]) -> str:
-    periods = _style.either(f"{c.fault['period_s'] or SLOW_PERIOD_S:g}" for c in cells)
-    places = _style.either(str(cell.fault["nodes"]) for cell in cells)
-    drawn = [cell_conditions.from_cell(cell.cell, cell.evidence) for cell in cells]
-    sources = _style.either(cell.cell["run"]["sources"] for cell in cells)
+    periods = _style.join_distinct(f"{c.fault['period_s'] or SLOW_PERIOD_S:g}" for c in cells)
+    places = _style.join_distinct(str(cell.fault["nodes"]) for cell in cells)
+    drawn = [cell_conditions.parse_conditions(cell.cell, cell.evidence) for cell in cells]
+    sources = _style.join_distinct(cell.cell["run"]["sources"] for cell in cells)
     return (
-        f"n = {_style.either(len(cell.others) for cell in cells)} runs, in windows of {BIN_S:g} "
-        "s. A member is stopped once in every "
+        f"n = {_style.join_distinct(len(cell.others) for cell in cells)} runs, in windows of "
+        f"{BIN_S:g} s. A member is stopped once in every "
         f"{periods} s; who sleeps: nodes = {places}. "
         f"Sources: {sources}. {_captions.describe_conditions(drawn, in_seconds=True)}"
     )
@@ -217,7 +219,7 @@ def _collect_cells(tables: Sequence[RunTables]) -> list[Cell]:
     Runs in which a source is one of them, or nobody else is a member, are left out.
     """
     frames = [_select_slowed_streams(one) for one in tables]
-    named = variant_names.named(tables, frames, beside=("slow share",))
+    named = variant_names.add_variant_column(tables, frames, beside=("slow share",))
     cells = []
     for one, runs in zip(tables, named, strict=True):
         slow = _find_paused_nodes(one)
@@ -239,7 +241,7 @@ def _collect_cells(tables: Sequence[RunTables]) -> list[Cell]:
 def _select_slowed_streams(tables: RunTables) -> pd.DataFrame:
     """Returns the healthy streams of the cells whose only fault is a timed `slow`."""
     cells = tables.manifest["experiment"].get("cells", ())
-    runs = streams.streams(tables)
+    runs = streams.select_streams(tables)
     runs = runs[runs["cell"].isin([cell["index"] for cell in cells if _has_timed_slow_fault(cell)])]
     return runs[~runs["voided"].astype(bool)]
 

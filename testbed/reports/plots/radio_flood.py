@@ -27,7 +27,7 @@ BINS = np.linspace(0.0, 1.0, 11)
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
     columns: dict[tuple[str, int], dict[float, Arm]] = {}
-    arms = [arm for arm in proportions.arms(tables, GOSSIP) if "copies" in arm.options]
+    arms = [arm for arm in proportions.select_arms(tables, GOSSIP) if "copies" in arm.options]
     arms = [arm for arm in arms if arm.healthy["reach"].notna().all()]
     for topology in dict.fromkeys(arm.cells[0].topology for arm in arms):
         alike = [arm for arm in arms if arm.cells[0].topology == topology]
@@ -37,23 +37,23 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     if not columns:
         return None
     width = max(7.4, 1.0 + 3.6 * len(columns))
-    figure, panels = _style.canvas(len(columns), width=width, height=4.8)
+    figure, panels = _style.make_canvas(len(columns), width=width, height=4.8)
     panels = panels if isinstance(panels, list) else [panels]
     for panel, ((topology, copies), by_p) in zip(panels, sorted(columns.items()), strict=True):
         _draw_panel(panel, by_p)
         panel.set_title(rename(f"{topology}, copies = {copies}" if copies else topology))
     panels[0].set_ylabel("hosts that a run reaches")
-    panels[0].yaxis.set_major_formatter(_style.percents())
+    panels[0].yaxis.set_major_formatter(_style.make_percent_formatter())
     panels[0].set_ylim(-0.02, 1.02)
-    _style.title(figure, "radio", TITLE)
+    _style.set_title(figure, "radio", TITLE)
     every = [arm for by_p in columns.values() for arm in by_p.values()]
-    _style.footnote(
+    _style.set_footnote(
         figure,
-        f"Bars: share of {_style.either(len(arm.healthy) for arm in every)} runs, full width for "
-        f"all. {_captions.describe_conditions(every)}"
+        f"Bars: share of {_style.join_distinct(len(arm.healthy) for arm in every)} runs, full "
+        f"width for all. {_captions.describe_conditions(every)}"
         f"{_style.left_out(len(_selection.split_by_size(arms)) - len(every))}",
     )
-    _captions.legend(figure, panels, _style.labelled(panels[0], ()))
+    _captions.add_legend(figure, panels, _style.collect_legend_entries(panels[0], ()))
     return figure
 
 

@@ -49,14 +49,14 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     numbers = table(tables)
     if numbers["nodes"].nunique() < 2:
         return None
-    figure, axes = _style.canvas()
+    figure, axes = _style.make_canvas()
     sizes = sorted(set(numbers["nodes"]))
     for place, (column, name) in enumerate(SHOWN.items()):
         style = _style.nth_style(place)
         axes.errorbar(
             numbers["nodes"],
             numbers[column],
-            yerr=_style.bars(numbers, column),
+            yerr=_style.compute_error_bars(numbers, column),
             fmt=style.marker,
             color=style.colour,
             markersize=_style.scale_mark(6),
@@ -73,21 +73,21 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
             lw=1.3,
             label=f"{WHO[column]}, predicted",
         )
-    _style.size_axis(axes, sizes)
+    _style.set_up_size_axis(axes, sizes)
     axes.set_yscale("log", base=2)
     axes.yaxis.set_major_formatter(lambda value, _: f"{value:g}")
     axes.set_ylabel("status messages per multicast\n(log scale)")
-    entries = _style.labelled(axes, ())
-    _style.title(figure, "C15", TITLE)
+    entries = _style.collect_legend_entries(axes, ())
+    _style.set_title(figure, "C15", TITLE)
     arm, *others = _select_arms(tables)
     often = _count_reports_per_multicast(arm)
-    _style.footnote(
+    _style.set_footnote(
         figure,
-        f"Bars: {LEVEL:.0%} interval of the mean, n = {_style.either(numbers['runs'])} runs a "
-        f"point. Each host reports {'once' if often == 1 else f'{often:g} times'} for each "
+        f"Bars: {LEVEL:.0%} interval of the mean, n = {_style.join_distinct(numbers['runs'])} runs "
+        f"a point. Each host reports {'once' if often == 1 else f'{often:g} times'} for each "
         f"multicast. {_captions.describe_conditions([arm])}{_style.left_out(len(others))}",
     )
-    _captions.legend(figure, axes, entries)
+    _captions.add_legend(figure, axes, entries)
     return figure
 
 
@@ -103,7 +103,9 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
             if row["runs"] < 2:
                 continue
             for column in SHOWN:
-                row |= _style.with_interval(column, estimates.mean(arm.values(column, nodes)))
+                row |= _style.make_interval_columns(
+                    column, estimates.mean(arm.values(column, nodes))
+                )
             row["predicted_status_per_message"] = (nodes - 1.0) * often
             near = nodes / subnets - 1 + subnets - 1
             row["predicted_source_status_per_message"] = near * (1 - loss) * often
@@ -120,4 +122,4 @@ def _count_reports_per_multicast(arm: selection.Arm) -> float:
 def _select_arms(tables: Sequence[RunTables]) -> list[selection.Arm]:
     frames = [selection.arm_rows(metrics.per_run(t), t, i) for i, t in enumerate(tables)]
     selected = [f[f["status_per_message"].notna() & (f["subnets"] > 1)] for f in frames]
-    return selection.arms(selected, rmtp_statuses.PROTOCOL)
+    return selection.group_into_arms(selected, rmtp_statuses.PROTOCOL)

@@ -37,12 +37,12 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     sized = numbers["nodes"].nunique() > 1
     names = [
-        _settings.label(row["protocol"], row["variant"])
+        _settings.format_label(row["protocol"], row["variant"])
         + (f", N = {row['nodes']}" if sized else "")
         + _style.evidence_label(row["evidence"], numbers["evidence"])
         for _, row in numbers.iterrows()
     ]
-    figure, axes = _style.canvas(
+    figure, axes = _style.make_canvas(
         width=max(8.6, 6.6 + 0.09 * max(map(len, names))), height=1.9 + 0.42 * len(names)
     )
     start = pd.Series(0.0, index=numbers.index)
@@ -53,23 +53,27 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes.set_yticks(range(len(rows)), [*map(rename, rows)])
     axes.invert_yaxis()
     axes.set_xlim(0, 1)
-    axes.xaxis.set_major_formatter(_style.percents())
+    axes.xaxis.set_major_formatter(_style.make_percent_formatter())
     axes.set_xlabel("multicasts, by who has them in the end")
     for place, share in enumerate(numbers["last"]):
         axes.text(1.02, place, f"last: {share:.0%}", va="center")
-    _style.title(figure, "", TITLE)
+    _style.set_title(figure, "", TITLE)
     runs = pd.concat(_select_runs(tables), ignore_index=True)
-    _style.footnote(
+    _style.set_footnote(
         figure,
-        f"{_style.either(numbers['runs'])} streams a bar, "
+        f"{_style.join_distinct(numbers['runs'])} streams a bar, "
         f"{numbers['multicasts'].sum() / numbers['runs'].sum():.1f} multicasts sent in each before "
         "the sender was killed; last: the share of the survivors that deliver the last of these. "
         f"{_captions.describe_conditions(runs['conditions'])}",
     )
-    _captions.legend(
+    _captions.add_legend(
         figure,
         axes,
-        [(bars, fate) for bars, fate in _style.labelled(axes, ()) if numbers[fate].max() > 1e-9],
+        [
+            (bars, fate)
+            for bars, fate in _style.collect_legend_entries(axes, ())
+            if numbers[fate].max() > 1e-9
+        ],
     )
     return figure
 
@@ -105,8 +109,8 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
 def _tabulate_multicasts(tables: RunTables, runs: pd.DataFrame) -> pd.DataFrame:
     """Returns a row for each multicast of these runs, with its arm, the number of hosts that should
     get it, and the number that did."""
-    sent = streams.wanted(tables).set_index(streams.NAME)
-    reached = streams.pairs(tables).groupby(streams.NAME).size()
+    sent = streams.count_due_receivers(tables).set_index(streams.NAME)
+    reached = streams.tabulate_first_deliveries(tables).groupby(streams.NAME).size()
     sent["reached"] = reached.reindex(sent.index, fill_value=0)
     return sent.reset_index().merge(runs[["run", *ARM]], on="run")
 
@@ -116,6 +120,6 @@ def _select_runs(tables: Sequence[RunTables]) -> list[pd.DataFrame]:
     columns in `ARM`."""
     frames = []
     for one in tables:
-        runs = _selection.add_conditions(streams.streams(one), one)
-        frames.append(runs[cut_off_nodes.of_source(one, runs) & ~runs["voided"].astype(bool)])
-    return variant_names.named(tables, frames, beside=("nodes",))
+        runs = _selection.add_conditions(streams.select_streams(one), one)
+        frames.append(runs[cut_off_nodes.kills_source(one, runs) & ~runs["voided"].astype(bool)])
+    return variant_names.add_variant_column(tables, frames, beside=("nodes",))

@@ -79,7 +79,7 @@ def fits(tables: Sequence[RunTables]) -> bool:
 
 def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
     shown = _select_experiments(tables)
-    numbers = protocol_costs.table(shown)
+    numbers = protocol_costs.tabulate_costs(shown)
     if numbers.empty or numbers["protocol"].nunique() < 2:
         return None
     numbers["at_source"] = numbers["source"] + numbers["source_heard_control"]
@@ -94,17 +94,19 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
     labels = _collect_footnote_sentences(shown)
     figures = {}
     for ending, asked in GROWTH.items():
-        figure, axes = _style.canvas(width=8.6)
+        figure, axes = _style.make_canvas(width=8.6)
         lines = _lines.split_table(
             at_loss[at_loss[asked.column] > 0], "protocol", "nodes", asked.column
         )
         _set_up_log_axes(axes, at_loss, asked.column)
         grey = _lines.draw(axes, lines, styles)
         if zeros := at_loss.loc[at_loss[asked.column] == 0, "protocol"].tolist():
-            grey = f"{grey} Points at 0 are not drawn: {_style.either(zeros, 'and')}.".lstrip()
+            grey = (
+                f"{grey} Points at 0 are not drawn: {_style.join_distinct(zeros, 'and')}.".lstrip()
+            )
         axes.set_ylabel(f"{asked.label}\n(log scale)")
-        _style.title(figure, "", asked.title)
-        _style.footnote(figure, _make_footnote(shown, at_loss, grey, labels, asked.about))
+        _style.set_title(figure, "", asked.title)
+        _style.set_footnote(figure, _make_footnote(shown, at_loss, grey, labels, asked.about))
         figures[ending] = figure
     if len(losses) > 1:
         at_largest = numbers[numbers["nodes"] == largest]
@@ -120,7 +122,7 @@ def _draw_delivery_ratio(
     labels: Mapping[str, str],
 ) -> Figure:
     """Draws the delivered share of the stream in the largest group against the loss."""
-    figure, axes = _style.canvas(width=8.6)
+    figure, axes = _style.make_canvas(width=8.6)
     axes.set_ylim(min(0.9, rows["delivery_ratio"].min() - 0.02), 1.005)
     axes.set_xlim(losses[0] - 0.01, losses[-1] + 0.01)
     axes.set_xticks(losses)
@@ -128,19 +130,19 @@ def _draw_delivery_ratio(
         axes, _lines.split_table(rows, "protocol", "loss_ratio", "delivery_ratio"), styles
     )
     for axis in (axes.xaxis, axes.yaxis):
-        axis.set_major_formatter(_style.percents())
+        axis.set_major_formatter(_style.make_percent_formatter())
     axes.set_xlabel("packet loss (loss_ratio)")
     axes.set_ylabel("delivered, of all (host, multicast) pairs")
-    _style.title(
+    _style.set_title(
         figure, "", f"How much arrives when packets are lost? N = {int(rows['nodes'].max())}"
     )
-    _style.footnote(figure, _make_footnote(tables, rows, grey, labels, ()))
+    _style.set_footnote(figure, _make_footnote(tables, rows, grey, labels, ()))
     return figure
 
 
 def _set_up_log_axes(axes: Axes, rows: pd.DataFrame, column: str) -> None:
     """Makes both axes logarithmic, so that the order of growth is a slope."""
-    _style.size_axis(axes, sorted(set(rows["nodes"])))
+    _style.set_up_size_axis(axes, sorted(set(rows["nodes"])))
     values = rows.loc[rows[column] > 0, column]
     low, high = (values.min(), values.max()) if len(values) else (1.0, 10.0)
     axes.set_yscale("log")
@@ -152,17 +154,17 @@ def _set_up_log_axes(axes: Axes, rows: pd.DataFrame, column: str) -> None:
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """Returns the costs of each protocol in the drawn runs, as `protocol_costs.table` gives
-    them."""
-    return protocol_costs.table(_select_experiments(tables))
+    """Returns the costs of each protocol in the drawn runs, as `protocol_costs.tabulate_costs`
+    gives them."""
+    return protocol_costs.tabulate_costs(_select_experiments(tables))
 
 
-def types(tables: Sequence[RunTables]) -> pd.DataFrame:
+def tabulate_message_types(tables: Sequence[RunTables]) -> pd.DataFrame:
     """Returns the packets at the core and at the sender in the drawn runs, by message type."""
-    return protocol_costs.types(_select_experiments(tables))
+    return protocol_costs.tabulate_message_types(_select_experiments(tables))
 
 
-FURTHER = {"_types": types}
+FURTHER = {"_types": tabulate_message_types}
 
 
 def _select_experiments(tables: Sequence[RunTables]) -> list[RunTables]:
@@ -183,11 +185,11 @@ def _make_footnote(
     cells = [
         c
         for one in tables
-        for c in cell_conditions.of(one).values()
+        for c in cell_conditions.read_conditions(one).values()
         if (c.protocol, c.nodes, c.loss_ratio) in drawn
     ]
     points = (
-        f"n = {_style.either(numbers['runs'])} streams a point. "
+        f"n = {_style.join_distinct(numbers['runs'])} streams a point. "
         f"{_captions.describe_conditions(cells)}"
     )
     further = [labels[name] for name in ("all", *about, "unjudged") if name in labels]
@@ -197,7 +199,7 @@ def _make_footnote(
 def _collect_footnote_sentences(tables: Sequence[RunTables]) -> dict[str, str]:
     """Returns sentences for the footnotes, by subject: the common conditions, and differences
     between protocols."""
-    runs = pd.concat(protocol_costs.streams_of(tables), ignore_index=True)
+    runs = pd.concat(protocol_costs.select_comparable_streams(tables), ignore_index=True)
     first = runs.iloc[0]
     return {
         "all": f"{first['messages']:g} multicasts every {first['interval_s']:g} s.",
@@ -219,7 +221,7 @@ def _describe_protocol_differences(runs: pd.DataFrame) -> dict[str, str]:
     def join_option_values(protocol: str, option: str) -> str:
         """Joins a protocol's values of an option, except 0, which switches it off."""
         distinct = {options.get(option) for owner, options in chosen if owner == protocol}
-        return _style.either(f"{value:g}" for value in distinct - {None, 0})
+        return _style.join_distinct(f"{value:g}" for value in distinct - {None, 0})
 
     notes = {}
     if mbit := join_option_values("centralized", "rate_mbit"):
@@ -240,8 +242,8 @@ def _describe_measurement(tables: Sequence[RunTables]) -> dict[str, str]:
     rows = [cell.row for cell in _general.cells_of(tables)]
     partial = {row["protocol"] for row in rows if row["cost_until"]}
     until, rounds = (
-        _equal_terms.partial_words("core_packets_per_multicast", rows),
-        _equal_terms.rounds_of(rows),
+        _equal_terms.describe_partial_costs("core_packets_per_multicast", rows),
+        _equal_terms.describe_rounds_of_rows(rows),
     )
     return {
         "control": "Control packets count while the source sends.",
@@ -253,7 +255,7 @@ def _describe_measurement(tables: Sequence[RunTables]) -> dict[str, str]:
 def _describe_program_counts(tables: Sequence[RunTables]) -> dict[str, str]:
     """Returns a sentence that all packets of external programs count, under the key "programs";
     empty without programs."""
-    if programs := sorted({name for one in tables for name in program_runs.programs(one)}):
+    if programs := sorted({name for one in tables for name in program_runs.get_programs(one)}):
         return {"programs": f"All packets of {', '.join(programs)} count, probes of members too."}
     return {}
 
@@ -274,9 +276,9 @@ def _describe_void_cells(tables: Sequence[RunTables]) -> str:
     """Returns a sentence on the cells that have no point because all their runs are void; "" if
     there are none."""
     cells = [
-        f"{_settings.label(run['protocol'], run['variant'])} with {run['nodes']} hosts at "
-        f"{_style.percent(run['loss_ratio'])}"
-        for _, run in protocol_costs.unjudged(tables).iterrows()
+        f"{_settings.format_label(run['protocol'], run['variant'])} with {run['nodes']} hosts at "
+        f"{_style.format_percent(run['loss_ratio'])}"
+        for _, run in protocol_costs.find_voided_cells(tables).iterrows()
     ]
     more = [f"{len(cells) - NAMED} more"] if len(cells) > NAMED else []
     listed = ", ".join([*cells[:NAMED], *more])

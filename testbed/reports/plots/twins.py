@@ -17,9 +17,9 @@ from matplotlib.figure import Figure
 from matplotlib.ticker import FuncFormatter, LogLocator, NullFormatter
 from numpy.typing import NDArray
 
-from testbed.analysis.claims.twins import pairs_of
+from testbed.analysis.claims.twins import pair_with_twins
 from testbed.analysis.queries._same_records import is_twins_skip
-from testbed.analysis.verdicts.selection import Arm, dissemination
+from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _numbers, _selection, _style
 from testbed.reports.plots._renaming import rename
@@ -37,13 +37,15 @@ SHOWN = {
 def draw(tables: Sequence[RunTables]) -> Figure | None:
     tables = [each for each in tables if not is_twins_skip(each)]  # equal runs are no two samples
     every = _selection.list_protocols(tables)
-    arms = {p: [arm for arm in dissemination(tables, p) if len(arm.healthy)] for p in every}
-    found = {p: several for p in every if (several := pairs_of(arms[p]))}
+    arms = {
+        p: [arm for arm in select_dissemination_arms(tables, p) if len(arm.healthy)] for p in every
+    }
+    found = {p: several for p in every if (several := pair_with_twins(arms[p]))}
     if not found:
         return None
     pairs = {protocol: _select_loss_extremes(mine) for protocol, mine in found.items()}
     width, height = 3.4 * max(len(pairs), 2) + 2.4, 3.0 * len(SHOWN) + 1.2
-    figure, axes = _style.canvas(len(pairs), rows=len(SHOWN), width=width, height=height)
+    figure, axes = _style.make_canvas(len(pairs), rows=len(SHOWN), width=width, height=height)
     sizes = sorted({n for pair in pairs.values() for arm, _ in pair for n in arm.sizes})
     entries: dict[str, Any] = {}
     for place, panel in enumerate(axes):
@@ -56,15 +58,15 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
             panel.xaxis.set_major_locator(LogLocator(subs=(1, 2, 5)))
         panel.xaxis.set_major_formatter(FuncFormatter(lambda x, _: f"{x:g}"))
         panel.xaxis.set_minor_formatter(NullFormatter())
-        panel.yaxis.set_major_formatter(_style.percents())
-        panel.set_xlabel(_style.with_unit(SHOWN[metric], metric))
+        panel.yaxis.set_major_formatter(_style.make_percent_formatter())
+        panel.set_xlabel(_style.append_unit(SHOWN[metric], metric))
         if place < len(pairs):
             panel.set_title(rename(protocol))
         if place % len(pairs) == 0:
             panel.set_ylabel("runs at or below")
-    _style.title(figure, "", TITLE)
-    _style.footnote(figure, _make_footnote(pairs, sum(map(len, found.values()))))
-    _captions.legend(figure, axes, [(line, name) for name, line in entries.items()])
+    _style.set_title(figure, "", TITLE)
+    _style.set_footnote(figure, _make_footnote(pairs, sum(map(len, found.values()))))
+    _captions.add_legend(figure, axes, [(line, name) for name, line in entries.items()])
     return figure
 
 
@@ -75,8 +77,8 @@ def _make_footnote(pairs: Mapping[str, Sequence[tuple[Arm, Arm]]], pair_count: i
     return (
         f"n = {_format_run_counts([arm for arm, _ in every_pair])} runs a curve on hosts, "
         f"{_format_run_counts([twin for _, twin in every_pair])} simulated; no interval is drawn. "
-        f"Loss: {_style.percent(losses[0])} solid"
-        f"{f', {_style.percent(losses[-1])} dashed' if len(losses) > 1 else ''}. "
+        f"Loss: {_style.format_percent(losses[0])} solid"
+        f"{f', {_style.format_percent(losses[-1])} dashed' if len(losses) > 1 else ''}. "
         f"{_captions.describe_conditions(arm for pair in every_pair for arm in pair)}"
         f"{_style.left_out(pair_count - len(every_pair))}"
     )

@@ -16,8 +16,8 @@ from testbed.emulator.hosts.session import Session
 from testbed.experiment import Cell, _protocol_traits
 from testbed.experiment.batches import Batch
 from testbed.experiment.horizon import Horizon
-from testbed.experiment.link_state import fixed_concurrency, runs_interfere
-from testbed.experiment.replicates import Replicate, spacing_s
+from testbed.experiment.link_state import find_fixed_concurrency, runs_interfere
+from testbed.experiment.replicates import Replicate, compute_spacing_s
 from testbed.progress import Progress
 from testbed.runner.emulation._ending import EndDetector
 
@@ -43,8 +43,8 @@ class Dissemination:
         self._horizons = {run: Horizon(cell, round_s) for run in batch.runs}
         self._linger_ns = int(cell.run.linger_rounds * round_s * 1e9)
         """How long a run goes on after the last correct node has the multicast."""
-        self._concurrency, self._spacing_s = len(batch.replicates), spacing_s(cell)
-        if user_concurrency := fixed_concurrency(cell):
+        self._concurrency, self._spacing_s = len(batch.replicates), compute_spacing_s(cell)
+        if user_concurrency := find_fixed_concurrency(cell):
             self._concurrency = min(user_concurrency, self._concurrency)
             self._spacing_s = round_s / self._concurrency
         self._runs_interfere = runs_interfere(cell)
@@ -56,7 +56,7 @@ class Dissemination:
         """By run, the nodes that have the multicast."""
         self._ever_infected_nodes: dict[int, set[int]] = {}
         """By run, the nodes that ever had the multicast, even if they lost it in a restart."""
-        self._forgets_on_restart = _protocol_traits.forgets(cell)
+        self._forgets_on_restart = _protocol_traits.forgets_on_restart(cell)
         """Whether a node loses its multicasts when it restarts."""
         self._completed_at_ns: dict[int, int] = {}
         """By run, the time since which all correct nodes have had the multicast."""

@@ -36,5 +36,7 @@ def select_disturbed(runs: pd.DataFrame, events: pd.DataFrame) -> set[int]:
     """
     void_runs = set(runs.loc[runs["voided"], "run"])
     longest_run_ns = float((runs["stop_ns"] - runs["start_ns"]).max())
-    overlapping_runs = health.disturbed(runs, events[events["run"].isin(void_runs)], longest_run_ns)
+    overlapping_runs = health.find_disturbed_runs(
+        runs, events[events["run"].isin(void_runs)], longest_run_ns
+    )
     return overlapping_runs if void_runs <= overlapping_runs else set(runs["run"])

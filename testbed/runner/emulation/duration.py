@@ -6,8 +6,8 @@ from dataclasses import replace
 from math import inf, log, log1p
 
 from testbed.experiment import Cell, Experiment, _saturation
-from testbed.experiment.link_state import fixed_concurrency
-from testbed.experiment.replicates import concurrency, spacing_s, warm_up_s
+from testbed.experiment.link_state import find_fixed_concurrency
+from testbed.experiment.replicates import compute_concurrency, compute_spacing_s, warm_up_s
 
 EXPECTED_ROUNDS = 7
 """The typical number of rounds that a multicast takes to reach all nodes."""
@@ -32,7 +32,7 @@ def playing_s(cell: Cell) -> float:
     run, round_s = cell.run, cell.run.planned_round_s
     if run.clock == "skip":
         return _estimate_datagrams(cell) / _SKIPPING_DATAGRAMS_PER_S
-    concurrent_runs = concurrency(cell, round_s)
+    concurrent_runs = compute_concurrency(cell, round_s)
     if run.kind == "saturated":
         runs, periods = _saturation.plan_runs(cell, concurrent_runs, in_real_time=True)
         return -(-runs // concurrent_runs) * (periods + run.warmup_rounds) * round_s
@@ -43,8 +43,8 @@ def playing_s(cell: Cell) -> float:
         stream_s = warm_up_s(cell) + run.sending_s() + rounds * round_s
         return -(-run.repeats // concurrent_runs) * stream_s
     rounds = min(_estimate_rounds_to_all(cell) + run.linger_rounds, run.horizon_rounds)
-    if not (fixed_concurrency(cell) or cell.faults):
-        return run.repeats * spacing_s(cell) + rounds * round_s
+    if not (find_fixed_concurrency(cell) or cell.faults):
+        return run.repeats * compute_spacing_s(cell) + rounds * round_s
     return run.repeats / min(concurrent_runs, run.repeats) * rounds * round_s
 
 
@@ -59,7 +59,7 @@ def _estimate_datagrams(cell: Cell) -> float:
     """Estimates the number of datagrams that the runs of a cell send."""
     run, datagrams_per_round = cell.run, cell.nodes * int(cell.options.get("fan_out", 1))
     if run.kind == "saturated":
-        runs, periods = _saturation.plan_runs(cell, concurrency(cell, run.planned_round_s))
+        runs, periods = _saturation.plan_runs(cell, compute_concurrency(cell, run.planned_round_s))
         return runs * periods * datagrams_per_round
     if run.kind == "stream":
         seconds = warm_up_s(cell) + run.sending_s()
@@ -68,7 +68,7 @@ def _estimate_datagrams(cell: Cell) -> float:
             rounds * datagrams_per_round + run.senders(cell.nodes) * run.messages * cell.nodes
         )
     return run.repeats * (
-        spacing_s(cell) * run.datagrams_per_s + run.linger_rounds * datagrams_per_round
+        compute_spacing_s(cell) * run.datagrams_per_s + run.linger_rounds * datagrams_per_round
     )
 
 

@@ -16,7 +16,7 @@ _DENIED = re.compile(r"(\S+)@(\S+): Permission denied \((.*)\)")
 _BAD_KEY = re.compile(r"^(?:Load key|sign_and_send_pubkey).*", re.MULTILINE)
 
 
-def of_ssh(machine: Machine, said: str) -> str:
+def explain_ssh_error(machine: Machine, said: str) -> str:
     """Returns the cause and remedy of a failed login, from the text that ssh has printed (`said`).
     It names the host, which may be a jump host."""
     port = f"-p {machine.port} " if machine.port else ""
@@ -26,40 +26,40 @@ def of_ssh(machine: Machine, said: str) -> str:
         return REVOKED
     if match := re.search(r"[Hh]ost key for (\S+) has changed", said):
         shown = re.search(r"(SHA256|MD5):[\w+/:]+", said)
-        return changed_key(match[1], shown[0] if shown else "another")
+        return describe_changed_key(match[1], shown[0] if shown else "another")
     if match := UNKNOWN_KEY.search(said):
         return f"{match[1]} shows an unknown key; compare it, and accept it: {ssh}"
     if match := re.search(r"Could not resolve hostname (\S+):", said):
-        return unknown_host(machine, match[1])
+        return describe_unknown_host(machine, match[1])
     if match := _NO_CONNECTION.search(said):
-        return unreachable(match[1], match[2])
+        return describe_unreachable(match[1], match[2])
     if match := _DENIED.search(said):
         if "publickey" not in match[3]:
             remedy = "log in once with a ControlMaster in ~/.ssh/config"
             return f"{match[2]} asks for more than a key ({match[3]}); {remedy}"
         if not (bad := _BAD_KEY.search(said)):
-            return refused_keys(match[2], match[1])
+            return describe_refused_keys(match[2], match[1])
         said = bad[0]
     lines = "; ".join(line.strip(" .") for line in said.splitlines()[-3:])
     return f"ssh cannot log in ({lines}); make this work first: {ssh}"
 
 
-def changed_key(name: str, fingerprint: str) -> str:
+def describe_changed_key(name: str, fingerprint: str) -> str:
     return (
         f"the key of {name} has changed, to {fingerprint}; if the machine was set up anew, "
         f"remove the old key: ssh-keygen -R {shlex.quote(name)}"
     )
 
 
-def unknown_host(machine: Machine, host: str) -> str:
+def describe_unknown_host(machine: Machine, host: str) -> str:
     return f"unknown host {host}; name another: testbed remote add {machine.name} USER@HOST"
 
 
-def unreachable(where: str, reason: str) -> str:
+def describe_unreachable(where: str, reason: str) -> str:
     return f"{where} cannot be reached ({reason}); is it on, and does it run sshd?"
 
 
-def refused_keys(where: str, user: str) -> str:
+def describe_refused_keys(where: str, user: str) -> str:
     return (
         f"{where} accepts none of your keys for {user}; copy one there (ssh-copy-id), or "
         "unlock yours (ssh-add)"

@@ -20,13 +20,13 @@ def needs_ssh(account: str) -> bool:
     return account in _read_accounts()
 
 
-def remember(account: str, *, by_ssh: bool) -> None:
+def remember_client(account: str, *, by_ssh: bool) -> None:
     """Notes which client has logged in. The login counts even if the file cannot be written."""
     before = _read_accounts()
     after = before | {account} if by_ssh else before - {account}
     if after != before:
         with suppress(OSError, UnicodeError, TestbedError):
-            atomic_files.make(_get_file_path().parent)
+            atomic_files.make_folder(_get_file_path().parent)
             atomic_files.write_atomically(
                 _get_file_path(), "".join(f"{a}\n" for a in sorted(after))
             )

@@ -228,7 +228,7 @@ def connect(machine: Machine, trust: Trust | None = None) -> Connection:
     except _ParamikoError as error:
         raise UnreachableError(f"{machine.name}: {error}") from error
     except LoginError as error:
-        problem = _login_errors.of_ssh(machine, str(error))
+        problem = _login_errors.explain_ssh_error(machine, str(error))
         raise UnreachableError(f"{machine.name}: {problem}") from error
 
 
@@ -254,7 +254,7 @@ def _log_in(machine: Machine, options: dict[str, Any]) -> Any:
         if ssh_failure and not _login_errors.UNKNOWN_KEY.search(str(ssh_failure)):
             raise ssh_failure from failure
         client = _log_in_by_ssh(target, options, failure)
-    _login_memory.remember(account, by_ssh=isinstance(client, Master))
+    _login_memory.remember_client(account, by_ssh=isinstance(client, Master))
     return client
 
 
@@ -314,15 +314,19 @@ def _log_in_by_paramiko(machine: Machine, options: dict[str, Any]) -> Any:
         raise
     except paramiko.BadHostKeyException as error:
         name = alias or (host if port == PORT else f"[{host}]:{port}")
-        raise _ChangedKeyError(_login_errors.changed_key(name, error.key.fingerprint)) from error
+        raise _ChangedKeyError(
+            _login_errors.describe_changed_key(name, error.key.fingerprint)
+        ) from error
     except socket.gaierror:
-        problem = _login_errors.unknown_host(machine, host)
+        problem = _login_errors.describe_unknown_host(machine, host)
     except paramiko.AuthenticationException:
-        problem = _login_errors.refused_keys(where, user)
+        problem = _login_errors.describe_refused_keys(where, user)
     except paramiko.ssh_exception.NoValidConnectionsError as error:
-        problem = _login_errors.unreachable(where, next(iter(error.errors.values())).strerror)
+        problem = _login_errors.describe_unreachable(
+            where, next(iter(error.errors.values())).strerror
+        )
     except TimeoutError:
-        problem = _login_errors.unreachable(where, "no answer")
+        problem = _login_errors.describe_unreachable(where, "no answer")
     except Exception as error:  # paramiko fails in many ways on files that only ssh understands
         problem = f"no login at {where} ({error}); install openssh-client, which knows more ways"
     else:

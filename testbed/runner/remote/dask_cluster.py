@@ -114,11 +114,11 @@ def connect_workers(
     it yields None.
     """
     if cluster and remote:
-        both = _spelling.either("--cluster --remote", "cluster and remote")
+        both = _spelling.choose_spelling("--cluster --remote", "cluster and remote")
         raise UsageError(f"{both}: use only one of them")
     if cluster:
         with _connect_to_scheduler(
-            cluster, _spelling.option("cluster", cluster), simulated
+            cluster, _spelling.spell_option("cluster", cluster), simulated
         ) as workers:
             yield workers
     elif remote:
@@ -135,7 +135,7 @@ def _start_workers(names: Sequence[str], simulated: bool) -> Iterator[ClusterWor
     from testbed.runner.remote import machines, tunnel
     from testbed.runner.remote.connection import connect
 
-    option = _spelling.option("remote", ",".join(names))
+    option = _spelling.spell_option("remote", ",".join(names))
     dask = _import_dask(option)
     remotes = [machines.find(name) for name in names]
     with ExitStack() as stack:

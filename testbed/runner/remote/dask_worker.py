@@ -67,7 +67,7 @@ def perform(data: bytes) -> dict[str, Any]:
         return ended
 
 
-def machine() -> dict[str, Any]:
+def describe_machine() -> dict[str, Any]:
     """Returns the kernel, Python version and shaping backends, on which runs on hosts depend. An
     ordinary user can test the backends only in a lab."""
     from testbed.emulator.shaping import backend_choice
@@ -82,4 +82,4 @@ def machine() -> dict[str, Any]:
 if __name__ == "__main__":
     if problem := lab.problem():
         sys.exit(problem)
-    print(json.dumps(machine()))
+    print(json.dumps(describe_machine()))

@@ -75,7 +75,7 @@ def run(
             line.ask("start", name, provenance.code_hash(), "again")
         else:
             line.ask("start", name, provenance.code_hash(), data=data)
-        return follow(line, name, folder, progress)
+        return follow_job(line, name, folder, progress)
     except KeyboardInterrupt as interrupt:
         _end_job(line, name, interrupt)
         raise
@@ -127,7 +127,7 @@ def fetch(machine: Machine, folder: Path, progress: Progress) -> list[Path]:
     try:
         for job in line.ask("look")["jobs"]:
             try:
-                fetched.append(follow(line, job["id"], folder, progress))
+                fetched.append(follow_job(line, job["id"], folder, progress))
             except LostError:
                 raise
             except RemoteError as error:
@@ -200,7 +200,7 @@ class _Reconnector:
             time.sleep(_PAUSE_S)
 
 
-def follow(line: _Reconnector, name: str, folder: Path, progress: Progress) -> Path:
+def follow_job(line: _Reconnector, name: str, folder: Path, progress: Progress) -> Path:
     """Shows the log of a job until the job ends, and fetches its run. Raises `RemoteError` if the
     job has failed."""
     log = _Log(progress)

@@ -71,7 +71,7 @@ def _run_job(folder: Path) -> Path:
     progress.expect(sum(map(expected_s, job.experiment.cells)))
     carry_out = simulation.simulate if job.simulated else emulation.emulate_in_lab
     place = folder / "results" / job.experiment.name
-    resume = bool(unfinished.newest_first(place))
+    resume = bool(unfinished.list_newest_first(place))
     run = carry_out(
         _resolve_protocol_paths(job.experiment, folder),
         seed=job.seed,
@@ -79,7 +79,7 @@ def _run_job(folder: Path) -> Path:
         progress=progress,
         resume=resume,
     )
-    if resume and unfinished.newest_first(place):
+    if resume and unfinished.list_newest_first(place):
         print("testbed: the machine's software has changed, so all cells ran again", flush=True)
     return run
 

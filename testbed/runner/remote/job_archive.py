@@ -78,12 +78,12 @@ def _build_archive(job: Job, said: set[str]) -> bytes:
     }
     out = io.BytesIO()
     with tarfile.open(fileobj=out, mode="w:gz") as archive:
-        source_archive.add(archive, ABOUT, json.dumps(about).encode())
-        source_archive.add(archive, FILE, pickle.dumps(sent))
+        source_archive.add_file(archive, ABOUT, json.dumps(about).encode())
+        source_archive.add_file(archive, FILE, pickle.dumps(sent))
         for place, path in files.items():
             state = path.stat()
             mode = state.st_mode & 0o777
-            source_archive.add(archive, place, path.read_bytes(), mode, state.st_mtime)
+            source_archive.add_file(archive, place, path.read_bytes(), mode, state.st_mtime)
     return out.getvalue()
 
 
@@ -91,11 +91,13 @@ def _choose_protocol_files(protocol: Path, sources: Sources, said: set[str]) -> 
     """Maps a protocol's file, and the data files that it has opened so far, to their paths in the
     job's folder."""
     catalog.load(str(protocol))  # loading a sweep's later trials has forgotten this one's files
-    readers = catalog.files(str(protocol))
+    readers = catalog.list_code_files(str(protocol))
     if modules := ", ".join(readers[1:]):
         remedy = "make them importable on the other machine"
         _warn_once(f"{protocol.name} is sent without {modules}; {remedy}", said)
-    opened = {Path(path).resolve() for file in readers for path in _opened_files.opened_by(file)}
+    opened = {
+        Path(path).resolve() for file in readers for path in _opened_files.list_opened_files(file)
+    }
     data = {path: name for path, name in sources.list_opened().items() if path in opened}
     for path, name in [*data.items()]:
         if reason := sources.reasons.get(name):
@@ -116,7 +118,7 @@ def _warn_once(notice: str, said: set[str]) -> None:
 
 def _choose_program_files(protocol: Path, said: set[str]) -> dict[Path, str]:
     """Maps the files that are sent with a program to their paths in the job's folder."""
-    files, notice = _program_files.choose(protocol)
+    files, notice = _program_files.choose_files_to_send(protocol)
     _warn_once(notice, said)
     # Files beside two protocols may have the same name, so each has its own folder.
     folder = f"protocols/{hashlib.sha256(bytes(protocol)).hexdigest()[:8]}"

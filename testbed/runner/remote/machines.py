@@ -55,19 +55,21 @@ def parse(name: str, address: str) -> Machine:
     return Machine(name, match["host"].strip("[]"), match["user"] or "", port)
 
 
-def known() -> dict[str, Machine]:
+def read_machines() -> dict[str, Machine]:
     """Returns the machines that the user has added, by name."""
     path = _get_file_path()
     if not path.exists():
         return {}
     try:
-        return {name: Machine(name, **each) for name, each in schema_checks.document(path).items()}
+        return {
+            name: Machine(name, **each) for name, each in schema_checks.read_document(path).items()
+        }
     except TypeError as error:
         raise UsageError(f"{path}: is damaged; remove it, and add the machines again") from error
 
 
 def find(name: str) -> Machine:
-    machines = known()
+    machines = read_machines()
     if name not in machines:
         add = f"testbed remote add {name} USER@HOST"
         raise UsageError(
@@ -76,13 +78,13 @@ def find(name: str) -> Machine:
     return machines[name]
 
 
-def keep(machine: Machine) -> None:
+def save_machine(machine: Machine) -> None:
     """Adds a machine, or replaces the one of that name."""
-    _write_machines({**known(), machine.name: machine})
+    _write_machines({**read_machines(), machine.name: machine})
 
 
 def remove(name: str) -> None:
-    machines = known()
+    machines = read_machines()
     del machines[find(name).name]
     _write_machines(machines)
 
@@ -93,7 +95,7 @@ def _write_machines(machines: dict[str, Machine]) -> None:
         del table["name"]
     path = _get_file_path()
     with atomic_files.catch_write_errors(path.parent):
-        atomic_files.make(path.parent)
+        atomic_files.make_folder(path.parent)
     atomic_files.write_atomically(path, json.dumps(tables, indent=2) + "\n")
 
 

@@ -22,11 +22,11 @@ def pack() -> bytes:
     out = io.BytesIO()
     with tarfile.open(fileobj=out, mode="w:gz", compresslevel=6) as archive:
         for name, data in _read_files():
-            add(archive, name, data)
+            add_file(archive, name, data)
     return out.getvalue()
 
 
-def add(
+def add_file(
     archive: tarfile.TarFile, name: str, data: bytes, mode: int = 0o644, time_s: float = 0
 ) -> None:
     """Adds a file to an archive. By default all users may read it."""
@@ -39,8 +39,8 @@ def add(
 
 def _read_files() -> Iterator[tuple[str, bytes]]:
     record = f"testbed/{commit.RECORD}"
-    for path in provenance.sources(*SUFFIXES):
-        name = provenance.place(path)
+    for path in provenance.list_source_files(*SUFFIXES):
+        name = provenance.get_path_in_clone(path)
         if name != record:
             yield name, path.read_bytes()
     yield record, commit.record().encode()

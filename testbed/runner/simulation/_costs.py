@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from agents import _large_messages
 from testbed.experiment import Cell, _saturation
-from testbed.experiment.replicates import concurrency, warm_up_s
+from testbed.experiment.replicates import compute_concurrency, warm_up_s
 from testbed.simulator.events.queues import TRAINS, _keeps_trains
 from testbed.simulator.memory_limit import check_memory, free_bytes
 
@@ -38,7 +38,7 @@ PART_EVENTS = 500_000
 
 def plan_saturated_runs(cell: Cell) -> tuple[int, int]:
     """Returns the number of runs of a saturated cell, and the rounds of each."""
-    return _saturation.plan_runs(cell, concurrency(cell, cell.run.planned_round_s))
+    return _saturation.plan_runs(cell, compute_concurrency(cell, cell.run.planned_round_s))
 
 
 def count_runs(cell: Cell) -> int:

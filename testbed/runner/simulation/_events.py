@@ -21,7 +21,7 @@ from agents import registry
 from testbed.analysis import metrics
 from testbed.emulator.kernel._child_process import NoAnswer
 from testbed.experiment import Cell, Experiment
-from testbed.experiment.batches import Batch, batches, of_saturation
+from testbed.experiment.batches import Batch, batches, make_saturated_batch
 from testbed.experiment.programs import catalog
 from testbed.experiment.replicates import Replicate, replicates
 from testbed.progress import Progress
@@ -160,7 +160,7 @@ class EventSimulation(Workloads):
         they share their faults."""
         known, round_s = (self.seed, self._runs, boot, cell), cell.run.planned_round_s
         if cell.run.kind == "saturated":
-            batch = of_saturation(cell, [*replicates(*known, count_runs(cell), round_s)])
+            batch = make_saturated_batch(cell, [*replicates(*known, count_runs(cell), round_s)])
             yield [(run, batch) for run in batch.replicates]
         elif cell.run.kind == "stream":
             for batch in batches(*known, round_s, simulated=True):
@@ -204,12 +204,12 @@ class EventSimulation(Workloads):
         if not source.endswith(".py"):
             return self._simulate_chunk(chunk)
         registry.load(source)
-        before = _shared_state.snapshot(catalog.files(source))
+        before = _shared_state.take_snapshot(catalog.list_code_files(source))
         if before is None:
             raise NoAnswer
         with captured_output.capture_output() as log, call_time_limit({source}):
             done, part = self._simulate_chunk(chunk)
-        if _shared_state.snapshot(catalog.files(source)) != before:
+        if _shared_state.take_snapshot(catalog.list_code_files(source)) != before:
             raise NoAnswer
         return done, replace(part, printed=log.text)
 
@@ -224,7 +224,7 @@ class EventSimulation(Workloads):
     def _make_thin_tables(self, network: Network) -> dict[str, pd.DataFrame]:
         """Returns the tables of the latest runs, with their metrics in place of their events."""
         last, tables = self.replicates[-1], self._make_tables()
-        hosts = collector.host_rows(network.graph).assign(boot=last.boot)
+        hosts = collector.make_host_table(network.graph).assign(boot=last.boot)
         known = {"experiment": {"cells": [asdict(last.cell)]}, "timelines": self.timelines}
         known |= _manifest.describe_message_types(self.experiment)
         whole = RunTables(manifest=known, health={}, **{**tables, "hosts": hosts})
@@ -241,9 +241,9 @@ class EventSimulation(Workloads):
 
     def _make_tables(self) -> dict[str, pd.DataFrame]:
         start_ns = pd.Series({each.order.run: each.start_ns for each in self.replicates})
-        records = collector.end_to_end(self._records)
-        events = collector.frame(records, np.concatenate(self._at), start_ns)
-        unsent = unsent_deliveries.reasons(events)
+        records = collector.concatenate_records(self._records)
+        events = collector.make_events(records, np.concatenate(self._at), start_ns)
+        unsent = unsent_deliveries.find_void_reasons(events)
         for replicate in self.replicates:
             if replicate.order.run in unsent:
                 replicate.reasons.append(unsent[replicate.order.run])
@@ -254,6 +254,6 @@ class EventSimulation(Workloads):
             **self.shared_tables(runs),
             "runs": runs,
             "events": events,
-            "deliveries": collector.deliveries(events),
+            "deliveries": collector.select_deliveries(events),
         }
         return _message_types.renumber_types(self.experiment, found)

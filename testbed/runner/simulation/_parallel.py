@@ -14,7 +14,7 @@ from itertools import islice
 from multiprocessing.connection import wait
 from typing import Generic, TypeVar
 
-from testbed.emulator.kernel._child_process import ChildProcess, NoAnswer, silently
+from testbed.emulator.kernel._child_process import ChildProcess, NoAnswer, suppress_failures
 
 Item = TypeVar("Item")
 Result = TypeVar("Result")
@@ -58,7 +58,9 @@ class OrderedWork(Generic[Item, Result]):
                     free = processes - sum(bool(each.child) for each in self._next)
                     for chunk in waiting[:free]:
                         try:
-                            chunk.child = ChildProcess(silently(partial(work, chunk.items)))
+                            chunk.child = ChildProcess(
+                                suppress_failures(partial(work, chunk.items))
+                            )
                         except OSError:
                             return
                     if self._next[0].result is None:

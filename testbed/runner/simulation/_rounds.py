@@ -22,12 +22,12 @@ import pandas as pd
 
 from agents.parts.retention import round_limit
 from testbed import machine
-from testbed._spelling import option, setting
+from testbed._spelling import spell_option, spell_setting
 from testbed.analysis import metrics
 from testbed.analysis.queries import outcomes
 from testbed.errors import UsageError
 from testbed.experiment import Cell, Experiment, _engines
-from testbed.experiment.replicates import cell_columns, derive_seed
+from testbed.experiment.replicates import derive_seed, make_cell_columns
 from testbed.experiment.settings import MOST_PAYLOAD
 from testbed.progress import Progress
 from testbed.records.fidelity import health
@@ -141,14 +141,14 @@ def _check_model(cell: Cell, engine: str) -> None:
     )
     for is_wrong, what, remedy in wrong:
         if is_wrong:
-            other = f"or choose {option('engine', 'event')}"
+            other = f"or choose {spell_option('engine', 'event')}"
             raise UsageError(
-                f"{option('engine', engine)}: does not model {what}; {remedy}, {other}"
+                f"{spell_option('engine', engine)}: does not model {what}; {remedy}, {other}"
             )
 
 
 def _suggest_setting(key: str, value: str | bool) -> str:
-    return f"write {setting(key, value)}"
+    return f"write {spell_setting(key, value)}"
 
 
 def _simulate_runs(cell: Cell, engine: str, seed: int, numbers: count[int]) -> pd.DataFrame:
@@ -166,7 +166,7 @@ def _simulate_runs(cell: Cell, engine: str, seed: int, numbers: count[int]) -> p
         {
             "run": [next(numbers) for _ in range(repeats)],
             "cell": cell.index,
-            **cell_columns(cell, subnets=2 if cell.topology == TWO_SUBNETS else 1),
+            **make_cell_columns(cell, subnets=2 if cell.topology == TWO_SUBNETS else 1),
             "round_s": cell.run.planned_round_s,
             "seed": seed,
             "boot": 0,
@@ -205,7 +205,7 @@ def _make_epidemic_parameters(cell: Cell) -> EpidemicParameters:
 
 
 def _simulate_uniform(cell: Cell, seed: int) -> Measured:
-    with ThreadPoolExecutor(machine.processors()) as cores:
+    with ThreadPoolExecutor(machine.count_processors()) as cores:
         return _measure_curves(
             cell,
             uniform.spread(_make_epidemic_parameters(cell), cell.run.repeats, seed, each=cores.map),

@@ -24,7 +24,7 @@ from typing import Any
 import numpy as np
 
 
-def snapshot(files: Collection[str]) -> bytes | None:
+def take_snapshot(files: Collection[str]) -> bytes | None:
     """Returns a pickle of the global random generators and of the data in the modules of these
     files: variables, class attributes, default arguments and closures. Returns None if some state
     cannot be seen, such as that of a generator, an open file or a filled cache."""

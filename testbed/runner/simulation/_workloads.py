@@ -76,8 +76,8 @@ class Workloads(RunTableBuffer):
     def _begin_cell(self, network: Network, cell: Cell) -> None:
         rated = any(direction.rate_mbit for direction in network.graph.impairments())
         self._counted_s = crossing_time_s(cell) if rated else np.inf
-        skips = _skipping.skips(cell) and cell.run.transport == "udp"
-        self._clock = "skip" if skips and not _skipping.obstacle(cell) else "real"
+        skips = _skipping.uses_skip_clock(cell) and cell.run.transport == "udp"
+        self._clock = "skip" if skips and not _skipping.find_real_time_need(cell) else "real"
 
     def _run_batch(self, network: Network, batch: PlannedBatch) -> None:
         by_kind = {"saturated": self._run_saturated, "stream": self._run_streams}
@@ -195,7 +195,7 @@ class Workloads(RunTableBuffer):
         cell, batch = planned.cell, planned.shared
         runs, round_s = batch.replicates, cell.run.planned_round_s
         _, periods = plan_saturated_runs(cell)
-        everywhere = loads.boundaries(periods, runs=len(runs))
+        everywhere = loads.choose_reading_periods(periods, runs=len(runs))
         at_core = loads.core_reading_periods(cell, everywhere)
         times_ns = [round((cell.run.warmup_rounds + period) * round_s * 1e9) for period in at_core]
         if cell.faults:
@@ -285,7 +285,7 @@ def _make_fault_injector(
         seed=run.order.seed,
         source=batch.source(run),
         start_ns=run.start_ns,
-        forgets=run.cell.run.kind != "stream" and _protocol_traits.forgets(run.cell),
+        forgets=run.cell.run.kind != "stream" and _protocol_traits.forgets_on_restart(run.cell),
     )
 
 

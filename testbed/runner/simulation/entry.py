@@ -84,7 +84,7 @@ def without_programs(experiment: Experiment) -> Experiment:
         return experiment
     why = (
         f"program {', '.join(sorted(names))}: it has a clock of its own, so virtual time cannot "
-        f"run it; use {_spelling.subcommand('run')}"
+        f"run it; use {_spelling.spell_subcommand('run')}"
     )
     return without(experiment, names, why)
 
@@ -125,7 +125,7 @@ def run(
     experiment = allow_encoding(without_programs(experiment))
     if resume:
         plan = _manifest.plan_manifest(experiment, 0, "simulated", engine)
-        seed = unfinished.seed_of(folder, plan, seed)
+        seed = unfinished.find_seed(folder, plan, seed)
     seed = secrets.randbits(32) if seed is None else seed
     if engine in _rounds.ENGINES:
         progress.expect(sum(map(_rounds.expected_s, experiment.cells)))
@@ -141,7 +141,7 @@ def run(
             folder=folder,
             progress=progress,
             resume=resume,
-            processes=machine.processors(),
+            processes=machine.count_processors(),
         )
     progress.note("judging and drawing plots" if plots else "judging")
     return _finish.conclude(final, engine, draw_plots=plots, on_summary=on_summary)

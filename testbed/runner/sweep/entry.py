@@ -47,7 +47,7 @@ from testbed.runner.sweep import plan as plans
 from testbed.runner.sweep import space
 from testbed.runner.sweep.plan import EMULATED, SIMULATED, Plan, Trial
 from topologies import catalog
-from topologies._hooks import drawing_from
+from topologies._hooks import use_seed
 from topologies.parts._lists import takes_list_as_one_value
 
 if TYPE_CHECKING:
@@ -138,23 +138,23 @@ def prepare(
     points are drawn.
     """
     forget_files()  # once for all trials
-    with drawing_from(seed):  # all trials get the same random network
+    with use_seed(seed):  # all trials get the same random network
         tables = experiment_file.read(name, variant, protocols, settings)
         if protocols:
             tables.grid["protocol"] = list(protocols)
         for key, _, value in (setting.partition("=") for setting in settings):
             # These keys decide which others exist.
             if (kind := key.strip().removeprefix("grid.")) in ("protocol", "topology"):
-                tables.grid[kind] = experiment_file.from_text(value.strip())
-        axes = space.axes(over, tables)
-        points = space.points(axes, number, derive_seed(seed, "points"))
+                tables.grid[kind] = experiment_file.parse_value(value.strip())
+        axes = space.parse_axes(over, tables)
+        points = space.list_points(axes, number, derive_seed(seed, "points"))
         loaded = [
             (
                 point,
                 experiment.load(
                     name,
                     variant=variant,
-                    settings=[*settings, *space.settings(_nest_lists(point, tables))],
+                    settings=[*settings, *space.format_settings(_nest_lists(point, tables))],
                     protocols=protocols,
                     repeats=repeats,
                     reread=False,
@@ -166,9 +166,9 @@ def prepare(
         ]
     _claim_checks.check_claims([each for _, each in loaded])
     if not simulated:
-        _skipping.check(cell for _, each in loaded for cell in each.cells)
+        _skipping.check_cells(cell for _, each in loaded for cell in each.cells)
     evidence = SIMULATED if simulated else EMULATED
-    return replace(plans.make(loaded, seed=seed, evidence=evidence), random=number is not None)
+    return replace(plans.make_plan(loaded, seed=seed, evidence=evidence), random=number is not None)
 
 
 def _nest_lists(point: space.Point, tables: experiment_file.Document) -> space.Point:
@@ -202,11 +202,13 @@ def run(
     none to `resume`, and `ResultsError` if the disk is full.
     """
     if workers < 1:
-        raise UsageError(f"{_spelling.option('workers', workers)}: give a whole number from 1")
+        raise UsageError(
+            f"{_spelling.spell_option('workers', workers)}: give a whole number from 1"
+        )
     if crew is not None:
         plan = replace(plan, elsewhere=crew.facts())
         workers = crew.slots
-    with plans.opened(plan, folder, resume=resume) as place:
+    with plans.open_folder(plan, folder, resume=resume) as place:
         run_directory.remove_abandoned(place)
         whole = _keep_finished_trials(plan, place)
         running = _TrialRunner(plan, place, progress, workers, crew)
@@ -214,8 +216,8 @@ def run(
             running.run_trials([trial for trial in plan.trials if trial.index not in whole])
             plot = _make_sweep_plot() if plots else None
             rows = _join_trials(plan, place, plot)
-            answer = headline.of(rows, swept=[*plan.trials[0].point])
-            run_directory.keep_headline(place, answer)
+            answer = headline.make_headline(rows, swept=[*plan.trials[0].point])
+            run_directory.store_headline(place, answer)
             _table_csv.store(place, rows, [*plan.trials[0].point])
             drawn = plot.write(place) if plot else {}
         except ResultsError as error:
@@ -237,20 +239,23 @@ def run(
             headline=answer,
             keys=[*plan.trials[0].point],
             plots=drawn,
-            networks=network_line.of_cells(
+            networks=network_line.describe_cell_networks(
                 cell for trial in plan.trials for cell in trial.experiment.manifest()["cells"]
             )
             + _list_health_notes(plan, place)
-            + [*describe_copies(schema_checks.document(place / plans.FILE))],
+            + [*describe_copies(schema_checks.read_document(place / plans.FILE))],
         )
 
 
 def _list_health_notes(plan: Plan, place: Path) -> list[str]:
     cells = (cell for trial in plan.trials for cell in trial.experiment.cells)
-    skipping = [_skipping.skips(cell) and plan.evidence == "emulated" for cell in cells]
+    skipping = [_skipping.uses_skip_clock(cell) and plan.evidence == "emulated" for cell in cells]
     runs = run_directory.complete_runs(place) if plan.evidence == "emulated" else ()
-    health = [schema_checks.document(run.parent / "health.json") for run in runs]
-    return [*_clock_lines.of_cells(skipping, health), *text_tables.program_warnings(health)]
+    health = [schema_checks.read_document(run.parent / "health.json") for run in runs]
+    return [
+        *_clock_lines.describe_cells(skipping, health),
+        *text_tables.list_program_warnings(health),
+    ]
 
 
 def _make_sweep_plot() -> SweepPlot:
@@ -352,7 +357,7 @@ def _keep_finished_trials(plan: Plan, place: Path) -> dict[int, Path]:
     The command may have been killed just before it deleted a late trial. It is not known how many
     trials ran beside it, so all late ones are deleted, unless the sweep was finished.
     """
-    whole = plans.done(plan, place)
+    whole = plans.find_finished_trials(plan, place)
     if plan.evidence == EMULATED and not (place / TABLE).exists():
         for index in [index for index, path in whole.items() if _read_lateness(path)[0]]:
             run_directory.discard(whole.pop(index))
@@ -361,8 +366,10 @@ def _keep_finished_trials(plan: Plan, place: Path) -> dict[int, Path]:
 
 def _read_lateness(path: Path) -> tuple[bool, pd.DataFrame]:
     """Returns whether a trial was too late to be judged, and its table of runs."""
-    runs = schema_checks.table(path / "runs.parquet", "runs")
-    return health.void_only_for_lateness(schema_checks.document(path / "health.json"), runs), runs
+    runs = schema_checks.read_table(path / "runs.parquet", "runs")
+    return health.void_only_for_lateness(
+        schema_checks.read_document(path / "health.json"), runs
+    ), runs
 
 
 def _simulate_trial(trial: Trial, place: Path) -> Path:
@@ -398,15 +405,15 @@ def _flatten_rows(rows: Sequence[Row]) -> list[Row]:
 
 
 def _join_trials(plan: Plan, place: Path, plot: SweepPlot | None) -> list[Row]:
-    whole = plans.done(plan, place)
+    whole = plans.find_finished_trials(plan, place)
     rows: list[Row] = []
     for trial in sorted(plan.trials, key=lambda trial: trial.index):
         if trial.index not in whole:
             raise TestbedError(f"{place}: trial {trial.index} is missing; run the sweep again")
-        tables = _chosen.with_choice(
+        tables = _chosen.with_chosen_metrics(
             run_directory.load(whole[trial.index]), trial.experiment.metrics
         )
-        cells = cell_summary.rows(tables)
+        cells = cell_summary.summarize_cells(tables)
         if plot:
             plot.add(tables, cells)
         of_trial = {

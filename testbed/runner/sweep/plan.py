@@ -31,10 +31,10 @@ from testbed.experiment.programs import catalog
 from testbed.experiment.replicates import derive_seed
 from testbed.records import atomic_files, provenance, run_directory, schema_checks
 from testbed.records.schema_checks import RunError
-from testbed.runner._repetition import keep_for_command
+from testbed.runner._repetition import store_sources_and_command
 from testbed.runner._stored_files import Originals
 from testbed.runner.remote import dask_worker
-from testbed.runner.sweep.space import Point, canonical
+from testbed.runner.sweep.space import Point, serialize_point
 
 EMULATED, SIMULATED = "emulated", "simulated"
 FOLDER = "sweeps"
@@ -77,7 +77,7 @@ class Plan:
         also depends on the variables that a script has set in a protocol's modules, but not on the
         code."""
         question = [
-            [trial.seed, canonical(trial.point), trial.experiment.manifest()]
+            [trial.seed, serialize_point(trial.point), trial.experiment.manifest()]
             for trial in self.trials
         ]
         variables = (trial.experiment.sources.variables for trial in self.trials)
@@ -93,11 +93,11 @@ class Plan:
         trials."""
         if self.evidence == SIMULATED:
             return {}
-        return dask_worker.machine() if self.elsewhere is None else dict(self.elsewhere)
+        return dask_worker.describe_machine() if self.elsewhere is None else dict(self.elsewhere)
 
     def document(self) -> dict[str, Any]:
         """Returns the contents of `sweep.json`."""
-        described = provenance.describe()
+        described = provenance.describe_environment()
         return {
             "format": run_directory.FORMAT,
             "code": self.code,
@@ -117,7 +117,7 @@ class Plan:
         }
 
 
-def make(loaded: Sequence[tuple[Point, Experiment]], *, seed: int, evidence: str) -> Plan:
+def make_plan(loaded: Sequence[tuple[Point, Experiment]], *, seed: int, evidence: str) -> Plan:
     """Returns a plan with one trial for each point and its experiment.
 
     The order is random, so that a slow change of the machine does not look like an effect of a
@@ -126,13 +126,15 @@ def make(loaded: Sequence[tuple[Point, Experiment]], *, seed: int, evidence: str
     code = cache(
         provenance.code_hash
     )  # this reads many files, and few trials have files of their own
-    files = cache(catalog.files)
+    files = cache(catalog.list_code_files)
     sources = [
         frozenset(file for cell in experiment.cells for file in files(cell.protocol_source))
         for _, experiment in loaded
     ]
     trials = [
-        Trial(index, derive_seed(seed, "trial", canonical(point)), point, experiment, code(own))
+        Trial(
+            index, derive_seed(seed, "trial", serialize_point(point)), point, experiment, code(own)
+        )
         for index, ((point, experiment), own) in enumerate(zip(loaded, sources, strict=True))
     ]
     Random(derive_seed(seed, "order")).shuffle(trials)
@@ -157,7 +159,7 @@ def _list_late_reads(modules: Iterable[str]) -> set[str]:
 
 
 @contextmanager
-def opened(plan: Plan, results_folder: Path, *, resume: bool = False) -> Iterator[Path]:
+def open_folder(plan: Plan, results_folder: Path, *, resume: bool = False) -> Iterator[Path]:
     """Opens the folder of a sweep, a new one or one that was begun before, and locks it.
 
     Raises `UsageError` if another command is using it, if it is unfinished and was begun with other
@@ -165,7 +167,7 @@ def opened(plan: Plan, results_folder: Path, *, resume: bool = False) -> Iterato
     """
     folder = _choose_folder(plan, results_folder, resume)
     with atomic_files.catch_write_errors(folder):
-        atomic_files.make(folder)
+        atomic_files.make_folder(folder)
         lock = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
         try:
@@ -175,13 +177,13 @@ def opened(plan: Plan, results_folder: Path, *, resume: bool = False) -> Iterato
                 f"sweep {folder}: another command is running it; wait until it has finished"
             ) from None
         if (folder / FILE).exists():
-            document = schema_checks.document(folder / FILE)
+            document = schema_checks.read_document(folder / FILE)
             _check_origin(document, plan, folder)  # another command may have been faster
             if (metrics := [*plan.trials[0].experiment.metrics]) != document.get("metrics", []):
                 _write_plan(folder, {**document, "metrics": metrics})  # the latest command chooses
         else:
             experiments = (trial.experiment for trial in plan.trials)
-            repetition = keep_for_command("sweep", experiments, plan.seed, folder)
+            repetition = store_sources_and_command("sweep", experiments, plan.seed, folder)
             _write_plan(folder, plan.document() | repetition)
         yield folder
     finally:
@@ -195,7 +197,7 @@ def _choose_folder(plan: Plan, results_folder: Path, resume: bool) -> Path:
     earlier = [each for each in (first, *numbered) if os.path.exists(each / FILE)]
     refusal = None
     for folder in earlier:
-        document = schema_checks.document(folder / FILE)
+        document = schema_checks.read_document(folder / FILE)
         try:
             _check_origin(document, plan, folder)
             return folder
@@ -205,7 +207,7 @@ def _choose_folder(plan: Plan, results_folder: Path, resume: bool) -> Path:
     if refusal:
         raise refusal
     if resume and not first.is_dir():
-        flag = _spelling.option("resume", True)
+        flag = _spelling.spell_option("resume", True)
         raise UsageError(f"{flag}: there is no {first}; start without {flag}")
     if earlier:
         other = "other code, other data or another machine"
@@ -217,7 +219,7 @@ def _choose_folder(plan: Plan, results_folder: Path, resume: bool) -> Path:
 
 def _check_origin(document: Mapping[str, Any], plan: Plan, folder: Path) -> None:
     _check_data(document, folder)
-    check(document, plan.code, folder)
+    check_code_and_format(document, plan.code, folder)
     _check_machine(document, plan.machine(), folder)
 
 
@@ -225,25 +227,27 @@ def _write_plan(folder: Path, document: Mapping[str, Any]) -> None:
     atomic_files.write_atomically(folder / FILE, json.dumps(document, indent=2, default=str) + "\n")
 
 
-def check(document: Mapping[str, Any], code: str, place: Path) -> None:
+def check_code_and_format(document: Mapping[str, Any], code: str, place: Path) -> None:
     """Raises `UsageError` if `document` was written by other code or in another format."""
     if document.get("format") != run_directory.FORMAT:
         raise UsageError(
             f"{place}: format {repr(document.get('format'))[:20]}, this version writes "
-            f"{run_directory.FORMAT}; remove it, or name another {_spelling.results()}"
+            f"{run_directory.FORMAT}; remove it, or name another {_spelling.spell_results_option()}"
         )
     if document.get("code") != code:
         commit = str(document.get("commit"))[:12]
         raise UsageError(
             f"{place}: started by other code (commit {commit}, or changed since); "
-            f"use that code, remove the folder, or name another {_spelling.results()}"
+            f"use that code, remove the folder, or name another {_spelling.spell_results_option()}"
         )
 
 
 def _check_data(document: Mapping[str, Any], place: Path) -> None:
     """Refuses data that have changed since the sweep was planned, or since a trial read them."""
     first_folder = Originals(document).folder
-    trials = map(schema_checks.document, run_directory.complete_runs(place) if first_folder else ())
+    trials = map(
+        schema_checks.read_document, run_directory.complete_runs(place) if first_folder else ()
+    )
     for manifest in chain([document], trials):
         originals = Originals(manifest)
         if originals.folder not in (first_folder, os.getcwd()):
@@ -256,7 +260,7 @@ def _check_data(document: Mapping[str, Any], place: Path) -> None:
         if change := next(chain(originals.list_data_changes(), originals.list_edits(modules)), ""):
             raise UsageError(
                 f"{place}: started with other data: {change}; undo that change, remove the "
-                f"folder, or name another {_spelling.results()}"
+                f"folder, or name another {_spelling.spell_results_option()}"
             )
 
 
@@ -269,21 +273,21 @@ def _check_machine(document: Mapping[str, Any], machine: Mapping[str, Any], plac
     if other:
         raise UsageError(
             f"{place} was started with another {', '.join(other)}; use the same, remove it, or "
-            f"name another {_spelling.results()}"
+            f"name another {_spelling.spell_results_option()}"
         )
 
 
-def done(plan: Plan, folder: Path) -> dict[int, Path]:
+def find_finished_trials(plan: Plan, folder: Path) -> dict[int, Path]:
     """Returns the run directories of the finished trials, by the trial's index, one for each."""
     by_seed = {trial.seed: trial for trial in plan.trials}
     folders: dict[int, Path] = {}
     for manifest in run_directory.complete_runs(folder):
-        document = schema_checks.document(manifest)
+        document = schema_checks.read_document(manifest)
         seed = document.get("seed")
         if not isinstance(seed, int):
             raise RunError(f"{manifest}: has no seed; restore it, or remove {manifest.parent}")
         trial = by_seed.get(seed)
         if trial is not None:
-            check(document, trial.code, manifest.parent)
+            check_code_and_format(document, trial.code, manifest.parent)
             folders.setdefault(trial.index, manifest.parent)
     return folders

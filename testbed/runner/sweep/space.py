@@ -60,7 +60,7 @@ class Axis:
         if self.values:
             return list(self.values)
         if not self.steps:
-            random = _spelling.either("--random N", "random=...")
+            random = _spelling.choose_spelling("--random N", "random=...")
             raise UsageError(
                 f"{_format_axis_name(self.key)}: give the number of points in the range, such as "
                 f"{self.low:g}..{self.high:g}/5, or add {random}"
@@ -84,13 +84,13 @@ class Axis:
         return round(value) if self.whole else float(f"{value:.{DIGITS}g}")
 
 
-def axes(texts: Sequence[str], tables: Document) -> list[Axis]:
+def parse_axes(texts: Sequence[str], tables: Document) -> list[Axis]:
     """Parses `--over` options into axes. `tables` has the known keys and their types."""
     given: dict[str, str] = {}
     for text in texts:
         key, equals, values = (part.strip() for part in text.partition("="))
         if not (key and equals and values):
-            raise UsageError(f"{_spelling.option('over', text)}: write {_format_example()}")
+            raise UsageError(f"{_spelling.spell_option('over', text)}: write {_format_example()}")
         if key in given:
             raise UsageError(f"{_format_axis_name(key)}: named twice; give all its values at once")
         given[key] = values
@@ -118,26 +118,28 @@ def _parse_axis(key: str, text: str, tables: Document) -> Axis:
     elif steps and axis.steps < 2:
         wrong = "give 2 points or more"
     if wrong:
-        raise UsageError(f"{_spelling.entry('over', key, text)}: {wrong}")
+        raise UsageError(f"{_spelling.spell_entry('over', key, text)}: {wrong}")
     return axis
 
 
 def _format_axis_name(key: str) -> str:
-    return _spelling.either(f"--over {key}", f'over["{key}"]')
+    return _spelling.choose_spelling(f"--over {key}", f'over["{key}"]')
 
 
 def _format_example() -> str:
-    return _spelling.either("--over KEY=1,2,4 or KEY=0..0.5/6", 'over={"fan_out": [1, 2, 4]}')
+    return _spelling.choose_spelling(
+        "--over KEY=1,2,4 or KEY=0..0.5/6", 'over={"fan_out": [1, 2, 4]}'
+    )
 
 
 def _parse_value_list(text: str) -> tuple[Any, ...]:
-    values = tuple(experiment_file.as_list(experiment_file.from_text(text)))
+    values = tuple(experiment_file.as_list(experiment_file.parse_value(text)))
     if not values:
-        raise UsageError(f"{_spelling.entry('over', '...', text)}: name at least one value")
+        raise UsageError(f"{_spelling.spell_entry('over', '...', text)}: name at least one value")
     return tuple(json.loads(each) for each in dict.fromkeys(map(json.dumps, values)))
 
 
-def points(axes: Sequence[Axis], number: int | None, seed: int) -> list[Point]:
+def list_points(axes: Sequence[Axis], number: int | None, seed: int) -> list[Point]:
     """Returns a sweep's distinct points: the whole grid, or a `number` of random ones.
 
     Raises `UsageError` if there are none, or more than `MOST`.
@@ -154,7 +156,7 @@ def points(axes: Sequence[Axis], number: int | None, seed: int) -> list[Point]:
     else:
         rows = _draw_random_points(axes, number, seed)
     candidates = [dict(zip(keys, row, strict=True)) for row in rows]
-    return list({canonical(point): point for point in candidates}.values())
+    return list({serialize_point(point): point for point in candidates}.values())
 
 
 def _draw_random_points(axes: Sequence[Axis], number: int, seed: int) -> Iterable[list[Any]]:
@@ -165,12 +167,12 @@ def _draw_random_points(axes: Sequence[Axis], number: int, seed: int) -> Iterabl
         yield [axis.at(float(share)) for axis, share in zip(axes, row, strict=True)]
 
 
-def canonical(point: Point) -> str:
+def serialize_point(point: Point) -> str:
     """Returns a point as JSON text. Equal points have the same text."""
     return json.dumps(point, sort_keys=True)
 
 
-def settings(point: Point) -> list[str]:
+def format_settings(point: Point) -> list[str]:
     """Returns a point as `KEY=VALUE` texts for `--set`."""
     # The JSON of a number, a truth value, a text or a list is also valid TOML.
     return [f"{key}={_format_toml_value(value)}" for key, value in point.items()]

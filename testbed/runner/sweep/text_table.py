@@ -16,12 +16,12 @@ def show(sweep: Sweep, keys: list[str], *, details: bool = False) -> None:
     console = Terminal()
     _law_verdicts.show(console, sweep._answer)
     _effects_table.show(console, sweep._answer, details=details)
-    if line := _settings.fixed_line(sweep._rows or sweep.rows, keys):
+    if line := _settings.format_fixed_settings(sweep._rows or sweep.rows, keys):
         console.say(line, indent=2)
     for remark in sweep.remarks:
         console.say(remark, indent=_effects_table.INDENT)
     console.line()
-    for line in sweep.networks if details else _long_note.shorten(sweep.networks):
+    for line in sweep.networks if details else _long_note.shorten_notes(sweep.networks):
         console.say(line, indent=_verdict_lines.INDENT)
     new = sweep.trials - sweep.resumed
     console.say(f"trials:  {sweep.trials}, {new} of them new")

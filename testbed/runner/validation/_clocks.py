@@ -10,7 +10,7 @@ from itertools import count
 from testbed import _spelling
 from testbed.analysis.queries import _host_clock
 from testbed.analysis.queries._same_records import is_twins_skip
-from testbed.analysis.queries.cell_conditions import from_cell
+from testbed.analysis.queries.cell_conditions import parse_conditions
 from testbed.analysis.verdicts import _real_time, _three_levels
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, Finding, Verdict
 from testbed.experiment import Cell, Experiment, _skipping
@@ -32,7 +32,7 @@ COUNTING = (
 clock, so a default validation lets them skip. Times would only be computed."""
 
 
-def is_chosen_by(setting: str) -> bool:
+def is_clock_setting(setting: str) -> bool:
     return setting.partition("=")[0].strip() in ("clock", "run.clock")
 
 
@@ -41,11 +41,11 @@ def may_skip(name: str, variant: str) -> bool:
     return variant == "quick" or (variant == "default" and name in COUNTING)
 
 
-def obstacle(experiments: Iterable[Experiment]) -> str:
+def find_skipping_obstacle(experiments: Iterable[Experiment]) -> str:
     """Returns why these experiments must keep real time; "" if they can skip idle time. Claims
     compare cells with each other, so all of them get the same clock."""
     cells = (cell for each in experiments for cell in each.cells)
-    checks = _skipping.obstacle, _describe_pace_dependence
+    checks = _skipping.find_real_time_need, _describe_pace_dependence
     return next(filter(None, (check(cell) for cell in cells for check in checks)), "")
 
 
@@ -61,17 +61,20 @@ def _describe_pace_dependence(cell: Cell) -> str:
 
 def is_comparable(loaded: Experiment) -> bool:
     """Returns whether hosts and simulator must have the same records in all cells."""
-    return all(_skipping.skips(cell) and not _skipping.obstacle(cell) for cell in loaded.cells)
+    return all(
+        _skipping.uses_skip_clock(cell) and not _skipping.find_real_time_need(cell)
+        for cell in loaded.cells
+    )
 
 
-def skipping(loaded: Experiment) -> Experiment:
-    return replace(loaded, cells=tuple(_skipping.with_clock(c, "skip") for c in loaded.cells))
+def with_skipping_clock(loaded: Experiment) -> Experiment:
+    return replace(loaded, cells=tuple(_skipping.replace_clock(c, "skip") for c in loaded.cells))
 
 
-def in_real_time(experiments: Sequence[Experiment]) -> Experiment | None:
+def make_real_time_check(experiments: Sequence[Experiment]) -> Experiment | None:
     """Returns an experiment in real time with a small copy of one skipping cell of each protocol
     and kind; None if there is none. Streams are left out, because they would take minutes."""
-    cells = [cell for each in experiments for cell in each.cells if _skipping.skips(cell)]
+    cells = [cell for each in experiments for cell in each.cells if _skipping.uses_skip_clock(cell)]
     cells = [cell for cell in cells if cell.run.kind != "stream"]
     chosen: dict[tuple[str, str], Cell] = {}
     for cell in sorted(cells, key=_rank_for_real_time):
@@ -79,7 +82,9 @@ def in_real_time(experiments: Sequence[Experiment]) -> Experiment | None:
     copies: dict[int, Cell] = {}
     for cell in chosen.values():
         index = next(each for each in count(cell.index) if each not in copies)
-        has_seconds = from_cell(asdict(cell)).counts("round_s")  # then "auto" would change results
+        has_seconds = parse_conditions(asdict(cell)).counts(
+            "round_s"
+        )  # then "auto" would change results
         run = replace(
             cell.run,
             clock="real",
@@ -105,19 +110,21 @@ def _rank_for_real_time(cell: Cell) -> tuple[bool, bool, float]:
     return cell.run.kind == "saturated", disturbed, abs(math.log(cell.nodes / NODES))
 
 
-def judged(tables: Iterable[RunTables]) -> list[RunTables]:
+def select_judged(tables: Iterable[RunTables]) -> list[RunTables]:
     """Returns the tables that claims judge: all except those of the check in real time."""
-    return [each for each in tables if not _real_time.is_copy(each)]
+    return [each for each in tables if not _real_time.is_real_time_copy(each)]
 
 
 def counts_for_health(tables: RunTables) -> bool:
     """Returns whether these tables count for the validation's health. A check in real time that is
     void only for lateness does not: it spoils only the comparison of the clocks."""
-    is_copy = _real_time.is_copy(tables)
+    is_copy = _real_time.is_real_time_copy(tables)
     return not (is_copy and health.void_only_for_lateness(tables.health, tables.runs))
 
 
-def blocked(findings: Iterable[Finding], tables: Sequence[RunTables]) -> list[Finding]:
+def block_if_clocks_disagree(
+    findings: Iterable[Finding], tables: Sequence[RunTables]
+) -> list[Finding]:
     """Returns the findings, with those from hosts blocked from a verdict if the two clocks disagree
     in `tables`."""
     why = _describe_disagreement(tables)
@@ -126,7 +133,9 @@ def blocked(findings: Iterable[Finding], tables: Sequence[RunTables]) -> list[Fi
     ]
 
 
-def reopened(verdicts: Iterable[Verdict], tables: Sequence[RunTables]) -> list[Verdict]:
+def reopen_if_clocks_disagree(
+    verdicts: Iterable[Verdict], tables: Sequence[RunTables]
+) -> list[Verdict]:
     """Returns the verdicts, with those from hosts made inconclusive if the two clocks disagree. An
     interim analysis has not seen all comparisons of the clocks."""
     why = _describe_disagreement(tables)
@@ -145,23 +154,23 @@ def _describe_disagreement(tables: Sequence[RunTables]) -> str:
         if each.disagrees:
             return (
                 f"skipping idle time changes the result of {each.protocol}: {each}; "
-                f"give {_spelling.setting('clock', 'real')}"
+                f"give {_spelling.spell_setting('clock', 'real')}"
             )
     return ""
 
 
 def _describe_unchecked_skipping(tables: Sequence[RunTables]) -> list[str]:
     """Returns the line for a validation that has skipped without a check in real time."""
-    clock = _host_clock.name_for_runs(each for each in tables if not is_twins_skip(each))
+    clock = _host_clock.name_run_clocks(each for each in tables if not is_twins_skip(each))
     if clock == "skip":
         return ["Hosts skipped their idle time (clock = skip), so times are computed."]
     line = "Claims about counts skipped idle time (clock = skip). Times are from real time."
     return [line] if "skip" in clock else []
 
 
-def notes(tables: Sequence[RunTables], obstacle: str) -> list[str]:
+def list_clock_notes(tables: Sequence[RunTables], obstacle: str) -> list[str]:
     """Returns the lines that describe the validation's clock, for the screen and the HTML page."""
-    left_out = _clock_lines.limits_left_out(each.health for each in tables)
+    left_out = _clock_lines.describe_omitted_limits(each.health for each in tables)
     return [*_describe_clock(tables, obstacle), *left_out]
 
 

@@ -18,7 +18,7 @@ from testbed.records import atomic_files
 from testbed.records.tables import RunTables
 from testbed.reports import plots
 from testbed.runner import fast_imports
-from testbed.runner.validation._judging import Family, status
+from testbed.runner.validation._judging import Family, describe_status
 from testbed.simulator.oracles import reference
 
 
@@ -33,7 +33,10 @@ class EarlyVerdicts:
         """Prints the verdicts that an interim analysis has reached or changed. `decided` are the
         sentences that `Family.look` returned."""
         for claim in sorted({row.claim for row in family.rows.values()}):
-            now, sentence = status(claim, family.rows.values()), family.describe_claim(claim)
+            now, sentence = (
+                describe_status(claim, family.rows.values()),
+                family.describe_claim(claim),
+            )
             printed = self._printed.get(claim)
             if not printed and sentence in decided:
                 names_clock = self.clock == "skip" and not self._printed
@@ -46,7 +49,7 @@ class EarlyVerdicts:
     def list_corrections(self, final: Sequence[Verdict]) -> Iterator[str]:
         """Yields a sentence for each printed verdict that differs from the `final` one."""
         for claim, printed in self._printed.items():
-            now = status(claim, final)
+            now = describe_status(claim, final)
             yield from (
                 _format_correction(each, now) for each in dict.fromkeys(printed) if each != now
             )
@@ -69,7 +72,7 @@ def draw_plot(family: Family, tables: RunTables, run_dir: Path, progress: Progre
         return
     folder = run_dir / "early"  # a page of the run would take `plots` for all its plots
     try:
-        with atomic_files.handing_over(folder):
+        with atomic_files.chown_new_files(folder):
             drawn = plots.draw([tables], folder, [name], formats=["png"])
     except UsageError:  # these runs have too few sizes for the plot
         return

@@ -55,7 +55,7 @@ def sizes_to_add(sizes: Sequence[int], variant: str) -> list[int]:
     return [nodes for nodes in series[1:] if nodes <= MAX_NODES]
 
 
-def extend(
+def plan_larger_sizes(
     usual: Experiment,
     protocols: Collection[str],
     load: Callable[[Sequence[str]], Experiment],
@@ -95,7 +95,7 @@ def extend(
     )
 
 
-def describe(usual: Experiment, larger: Experiment) -> str:
+def describe_larger_sizes(usual: Experiment, larger: Experiment) -> str:
     """Returns a sentence that names the sizes which `larger` adds, and their numbers of runs."""
     runs: Counter[int] = Counter()
     for cell in larger.cells:

@@ -55,7 +55,7 @@ class Family:
     samples: list[dict[str, Any]] = field(default_factory=list)
     """The samples of the engines behind the verdicts, for the manifest."""
     sampled: dict[str, Sampled] = field(default_factory=dict)
-    """The answers of `samples` that are known, by claim."""
+    """The answers of `make_sampling_tasks` that are known, by claim."""
     resample: set[str] = field(default_factory=set)
     """The claims that a larger sample of the engines may decide."""
 
@@ -68,9 +68,9 @@ class Family:
     def look(self, tables: Sequence[RunTables], plan: Plan, level: float) -> list[str]:
         """Judges the runs so far at this error rate. Returns a sentence for each claim that this
         has decided."""
-        tasks = samples(plan, self.seed, self.claims)
+        tasks = make_sampling_tasks(plan, self.seed, self.claims)
         larger = [name for name in tasks if claim_registry.load(name).CLAIM.id in self.resample]
-        tasks |= samples(plan, self.seed, larger, RESAMPLED)
+        tasks |= make_sampling_tasks(plan, self.seed, larger, RESAMPLED)
         left = [name for name in tasks if name in larger or name not in self.sampled]
         with background.in_background(lambda: {name: tasks[name]() for name in left}) as sampled:
             # In this process, because other claims and the plots need much of it again.
@@ -136,16 +136,16 @@ class Family:
 
     def describe_claim(self, claim: str) -> str:
         rows = [row for row in self.rows.values() if row.claim == claim]
-        text = "; ".join(map(_claim_lines.sentence, _registry.standings(rows)))
+        text = "; ".join(map(_claim_lines.describe_standing, _registry.standings(rows)))
         if lost := [row.achieved_loss_ratio for row in rows if row.achieved_loss_ratio is not None]:
             text += f" (the kernel dropped {lost[-1]:.1%})"
         return text
 
 
-def status(claim: str, verdicts: Iterable[Verdict]) -> str:
+def describe_status(claim: str, verdicts: Iterable[Verdict]) -> str:
     """Returns a claim's standing as a short text, such as "C1 holds"."""
     rows = [row for row in verdicts if row.claim == claim]
-    return "; ".join(map(_standing.subject, _registry.standings(rows)))
+    return "; ".join(map(_standing.describe_standing, _registry.standings(rows)))
 
 
 def _make_row_keys(rows: Iterable[Verdict]) -> Iterator[str]:
@@ -169,10 +169,14 @@ def _judge_on_runs(claims: Sequence[str], tables: Sequence[RunTables], plan: Pla
         for name in claims
         for finding in _report_unrun_claim(name, plan)
         or claim_registry.on_runs(
-            name, _clocks.judged(tables), plan.stand_in, left_out=plan.left_out, checks=plan.checks
+            name,
+            _clocks.select_judged(tables),
+            plan.stand_in,
+            left_out=plan.left_out,
+            checks=plan.checks,
         )
     ]
-    return _clocks.blocked(findings, tables)
+    return _clocks.block_if_clocks_disagree(findings, tables)
 
 
 def _report_unrun_claim(name: str, plan: Plan) -> list[Finding]:
@@ -185,7 +189,7 @@ def _report_unrun_claim(name: str, plan: Plan) -> list[Finding]:
     return []
 
 
-def samples(
+def make_sampling_tasks(
     plan: Plan, seed: int, claims: Sequence[str], times: int = 1
 ) -> dict[str, Callable[[], Sampled]]:
     """Returns a task for each of these claims that draws samples from the engines, with `times` the
@@ -210,7 +214,7 @@ def samples(
     }
 
 
-def sample_s(plan: Plan) -> float:
+def estimate_sampling_s(plan: Plan) -> float:
     """Estimates how many seconds it takes to draw one claim's samples from the engines."""
     return claim_registry.MODEL_S * FACTOR[plan.variant]
 
@@ -252,13 +256,13 @@ def conclude(
 
     queue = queue or WorkQueue(progress)
     left = {name: task for name, task in tasks.items() if name not in done and name not in queue}
-    progress.expect(sample_s(plan) * (len(left) + 2))
+    progress.expect(estimate_sampling_s(plan) * (len(left) + 2))
     progress.note("judging and drawing plots")
     both: dict[str, Callable[[], Any]] = {
         ON_RUNS: partial(_judge_on_runs, rest, planned, plan),
         PLOTS: draw_plots,
     }
-    answers = run_parallel({**left, **both}, lambda *_: progress.advance(sample_s(plan)))
+    answers = run_parallel({**left, **both}, lambda *_: progress.advance(estimate_sampling_s(plan)))
     answers = {**done, **answers, **queue.results(tasks)}
     families, family_of = [*families], claim_registry.families()
     for name in dict.fromkeys(claim_registry.load(claim).CLAIM.family for claim in rest):

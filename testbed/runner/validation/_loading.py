@@ -13,7 +13,7 @@ from functools import partial
 
 from testbed import _spelling, experiment
 from testbed.analysis.queries._same_records import TWINS_SKIP
-from testbed.analysis.summaries._hierarchy_line import hierarchy_lines
+from testbed.analysis.summaries._hierarchy_line import describe_hierarchies
 from testbed.analysis.verdicts import _three_levels
 from testbed.analysis.verdicts.claim import Claim
 from testbed.errors import Notice, PluginWarning, UsageError, suggest_names
@@ -73,7 +73,7 @@ class ExperimentLoader:
         running = set[str]().union(*map(self._find_protocols, [*self.on_hosts, *self._simulated]))
         for old in (old for old in self.stand_ins if old not in running):
             if any(old in self._find_protocols(name) for name in self.documents):
-                full = _spelling.either("--full", 'variant="full"')
+                full = _spelling.choose_spelling("--full", 'variant="full"')
                 raise UsageError(f"{old}: only a longer validation runs it; give {full}")
             raise UsageError(
                 f"{old}: no claim is about this protocol; {suggest_names(old, running)}"
@@ -120,7 +120,7 @@ class ExperimentLoader:
         of_user = ((cell.topology, cell.graph(), None) for cell in loaded.cells if cell.network)
         drawn = sorted({cell.topology for cell in loaded.cells if OTHER_DRAWS in cell.left_out})
         remarks = (f"left out of {topology}: {OTHER_DRAWS}" for topology in drawn)
-        for line in (*hierarchy_lines(of_user), *remarks):
+        for line in (*describe_hierarchies(of_user), *remarks):
             warnings.warn(line, Notice, stacklevel=1)
         needed = self._find_protocols(name)
         used, spare = (
@@ -134,7 +134,9 @@ class ExperimentLoader:
     def _load_with_enough_sizes(self, name: str) -> Experiment:
         document = self.documents[name]
         shipped = experiment_file.as_list(document.grid.get("nodes", Grid().nodes))
-        loaded = _missing_sizes.complete(partial(self.load, name), shipped, self.claims, self._keys)
+        loaded = _missing_sizes.load_with_enough_sizes(
+            partial(self.load, name), shipped, self.claims, self._keys
+        )
         return _missing_sizes.pool_runs(loaded, document, self.claims, self._keys, self.stand_ins)
 
     def _explain_fixed_experiments(self) -> dict[str, str]:
@@ -142,7 +144,7 @@ class ExperimentLoader:
         if not (self.unmodelled or self.stand_ins):
             return {}
         key = self.unmodelled
-        change = f"the setting {key}" if key else _spelling.option("replace")
+        change = f"the setting {key}" if key else _spelling.spell_option("replace")
         because = f"the runs on three levels are fixed, so {change} leaves them out"
         return {name: because for name in _three_levels.EXPERIMENTS if name in self._registered}
 

@@ -10,8 +10,8 @@ from copy import deepcopy
 from dataclasses import replace
 from typing import Any
 
-from testbed.analysis.summaries._claim_lines import spelled_sizes
-from testbed.analysis.verdicts._size_series import enough_sizes
+from testbed.analysis.summaries._claim_lines import format_sizes_setting
+from testbed.analysis.verdicts._size_series import extend_sizes
 from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.rules import LEAST_SIZES, LEAST_SPAN
 from testbed.errors import Notice, UsageError
@@ -24,7 +24,7 @@ MAX_GROWTH = 4
 that the user should ask for them."""
 
 
-def complete(
+def load_with_enough_sizes(
     load: Callable[[Sequence[str]], Experiment],
     shipped: Sequence[int],
     claims: Sequence[Claim],
@@ -39,8 +39,8 @@ def complete(
     loaded = load(())
     sizes = sorted({cell.nodes for cell in loaded.cells})
     names = ", ".join(claim.id for claim in claims if _judges_growth(claim, loaded.name))
-    enough = enough_sizes(sizes)
-    if not names or enough == sizes or enough_sizes(shipped) != sorted(shipped):
+    enough = extend_sizes(sizes)
+    if not names or enough == sizes or extend_sizes(shipped) != sorted(shipped):
         return loaded
     needs = f"{LEAST_SIZES} sizes, the largest {LEAST_SPAN} times the smallest"
     if "nodes" not in chosen and enough[-1] <= MAX_GROWTH * max(shipped):
@@ -50,7 +50,7 @@ def complete(
             added = _format_sizes([size for size in enough if size not in sizes])
             _warn(f"{loaded.name} also runs with {added} hosts, because growth needs {needs}")
             return larger
-    remedy = f"; give {spelled_sizes(enough)}" if "nodes" in chosen else ""
+    remedy = f"; give {format_sizes_setting(enough)}" if "nodes" in chosen else ""
     _warn(
         f"{loaded.name} has only {_format_sizes(sizes)} hosts, so it cannot judge the growth "
         f"in {names}: that needs {needs}{remedy}"
@@ -82,7 +82,9 @@ def pool_runs(
         if key in chosen or key not in pooled.run or programs.find(cell.protocol_source):
             return cell
         protocol = replaced.get(cell.protocol, cell.protocol)
-        number = experiment_file.resolve(pooled, key, protocol, cell.nodes, program=False)
+        number = experiment_file.resolve_run_setting(
+            pooled, key, protocol, cell.nodes, program=False
+        )
         more: dict[str, Any] = {key: max(number, getattr(cell.run, key))}
         return replace(cell, run=replace(cell.run, **more))
 

@@ -17,7 +17,7 @@ from typing import Any
 from testbed import _spelling
 from testbed.analysis import claims as claim_registry
 from testbed.analysis.queries._same_records import TWINS_SKIP
-from testbed.analysis.stats.alpha_spending import EARLY, POWER, portion, spending
+from testbed.analysis.stats.alpha_spending import EARLY, POWER, allocate_error_rate, count_new_runs
 from testbed.analysis.verdicts import _larger_sizes, _real_time, target_check
 from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.selection import LEAST_RUNS
@@ -72,7 +72,7 @@ class Step:
     @property
     def skips(self) -> bool:
         """Whether hosts skip their idle time in some cell of this step."""
-        return not self.simulated and any(map(_skipping.skips, self.experiment.cells))
+        return not self.simulated and any(map(_skipping.uses_skip_clock, self.experiment.cells))
 
     @property
     def light(self) -> bool:
@@ -129,7 +129,7 @@ class Plan:
     def levels(self, family: str) -> list[float]:
         """Returns the error rate of each interim analysis of a family of claims."""
         looks = self.looks.get(family, ONCE if self.divided else TWICE)
-        return spending(looks, ALPHA, POWER if self.divided else EARLY)
+        return allocate_error_rate(looks, ALPHA, POWER if self.divided else EARLY)
 
     @property
     def families(self) -> int:
@@ -147,7 +147,7 @@ class Plan:
         """Returns a sentence on the larger groups that continue `latency`; "" if there are none."""
         usual = [s.experiment for s in self.steps if s.experiment.name == _larger_sizes.CONTINUES]
         larger = next((step.experiment for step in self.steps if step.extends), None)
-        return _extension.describe(usual[0], larger) if larger else ""
+        return _extension.describe_larger_sizes(usual[0], larger) if larger else ""
 
     def claims_of(self, family: str) -> list[str]:
         return [name for name in self.claims if claim_registry.load(name).CLAIM.family == family]
@@ -229,10 +229,10 @@ def _plan_on_hosts(loader: ExperimentLoader, looks: Mapping[str, Sequence[float]
             Step(_select_runs_of_look(loaded, shares, look), look) for look in range(len(shares))
         ]
         steps += [step for step in parts if step.experiment.cells]
-    as_shipped = all(map(_clocks.is_chosen_by, loader.settings)) and not loader.has_program
+    as_shipped = all(map(_clocks.is_clock_setting, loader.settings)) and not loader.has_program
     if loader.variant == "quick" and as_shipped:  # others differ in fan-outs and rounds
         steps = [_drop_baseline_cells(step, loader.claims, loader.on_hosts) for step in steps]
-    _skipping.check(cell for step in steps for cell in step.experiment.cells)
+    _skipping.check_cells(cell for step in steps for cell in step.experiment.cells)
     return steps
 
 
@@ -240,16 +240,18 @@ def _choose_clocks(loader: ExperimentLoader, steps: list[Step]) -> tuple[list[St
     """Lets the steps skip idle time where they may, and adds the check in real time. Returns the
     steps, and the reason if they must keep real time."""
     obstacle = ""
-    has_chosen = any(map(_clocks.is_chosen_by, loader.settings))
+    has_chosen = any(map(_clocks.is_clock_setting, loader.settings))
     free = [
         name
         for name in loader.on_hosts
         if _clocks.may_skip(name, loader.variant_of[name]) and name != TWINS_SKIP
     ]
     if not (any("clock" in loader.documents[name].run for name in free) or has_chosen):
-        obstacle = _clocks.obstacle(s.experiment for s in steps if s.experiment.name in free)
+        obstacle = _clocks.find_skipping_obstacle(
+            s.experiment for s in steps if s.experiment.name in free
+        )
         steps = [
-            replace(step, experiment=_clocks.skipping(step.experiment))
+            replace(step, experiment=_clocks.with_skipping_clock(step.experiment))
             if step.experiment.name in free and not obstacle
             else step
             for step in steps
@@ -257,7 +259,7 @@ def _choose_clocks(loader: ExperimentLoader, steps: list[Step]) -> tuple[list[St
     # A default validation that chooses its own clocks measures all times in real time anyway.
     if loader.variant == "quick" or has_chosen:
         checked = [s.experiment for s in steps if not s.look and s.experiment.name != TWINS_SKIP]
-        if copies := _clocks.in_real_time(checked):
+        if copies := _clocks.make_real_time_check(checked):
             steps = [*steps, Step(copies)]
     return steps, obstacle
 
@@ -289,7 +291,7 @@ def _plan_larger_sizes(
         if old in loader.stand_ins or loader.variant != "quick"
     }
     load = partial(loader.load, _larger_sizes.CONTINUES)
-    larger = _extension.extend(usual.experiment, protocols, load, on_hosts=on_hosts)
+    larger = _extension.plan_larger_sizes(usual.experiment, protocols, load, on_hosts=on_hosts)
     return [Step(larger, simulated=True, thin=True)] if larger else []
 
 
@@ -314,7 +316,7 @@ def _check_stand_ins_are_used(
             running.setdefault(cell.protocol, set()).add(step.experiment.name)
     for old, new in stand_ins.items():
         experiments = running.get(programs.load(new).name)
-        option = _spelling.entry("replace", old, new)
+        option = _spelling.spell_entry("replace", old, new)
         if not experiments:
             raise UsageError(
                 f"{option}: no run would use it, because this validation runs "
@@ -355,8 +357,10 @@ def _select_runs_of_look(loaded: Experiment, looks: Sequence[float], place: int)
     for cell in loaded.cells:
         run = cell.run
         if run.kind == "saturated":
-            runs = run.repeats and max(1, portion(run.repeats, looks, place))
-            rounds = max(portion(run.rounds, looks, place), _saturation.min_run_rounds(cell))
+            runs = run.repeats and max(1, count_new_runs(run.repeats, looks, place))
+            rounds = max(
+                count_new_runs(run.rounds, looks, place), _saturation.compute_min_run_rounds(cell)
+            )
             run = replace(run, repeats=runs, rounds=rounds)
         elif repeats := count_runs_until(run.repeats, place) - count_runs_until(
             run.repeats, place - 1

@@ -89,10 +89,10 @@ def begin(folder: Path, request: Mapping[str, Any], seed: int) -> ResumeLog:
                     if _has_same_request(request, other, file):
                         other.unlink()
             elif other == path:
-                option = _spelling.option("seed")
+                option = _spelling.spell_option("seed")
                 raise UsageError(
                     f"{option} {seed}: the same validation is running in {folder}; wait for it, "
-                    f"or name another {option} or {_spelling.results()}"
+                    f"or name another {option} or {_spelling.spell_results_option()}"
                 )
         # Left by a validation that was killed at this point.
         for rest in place.glob(f"{PARTIAL}*.jsonl"):
@@ -138,7 +138,7 @@ def resume(folder: Path, request: Mapping[str, Any], seed: int | None) -> Resume
             others.append((path, header))
     if damaged:
         raise damaged[0]
-    resume = _spelling.option("resume", True)
+    resume = _spelling.spell_option("resume", True)
     if not others:
         raise UsageError(f"{resume}: nothing is unfinished in {folder}; start without {resume}")
     path, header = others[0]
@@ -169,9 +169,9 @@ def request_of(
 
 def _list_request_differences(header: Mapping[str, Any], request: Mapping[str, Any]) -> list[str]:
     options = {
-        "variant": _spelling.either("--quick or --full", "variant"),
-        "settings": _spelling.either("--set", "settings"),
-        "stand_ins": _spelling.option("replace"),
+        "variant": _spelling.choose_spelling("--quick or --full", "variant"),
+        "settings": _spelling.choose_spelling("--set", "settings"),
+        "stand_ins": _spelling.spell_option("replace"),
     }
     return [options.get(name, name) for name in request if header.get(name) != request[name]]
 
@@ -181,7 +181,7 @@ def _lock_folder(place: Path) -> Iterator[None]:
     """Locks the folder, so that only one validation at a time looks for resume logs. Raises
     `ResultsError`."""
     with atomic_files.catch_write_errors(place):
-        atomic_files.make(place)
+        atomic_files.make_folder(place)
         lock = os.open(place, os.O_RDONLY | os.O_DIRECTORY)
         try:
             fcntl.flock(lock, fcntl.LOCK_EX)
@@ -236,7 +236,7 @@ def _read_log(path: Path, file: FileIO) -> tuple[dict[str, Any], list[dict[str, 
         ):
             raise RunError(
                 f"{path}: line {number + 1} is damaged; restore it, or remove the file and start "
-                f"without {_spelling.option('resume', True)}"
+                f"without {_spelling.spell_option('resume', True)}"
             )
         lines.append(known)
     return lines[0], lines[1:], data.rfind(b"\n") + 1

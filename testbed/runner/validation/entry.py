@@ -26,7 +26,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.outcome import Outcome
 from testbed.runner import _work_queue, emulation, simulation
 from testbed.runner._process_pool import Workers
-from testbed.runner._repetition import describe_copies, keep_for_command
+from testbed.runner._repetition import describe_copies, store_sources_and_command
 from testbed.runner._seeded_loading import choose_seed, has_random_network
 from testbed.runner._work_queue import Task, WorkQueue
 from testbed.runner.emulation.load_control import LoadController
@@ -39,7 +39,7 @@ from testbed.runner.validation._idle_work import IdleWork
 from testbed.runner.validation._judging import Family, Sampled
 from testbed.runner.validation._plans import Plan, Step
 from testbed.runner.validation._resumption import NAME, ResumeLog
-from topologies._hooks import drawing_from
+from topologies._hooks import use_seed
 
 LIGHT_PER_CORE = 2
 """Light experiments that run at once for each processor. More would leave it idle as well, but
@@ -80,7 +80,7 @@ def validate(
     """
 
     def make_plan(network_seed: int | None) -> Plan:
-        with drawing_from(network_seed):
+        with use_seed(network_seed):
             return _plans.make(claims, variant, settings, stand_ins or {}, hosts, named)
 
     seed = choose_seed(seed, continues=resume)
@@ -97,7 +97,7 @@ def validate(
         else:
             ledger = _resumption.begin(folder, plan.request, seed)
         stack.enter_context(ledger)
-        stack.enter_context(_inner_runs.validating())
+        stack.enter_context(_inner_runs.mark_runs_as_inner())
         is_random = any(has_random_network(step.experiment) for step in plan.steps)
         if is_random and ledger.seed != likely_seed:
             plan = replace(make_plan(ledger.seed), request=plan.request)
@@ -106,7 +106,7 @@ def validate(
         except ResultsError as error:
             if not ledger.whole:
                 raise
-            option = _spelling.option("resume", True)
+            option = _spelling.spell_option("resume", True)
             raise error.keeping(f"finished experiments are kept: {option}") from error
         except KeyboardInterrupt as error:
             error.args = (*ledger.whole,)
@@ -125,8 +125,10 @@ def _execute_plan(
     hosts = [step for step in plan.steps if not (step.look or step.simulated)]
     progress.expect(sum(step.expected_s for step in work.left(hosts)))
     early = [name for family in plan.looks for name in plan.claims_of(family)]
-    first = _judging.samples(plan, ledger.seed, early)
-    rest = _judging.samples(plan, ledger.seed, [name for name in plan.claims if name not in early])
+    first = _judging.make_sampling_tasks(plan, ledger.seed, early)
+    rest = _judging.make_sampling_tasks(
+        plan, ledger.seed, [name for name in plan.claims if name not in early]
+    )
     with work._open_queue() as queue, IdleWork() as ahead:
         if plan.clock == "skip" and any(map(work._can_share_processors, hosts)):
             # Real time comes first, because it would have to wait for the end of the queue.
@@ -173,11 +175,15 @@ def _conclude_validation(
         )
         runs = work._load_all_tables()
         tables = [*runs.values()]
-        verdicts = _clocks.reopened(verdicts, tables)
-        clock_notes = _clocks.notes(tables, plan.needs_real_time)
-        state = health.merged([each.health for each in filter(_clocks.counts_for_health, tables)])
+        verdicts = _clocks.reopen_if_clocks_disagree(verdicts, tables)
+        clock_notes = _clocks.list_clock_notes(tables, plan.needs_real_time)
+        state = health.merge_documents(
+            [each.health for each in filter(_clocks.counts_for_health, tables)]
+        )
         experiments = (step.experiment for step in plan.steps)
-        repetition = keep_for_command("validate", experiments, ledger.seed, directory.partial)
+        repetition = store_sources_and_command(
+            "validate", experiments, ledger.seed, directory.partial
+        )
         directory.write_json(
             "manifest.json",
             {
@@ -194,7 +200,7 @@ def _conclude_validation(
                 "alphas": alphas,
                 "stand_in": plan.stand_in,
                 "engines": drawn_samples,
-                **provenance.describe(),
+                **provenance.describe_environment(),
                 **repetition,
             },
         )
@@ -206,20 +212,26 @@ def _conclude_validation(
         experiment=NAME,
         seed=ledger.seed,
         health=state,
-        summary=[row for each in _clocks.judged(tables) for row in cell_summary.rows(each)],
+        summary=[
+            row
+            for each in _clocks.select_judged(tables)
+            for row in cell_summary.summarize_cells(each)
+        ],
         verdicts=verdicts,
         brief=True,
         plots={name: final / "plots" / path.name for name, path in drawn.items()},
         tables=claim_registry.tables(verdicts),
         notes=(
             *work._early.list_corrections(verdicts),
-            *user_protocols.compared(_clocks.judged(tables), _settings.name_arms),
+            *user_protocols.describe_against_push(
+                _clocks.select_judged(tables), _settings.name_arms
+            ),
             *clock_notes,
             *_list_notes(plan, ledger),
             *describe_copies(repetition),
         ),
     )
-    run_directory.keep_headline(final, outcome.headline)
+    run_directory.store_headline(final, outcome.headline)
     return outcome
 
 
@@ -248,7 +260,7 @@ class PlanExecutor:
     @cached_property
     def _workers(self) -> int:
         """Asked once, because the free memory changes."""
-        return _work_queue.workers()
+        return _work_queue.count_affordable_workers()
 
     @cached_property
     def _queue(self) -> WorkQueue:
@@ -295,7 +307,7 @@ class PlanExecutor:
             and self._workers > 1
             and not step.simulated
             and all(
-                _skipping.skips(cell) and cell.nodes <= _SHARED_NODES
+                _skipping.uses_skip_clock(cell) and cell.nodes <= _SHARED_NODES
                 for cell in step.experiment.cells
             )
         )
@@ -315,7 +327,7 @@ class PlanExecutor:
             own = plan.steps_of(claim_registry.load(claim).CLAIM.experiments, 0)
             order += [*(step.name for step in own), claim]
         self.progress.expect(sum(step.expected_s for step in steps if step.simulated))
-        self.progress.expect(_judging.sample_s(plan) * len(samples))
+        self.progress.expect(_judging.estimate_sampling_s(plan) * len(samples))
         self._queue.begin({name: tasks[name] for name in [*order, *tasks] if name in tasks})
 
     def _run_step_in_worker(self, step: Step, progress: Progress) -> _Finished:
@@ -330,14 +342,16 @@ class PlanExecutor:
     def _draw_samples(self, draw: Callable[[], Sampled], progress: Progress) -> Sampled:
         progress.note("sampling its model")
         sampled = draw()
-        progress.advance(_judging.sample_s(self.plan))
+        progress.advance(_judging.estimate_sampling_s(self.plan))
         return sampled
 
     def _collect_queued_steps(self, steps: Sequence[Step]) -> None:
         """Waits for the steps that are in the queue."""
         for step in self.left([step for step in steps if step.name in self._queue]):
             for tables in self._read.values():
-                cell_summary.rows(tables)  # for the end, when the other processors would be idle
+                cell_summary.summarize_cells(
+                    tables
+                )  # for the end, when the other processors would be idle
             finished = self._queue.results([step.name])[step.name]
             self.ledger.whole[step.name] = finished.run_dir
             self.tables([step.name])
@@ -356,7 +370,7 @@ class PlanExecutor:
         void for lateness, by step. These steps are not finished, and have to run alone."""
         named = {step.name: step for step in sorted(steps, key=lambda step: -step.expected_s)}
         late = {}
-        at_once = LIGHT_PER_CORE * machine.processors()
+        at_once = LIGHT_PER_CORE * machine.count_processors()
         self.progress.note(f"{len(steps)} small experiments side by side")
         with Workers[str](lambda name: self._emulate_step_in_lab(named[name], Progress())) as pool:
             for answer in pool.work_off(deque(named), lambda: at_once):
@@ -481,7 +495,7 @@ class PlanExecutor:
         if left := sorted(self.left(steps), key=lambda step: -step.expected_s):
             self.progress.expect(sum(step.expected_s for step in left))
             tasks = {step.name: partial(self._run_step_in_worker, step) for step in left}
-            self._queue.begin(tasks, machine.processors())
+            self._queue.begin(tasks, machine.count_processors())
             self._collect_queued_steps(left)
 
     def _simulate_step(self, step: Step, progress: Progress) -> Path:

@@ -151,7 +151,7 @@ class DatagramTransport:
         message, me = action.message, node.me
         if message is not self._validated:
             self._validate_message(node, message)
-        peer = groups.peer(group) if isinstance(action, Send) else groups.NEIGHBOURS
+        peer = groups.encode_group_as_peer(group) if isinstance(action, Send) else groups.NEIGHBOURS
         if self._tickets is not None:
             self._tickets.issue(me, node.life)
         if me in self.unplugged:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import cast
 
 from agents.api import NodeId
-from topologies.parts._tickets import HashedLink, first_ticket, next_ticket
+from topologies.parts._tickets import HashedLink, advance_ticket, make_first_ticket
 from topologies.parts.link_model import LinkModel
 
 
@@ -22,7 +22,9 @@ class Tickets:
         """Makes the sender's next ticket the current one."""
         latest = self._latest.get((sender, restarts))
         ticket = (
-            first_ticket(self._seed, sender, restarts) if latest is None else next_ticket(latest)
+            make_first_ticket(self._seed, sender, restarts)
+            if latest is None
+            else advance_ticket(latest)
         )
         self.current = self._latest[sender, restarts] = ticket
 

@@ -51,9 +51,9 @@ class HostCounters:
         totals: Counter[tuple[NodeId, str]] = Counter()
         for (host, direction, data), amounts in self._counts.items():
             for unit, amount in zip(_tcp_notes.UNITS, amounts, strict=True):
-                totals[host, _tcp_notes.name(direction, unit)] += amount
+                totals[host, _tcp_notes.format_note_name(direction, unit)] += amount
                 if data:
-                    totals[host, _tcp_notes.name(direction, unit, data=True)] += amount
+                    totals[host, _tcp_notes.format_note_name(direction, unit, data=True)] += amount
         return totals
 
     def _advance_queue(self, now_ns: int, host: NodeId) -> deque[tuple[int, int, int]]:

@@ -174,7 +174,7 @@ class Simulation:
         self._interval_s = interval_s
         self._warm_up_s = warm_up_s
         self._payload = partial(streams.payload, payloads, payload_bytes)
-        self._fixed_parts = streams.fixed_parts(payloads, payload_bytes)
+        self._fixed_parts = streams.list_fixed_payload_parts(payloads, payload_bytes)
         self._overlay = _edge_list.parse(overlay, network.nodes) if overlay else None
         self._started = False
         self._now = 0.0
@@ -601,7 +601,7 @@ class Simulation:
             self._adjust_awaited(node, 1)
         self._set_clock(node)
         node.timing.resume(self._now)
-        node.begun = streams.due_by(
+        node.begun = streams.count_due_multicasts(
             self.now_ns, self._interval_s, self._multicasts_of.get(me, 0), self._warm_up_s
         )
         self._start_node(node)
@@ -716,7 +716,7 @@ class Simulation:
     def _begin_multicast(self, node: SimulatedNode) -> Actions:
         node.begun += 1
         actions = node.protocol.multicast(self._payload(node.begun - 1, node.me), self._now)
-        origin, sequence = streams.named(node.me, actions)
+        origin, sequence = streams.find_multicast_id(node.me, actions)
         self._record_event(node, MULTICAST, EventFields(origin=origin, sequence=sequence))
         return actions
 

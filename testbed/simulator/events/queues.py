@@ -28,7 +28,7 @@ from testbed.simulator.events.multicast_paths import NO_LIMIT, Branch, Forwards,
 from topologies.parts import _effects
 from topologies.parts.link_model import FRAME_BYTES, FULL, Copy, LinkModel
 
-_keeps_trains = _effects.only(
+_keeps_trains = _effects.make_support_test(
     *_effects.LOSS, *_effects.JITTER, "delay_ms", "reorder_ratio", "corrupt_ratio", "rate_mbit"
 )
 """Whether a link can pass a train without splitting it into its packets."""

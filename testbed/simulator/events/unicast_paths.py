@@ -36,7 +36,7 @@ class Network:
 
     def __init__(self, graph: Graph) -> None:
         impairments = graph.impairments()
-        self.slow = _effects.any_has(impairments, "delays", "throttles")
+        self.slow = _effects.any_has_effect(impairments, "delays", "throttles")
         """Whether some link delays packets."""
         self.queued = any(map(_has_queue, impairments))
         """Whether some link has a rate or a limit."""
@@ -212,7 +212,7 @@ class Paths(dict[int, UnicastPath]):
         if node not in self._receivers:
             host = self.network.graph.hosts[node]
             self._receivers[node] = self._make_link_model(
-                host.name, host.receive, _tickets.to_host(node)
+                host.name, host.receive, _tickets.name_link_to_host(node)
             )
         return self._receivers[node]
 
@@ -292,4 +292,4 @@ class Paths(dict[int, UnicastPath]):
 
 
 def _has_queue(impairment: Impairment) -> bool:
-    return _effects.has(impairment, *_effects.QUEUES)
+    return _effects.has_effect(impairment, *_effects.QUEUES)

@@ -44,10 +44,12 @@ def mean_messages(group: int, loss_ratio: float, timers: Timers) -> float:
         sum(rng.random() < loss_ratio for _ in range(group - 1))
         for _ in range(SAMPLE_NODES // group)
     )
-    return fmean(messages(group, each, loss_ratio, timers, rng) for each in losers)
+    return fmean(simulate_recovery(group, each, loss_ratio, timers, rng) for each in losers)
 
 
-def messages(group: int, losers: int, loss_ratio: float, timers: Timers, rng: Random) -> int:
+def simulate_recovery(
+    group: int, losers: int, loss_ratio: float, timers: Timers, rng: Random
+) -> int:
     """Simulates the recovery of one packet that `losers` members lack, and returns the number of
     requests and repairs until no timer is left."""
     backoffs = dict.fromkeys(range(losers), 0)  # of the members without the packet

@@ -14,8 +14,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from testbed.simulator.rounds.curves import InfectionCurves, join
-from testbed.simulator.rounds.distinct_hits import distinct_hits, missed
-from testbed.simulator.rounds.occupancy import distinct
+from testbed.simulator.rounds.distinct_hits import compute_miss_probability, distinct_hits
+from testbed.simulator.rounds.occupancy import draw_occupied_cells
 from testbed.simulator.rounds.parameters import EpidemicParameters
 
 
@@ -73,7 +73,7 @@ def _draw_push_infections(
     others, kept = mixing.nodes - 1, 1.0 - mixing.loss_ratio
     if mixing.replacement or mixing.fan_out == 1:
         reached = rng.binomial(gossiping * mixing.fan_out, kept * left / others)
-        return distinct(rng, int(reached), left)
+        return draw_occupied_cells(rng, int(reached), left)
     # The number of a node's datagrams that reach susceptible nodes. These nodes are all different.
     by_hits = rng.multinomial(
         gossiping, _compute_hit_distribution(others, susceptible, mixing.fan_out, kept)
@@ -86,7 +86,9 @@ def _draw_push_infections(
         free = left - new
         if not senders or not free:
             break
-        new += distinct(rng, int(rng.binomial(senders, free / (susceptible - place + 1))), free)
+        new += draw_occupied_cells(
+            rng, int(rng.binomial(senders, free / (susceptible - place + 1))), free
+        )
     return new
 
 
@@ -95,7 +97,9 @@ def _draw_push_infections(
 def _compute_miss_probability(
     others: int, marked: int, fan_out: int, success: float, replacement: bool
 ) -> float:
-    return float(missed(others, marked, fan_out, success, replacement=replacement)[0])
+    return float(
+        compute_miss_probability(others, marked, fan_out, success, replacement=replacement)[0]
+    )
 
 
 @lru_cache(maxsize=8192)

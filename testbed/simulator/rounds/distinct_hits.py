@@ -40,7 +40,7 @@ def distinct_hits(
     return drawn @ _make_thinning_matrix(fan_out, success_ratio)
 
 
-def missed(
+def compute_miss_probability(
     others: int,
     marked: ArrayLike,
     fan_out: int,

@@ -10,7 +10,7 @@ from __future__ import annotations
 import numpy as np
 from numpy.typing import NDArray
 
-from testbed.simulator.rounds.target_sampling import others
+from testbed.simulator.rounds.target_sampling import draw_other_nodes
 
 Ints = NDArray[np.int64]
 
@@ -24,7 +24,7 @@ def connect(
     accepted.
     """
     base = callers // nodes * nodes
-    partners = others(rng, callers - base, nodes, 1, replacement=True)[0] + base
+    partners = draw_other_nodes(rng, callers - base, nodes, 1, replacement=True)[0] + base
     if limit is None:
         return callers, partners
     taken = np.zeros(runs * nodes, dtype=np.int64)
@@ -33,7 +33,9 @@ def connect(
     for attempt in range(hunts + 1):
         if attempt:
             calling, first = callers[waiting], base[waiting]
-            partners[waiting] = others(rng, calling - first, nodes, 1, replacement=True)[0] + first
+            partners[waiting] = (
+                draw_other_nodes(rng, calling - first, nodes, 1, replacement=True)[0] + first
+            )
         order = rng.permutation(waiting)
         order = order[np.argsort(partners[order], kind="stable")]
         wanted = partners[order]

@@ -21,7 +21,7 @@ from testbed.simulator.memory_limit import check_memory
 from testbed.simulator.rounds.curves import InfectionCurves, join
 from testbed.simulator.rounds.parameters import LAST_ROUND
 from testbed.simulator.rounds.population import CHUNK, Population
-from testbed.simulator.rounds.uniform import blocks
+from testbed.simulator.rounds.uniform import split_into_blocks
 
 Ints = NDArray[np.int64]
 
@@ -85,7 +85,7 @@ def spread(nested: NestedParameters, runs: int = 1, seed: int = 0) -> tuple[Infe
     """
     check_memory(nested.nodes, 26 + 16 * len(nested.levels))
     parts, crossings = [], []
-    for size, rng in blocks(runs, nested.nodes, seed):
+    for size, rng in split_into_blocks(runs, nested.nodes, seed):
         people, crossed = _simulate_block(nested, size, rng)
         parts.append(people.outcome(keep_nodes=False))
         crossings.append(crossed)

@@ -24,7 +24,7 @@ _DEEP = 32
 _BELOW = 4.0
 
 
-def distinct(rng: np.random.Generator, balls: int, cells: int) -> int:
+def draw_occupied_cells(rng: np.random.Generator, balls: int, cells: int) -> int:
     """Draws the number of cells that `balls` uniformly thrown balls hit at least once. Domain:
     balls >= 0, cells >= 1 if balls."""
     hit = 0

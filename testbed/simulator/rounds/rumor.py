@@ -26,7 +26,7 @@ from testbed.errors import UsageError, suggest_names
 from testbed.simulator.memory_limit import check_memory
 from testbed.simulator.rounds.limited_connections import connect
 from testbed.simulator.rounds.parameters import PROTOCOLS
-from testbed.simulator.rounds.uniform import blocks
+from testbed.simulator.rounds.uniform import split_into_blocks
 
 Ints = NDArray[np.int64]
 Bools = NDArray[np.bool_]
@@ -116,7 +116,8 @@ def spread(rumor: RumorParameters, runs: int = 1, seed: int = 0) -> RumorOutcome
     # calls, partners and updates of a cycle.
     check_memory(rumor.nodes, 90)
     parts = [
-        _Block(rumor, size, rng).simulate_runs() for size, rng in blocks(runs, rumor.nodes, seed)
+        _Block(rumor, size, rng).simulate_runs()
+        for size, rng in split_into_blocks(runs, rumor.nodes, seed)
     ]
     return RumorOutcome(
         *(

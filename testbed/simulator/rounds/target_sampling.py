@@ -8,7 +8,7 @@ from numpy.typing import NDArray
 Ints = NDArray[np.int64]
 
 
-def others(
+def draw_other_nodes(
     rng: np.random.Generator, me: Ints, nodes: int, fan_out: int, *, replacement: bool
 ) -> Ints:
     """Draws `fan_out` targets for each node in `me` among the others: [fan_out, len(me)].

@@ -17,7 +17,7 @@ from testbed.simulator.memory_limit import check_memory
 from testbed.simulator.rounds.curves import InfectionCurves, join
 from testbed.simulator.rounds.parameters import EpidemicParameters
 from testbed.simulator.rounds.population import CHUNK, SUSCEPTIBLE, Population
-from testbed.simulator.rounds.target_sampling import others
+from testbed.simulator.rounds.target_sampling import draw_other_nodes
 
 Ints = NDArray[np.int64]
 
@@ -59,12 +59,14 @@ def spread(
         return join(mixing.alive, drawn)
     check_memory(mixing.nodes, _BYTES[mixing.protocol] + kept)
     parts = []
-    for size, rng in blocks(runs, mixing.nodes, seed):
+    for size, rng in split_into_blocks(runs, mixing.nodes, seed):
         parts.append(_simulate_block(mixing, size, rng).outcome(keep_nodes=keep_nodes))
     return join(mixing.alive, parts)
 
 
-def blocks(runs: int, nodes: int, seed: int) -> Iterator[tuple[int, np.random.Generator]]:
+def split_into_blocks(
+    runs: int, nodes: int, seed: int
+) -> Iterator[tuple[int, np.random.Generator]]:
     """Splits the runs into blocks, and yields each block's number of runs and its own random
     generator."""
     size = max(1, min(runs, _BLOCK // nodes))
@@ -140,6 +142,8 @@ def _draw_targets(
     mixing: EpidemicParameters, people: Population, ids: Ints, rng: np.random.Generator
 ) -> Ints:
     base = people.base(ids)
-    drawn = others(rng, ids - base, mixing.nodes, mixing.fan_out, replacement=mixing.replacement)
+    drawn = draw_other_nodes(
+        rng, ids - base, mixing.nodes, mixing.fan_out, replacement=mixing.replacement
+    )
     drawn += base
     return drawn

@@ -31,7 +31,7 @@ class _NestedSchedule(Schedule):
         return tuple(views) or super().views
 
 
-def play(
+def run_probe(
     plugin: Plugin, options: Any, nodes: int, payload: bytes = PAYLOAD, groups: _Groups = ()
 ) -> Sandbox:
     """Runs a few rounds of one multicast without faults, and returns the sandbox. `groups` has the
@@ -47,19 +47,19 @@ def hides_payloads(plugin: Plugin, options: Any, nodes: int = NODES, groups: _Gr
     depend on the payload, but not up to its last byte, have cut it short: that is a mistake."""
     if plugin.protocol.ENCODES or plugin.protocol.AGREES:
         return False
-    world = play(plugin, options, nodes, groups=groups)
+    world = run_probe(plugin, options, nodes, groups=groups)
     bodies = _list_sent_bodies(world)
     unfounded = any(at.kind == "deliver" and at.text for at in world.history)
     if not unfounded or any(PAYLOAD in body for body in bodies):
         return False
 
     def changes_sent_bodies(payload: bytes) -> bool:
-        return _list_sent_bodies(play(plugin, options, nodes, payload, groups)) != bodies
+        return _list_sent_bodies(run_probe(plugin, options, nodes, payload, groups)) != bodies
 
     return changes_sent_bodies(PAYLOAD[:-1] + b"!") or not changes_sent_bodies(PAYLOAD.upper())
 
 
-def warning(protocol: str) -> str:
+def format_hidden_payload_warning(protocol: str) -> str:
     """Returns the warning about a protocol that never sends the source's bytes."""
     return (
         f"{protocol} never sends the source's bytes, so its deliveries are not checked and no "

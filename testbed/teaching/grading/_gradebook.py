@@ -41,5 +41,5 @@ def _make_grade_rows(grades: Sequence[Grade]) -> Iterator[Sequence[str]]:
 def _format_csv(rows: Iterable[Sequence[str]], quoted: bool = False) -> str:
     text = io.StringIO()
     writer = csv.writer(text, quoting=csv.QUOTE_ALL if quoted else csv.QUOTE_MINIMAL)
-    writer.writerows(map(spreadsheet.plain, row) for row in rows)
+    writer.writerows(map(spreadsheet.escape_formula, row) for row in rows)
     return text.getvalue()

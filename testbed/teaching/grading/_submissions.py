@@ -12,7 +12,7 @@ from testbed.errors import UsageError
 from testbed.teaching.grading import _uploads
 from testbed.teaching.grading._course_systems import SYSTEMS, Entries, Label, System
 from testbed.teaching.grading._uploads import Upload
-from testbed.teaching.grading.assignment import Assignment, names, skeleton
+from testbed.teaching.grading.assignment import Assignment, names, read_skeleton
 
 # Patterns, because a solution with a syntax error is still the solution.
 NAMED = re.compile(rb"""^ASSIGNMENT *= *["'](\w+)["']""", re.MULTILINE)
@@ -72,7 +72,7 @@ class Export(NamedTuple):
     ) -> Iterator[tuple[Submission, list[Submission]]]:
         """Yields each student's solution, with the other files that are as likely to be the
         solution."""
-        blank = skeleton(assignment).encode().split()
+        blank = read_skeleton(assignment).encode().split()
 
         def rank(each: Submission) -> tuple[float, ...]:
             fits = each.assignment == (assignment.model or assignment.name)

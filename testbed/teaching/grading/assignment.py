@@ -56,7 +56,7 @@ class Assignment:
     @property
     def question(self) -> Requirements:
         """The requirements that the checker tests a solution against."""
-        source = answer(load(self.model)) if self.model else ""
+        source = make_model_answer(load(self.model)) if self.model else ""
         return Requirements((*self.points,), self.like, self.options, self.model, source)
 
     def graded(self, kinds: Iterable[str]) -> float:
@@ -87,14 +87,14 @@ def load(name: str) -> Assignment:
     return Assignment(path.stem, **{"title": path.stem, **table})
 
 
-def question(file: str, name: str | None = None) -> Requirements:
+def find_requirements(file: str, name: str | None = None) -> Requirements:
     """Returns the requirements of the assignment `name`, by default of the shipped one that the
     file names in its line `ASSIGNMENT = ...`. Without either, returns the general requirements."""
-    name = named_in(Path(file)) if name is None else name
+    name = read_assignment_name(Path(file)) if name is None else name
     return load(name).question if name else Requirements()
 
 
-def named_in(file: Path) -> str | None:
+def read_assignment_name(file: Path) -> str | None:
     """Returns the shipped assignment that a file names in its line `ASSIGNMENT = ...`, if there is
     one."""
     name = None
@@ -107,27 +107,27 @@ def named_in(file: Path) -> str | None:
     return name
 
 
-def skeleton(assignment: Assignment) -> str:
+def read_skeleton(assignment: Assignment) -> str:
     """Returns the file that students begin with; empty if the assignment has none."""
     path = FOLDER / f"{assignment.model or assignment.name}.py"
     return path.read_text(encoding="utf-8") if path.is_file() else ""
 
 
-def answer(assignment: Assignment) -> str:
+def make_model_answer(assignment: Assignment) -> str:
     """Returns the skeleton with the methods of the model answer; empty if the assignment has
     none."""
     path = ANSWERS / f"{assignment.model or assignment.name}.py"
-    return completed(assignment, path.read_text(encoding="utf-8")) if path.is_file() else ""
+    return complete_skeleton(assignment, path.read_text(encoding="utf-8")) if path.is_file() else ""
 
 
-def completed(assignment: Assignment, methods: str) -> str:
+def complete_skeleton(assignment: Assignment, methods: str) -> str:
     """Returns the skeleton with the methods in the source `methods` in place of its own. The
     docstring of that source comes first, as a comment."""
-    lines = skeleton(assignment).splitlines()
+    lines = read_skeleton(assignment).splitlines()
     solved = ast.parse(methods)
     blanks = {
         node.name: node
-        for node in ast.walk(ast.parse(skeleton(assignment)))
+        for node in ast.walk(ast.parse(read_skeleton(assignment)))
         if isinstance(node, ast.FunctionDef)
     }
     written = [node for node in solved.body if isinstance(node, ast.FunctionDef)]

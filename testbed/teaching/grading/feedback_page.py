@@ -25,7 +25,7 @@ BESIDE = 6
 """Copies that are sent together are drawn beside each other."""
 
 
-def of(grade: Grade, document: Mapping[str, Any], assignment: Assignment) -> str:
+def render_page(grade: Grade, document: Mapping[str, Any], assignment: Assignment) -> str:
     """Returns a student's page of feedback as HTML. `document` is the result of
     `testbed.teaching.grading.grade_one`."""
     curves = {"yours": document["curve"], assignment.like: document["usual"]}
@@ -38,7 +38,7 @@ def of(grade: Grade, document: Mapping[str, Any], assignment: Assignment) -> str
             assignment=assignment,
             most=sum(assignment.points.values()),
             curves={name: _format_curve_points(curve) for name, curve in curves.items() if curve},
-            run=drawn(example) if example else None,
+            run=draw_example(example) if example else None,
             history=document.get("history"),
             width=WIDTH,
             height=HEIGHT,
@@ -50,7 +50,7 @@ def of(grade: Grade, document: Mapping[str, Any], assignment: Assignment) -> str
     )
 
 
-def drawn(example: Mapping[str, Any]) -> Markup:
+def draw_example(example: Mapping[str, Any]) -> Markup:
     """Returns the drawing of a small run as HTML, with a legend."""
     template = _load_templates().get_template("run.html")
     return Markup(template.render(run=RunDrawing(example), example=example, width=WIDTH))

@@ -38,7 +38,7 @@ _NAME_BYTES = 200
 """Of a file that is named after a solution. File systems allow 255."""
 
 
-def solutions(folder: Path) -> dict[str, Path]:
+def find_solutions(folder: Path) -> dict[str, Path]:
     """Returns the solutions in a folder, by their path in it. Raises `UsageError` if there is
     none."""
     export = _submissions.read_export(folder)
@@ -46,7 +46,7 @@ def solutions(folder: Path) -> dict[str, Path]:
     return {each.file: folder / each.file for each, _ in submissions}
 
 
-def assignment_of(folder: Path, name: str | None = None) -> Assignment:
+def choose_assignment(folder: Path, name: str | None = None) -> Assignment:
     """Returns the assignment of that name; without one, the one that most students name, or else
     `push`.
 
@@ -118,13 +118,13 @@ def grade(
     by_file = {each.file: each for each in students}  # a team has one file
     pages = {name: output / page for name, page in _name_pages([*by_file]).items()}
     kept = output / KEPT
-    atomic_files.make(kept)
+    atomic_files.make_folder(kept)
     progress.expect(len(by_file) * EACH_S)
     code = provenance.code_hash()
     # This parses source, which early versions of Python 3.11 cannot do in two threads at once.
     question = json.dumps(asdict(assignment.question))
     grades, documents = {}, {}
-    workers = ThreadPoolExecutor(machine.processors())
+    workers = ThreadPoolExecutor(machine.count_processors())
     try:
         tasks = {
             workers.submit(_diagnose_with_cache, each, question, kept, code): name
@@ -141,10 +141,10 @@ def grade(
         workers.shutdown(cancel_futures=True)
     best = sorted(by_file, key=lambda name: (-grades[name].points, name))
     for name in [name for name in best if grades[name].points][:on_hosts]:
-        from testbed.teaching.grading.on_hosts import played  # loads pandas, which takes long
+        from testbed.teaching.grading.on_hosts import run_on_hosts  # loads pandas, which takes long
 
         progress.note(f"{name} on hosts")
-        remark = played(_copy_solution(by_file[name], kept), output / "hosts", progress)
+        remark = run_on_hosts(_copy_solution(by_file[name], kept), output / "hosts", progress)
         grades[name] = replace(grades[name], on_hosts=remark)
         _write_feedback_page(pages[name], grades[name], documents[name], assignment)
     ordered = [_add_student_details(grades[each.file], each, due) for each in students]
@@ -175,7 +175,7 @@ def _add_student_details(grade: Grade, solution: Submission, due: datetime | Non
 
 
 def _write_feedback_page(page: Path, grade: Grade, document: Any, assignment: Assignment) -> None:
-    atomic_files.write_atomically(page, feedback_page.of(grade, document, assignment))
+    atomic_files.write_atomically(page, feedback_page.render_page(grade, document, assignment))
 
 
 def _name_pages(files: Sequence[str]) -> dict[str, str]:
@@ -202,7 +202,7 @@ def _copy_solution(solution: Submission, kept: Path) -> Path:
     """Writes a solution to a file that Python can load, and returns its path."""
     path, data = solution.upload.path, solution.upload.data
     file = kept.resolve() / _make_digest(solution.file, data) / f"{_truncate_name(path.stem)}.py"
-    atomic_files.make(file.parent)
+    atomic_files.make_folder(file.parent)
     atomic_files.write_atomically_by(file, lambda partial: partial.write_bytes(data))
     return file
 
@@ -257,6 +257,6 @@ def _make_grade(name: str, document: Any, assignment: Assignment) -> Grade:
     return Grade(name, not kinds, assignment.graded(kinds), feedback, kinds)
 
 
-def document(grades: Sequence[Grade]) -> dict[str, Any]:
+def make_json_document(grades: Sequence[Grade]) -> dict[str, Any]:
     """Returns the grades as the document that `--json` prints."""
     return {"schema": 1, "grades": [asdict(grade) for grade in grades]}

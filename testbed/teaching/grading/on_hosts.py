@@ -15,7 +15,7 @@ EXPERIMENT = "latency"
 NODES, RUNS = 32, 10
 
 
-def played(solution: Path, folder: Path, progress: Progress) -> str:
+def run_on_hosts(solution: Path, folder: Path, progress: Progress) -> str:
     """Runs the experiment `latency` with a solution on emulated hosts. Returns a sentence on how
     that went. The run directory is below `folder`."""
     try:
@@ -31,5 +31,5 @@ def played(solution: Path, folder: Path, progress: Progress) -> str:
         )
     except TestbedError as error:
         return str(error)
-    comparison = "; ".join(user_protocols.compared([tables]))
+    comparison = "; ".join(user_protocols.describe_against_push([tables]))
     return f"on {NODES} hosts, {comparison or tables.health['reasons'][0]}"

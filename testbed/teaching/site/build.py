@@ -19,28 +19,30 @@ def write(folder: Path, pyodide: Path, *, one_file: bool = False) -> Path:
     from testbed.teaching.site import chapters, markup, pyodide_bundle, run_button, skeletons
 
     pyodide_bundle.check(pyodide)
-    files = pyodide_bundle.files(pyodide)
+    files = pyodide_bundle.collect_files(pyodide)
     text = rendering.render(
         "site.html",
         run_button.TEMPLATES,
-        first=run_button.typical(run_button.runs(chapters.FIRST, {"nodes": 128})).epidemic,
+        first=run_button.choose_median_run(
+            run_button.simulate_arm(chapters.FIRST, {"nodes": 128})
+        ).epidemic,
         chapters=chapters.CHAPTERS,
         own=chapters.OWN,
         answers={
             chapter.name: run_button.show(chapter, chapter.defaults)["html"]
             for chapter in chapters.CHAPTERS
         },
-        skeletons=skeletons.every(),
-        marked=markup.marked,
-        curve=charts.curve,
-        ticks=charts.ticks,
+        skeletons=skeletons.list_skeletons(),
+        marked=markup.render_markup,
+        curve=charts.make_step_path,
+        ticks=charts.choose_ticks,
         width=network_layout.WIDTH,
         worker=(run_button.TEMPLATES / "worker.js").read_text("utf-8"),
         files=list(files),
-        carried=pyodide_bundle.carried(files) if one_file else {},
+        carried=pyodide_bundle.encode_files(files) if one_file else {},
     )
     with atomic_files.catch_write_errors(folder):
-        atomic_files.make(folder)
+        atomic_files.make_folder(folder)
     for name, data in files.items() if not one_file else ():
         atomic_files.write_atomically_by(folder / name, partial(Path.write_bytes, data=data))
     atomic_files.write_atomically(folder / "index.html", text)

@@ -23,7 +23,7 @@ ATOM = 4
 """The precedence of names, numbers and fractions, which never need brackets."""
 
 
-def marked(text: str) -> Markup:
+def render_markup(text: str) -> Markup:
     """Returns a text as HTML, with `code` and $formulas$ marked up, and all else escaped."""
     parts = re.split(r"(`[^`]+`|\$[^$]+\$)", text)
     return Markup("").join(_render_part(part) for part in parts)

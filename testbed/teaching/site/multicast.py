@@ -14,7 +14,7 @@ from agents import registry
 from agents.seeds import derive_seed
 from testbed.records.fidelity import multicast_reach
 from testbed.reports.html import network_layout
-from testbed.reports.html.epidemic_model import Epidemic, Link, way
+from testbed.reports.html.epidemic_model import Epidemic, Link, find_route
 from testbed.simulator.events.engine import Simulation
 from testbed.simulator.events.trace_recorder import DELIVER, SEND, EventFields, Recorder
 from testbed.simulator.events.unicast_paths import Network
@@ -146,7 +146,7 @@ def _make_epidemic(
     assert places is not None, "chapters have no group that is too large to be drawn"
     start_ns = min((time_ns for time_ns, _ in seen.first.values()), default=0)
     round_ns = ROUND_S * 1e9
-    subnets = multicast_reach.subnets(graph)
+    subnets = multicast_reach.list_subnets(graph)
     loads: dict[str, list[float]] = {link.lower: [] for link in graph.links}
     core = []
     ways: dict[tuple[int, int], tuple[frozenset[str], bool]] = {}
@@ -154,7 +154,7 @@ def _make_epidemic(
         home = network.home[sender]
         pair = home, network.home[receiver] if receiver >= 0 else receiver
         if pair not in ways:
-            ways[pair] = way(graph, subnets, *pair)
+            ways[pair] = find_route(graph, subnets, *pair)
         links, through_core = ways[pair]
         sent = (time_ns - start_ns) / round_ns
         for link in links:

@@ -65,12 +65,12 @@ def check(pyodide: Path) -> None:
         )
 
 
-def files(pyodide: Path) -> dict[str, bytes]:
+def collect_files(pyodide: Path) -> dict[str, bytes]:
     """Returns the contents of Pyodide's files and of the project's archive, by their names."""
-    return {**{name: (pyodide / name).read_bytes() for name in PYODIDE}, PROJECT: project()}
+    return {**{name: (pyodide / name).read_bytes() for name in PYODIDE}, PROJECT: pack_project()}
 
 
-def carried(found: Mapping[str, bytes]) -> dict[str, str]:
+def encode_files(found: Mapping[str, bytes]) -> dict[str, str]:
     """Returns each file compressed and in Base64, for a page that embeds the files."""
     return {
         name: base64.b64encode(gzip.compress(data, mtime=0)).decode()
@@ -78,11 +78,11 @@ def carried(found: Mapping[str, bytes]) -> dict[str, str]:
     }
 
 
-def project() -> bytes:
+def pack_project() -> bytes:
     """Returns a zip archive of what the page needs of the project and of its libraries."""
     archive = io.BytesIO()
     with zipfile.ZipFile(archive, "w", zipfile.ZIP_DEFLATED) as packed:
-        for name, file in sorted(modules().items()):
+        for name, file in sorted(find_modules().items()):
             packed.write(file, name)
         for pattern in DATA:
             for file in sorted(PACKAGE.glob(pattern)):
@@ -90,7 +90,7 @@ def project() -> bytes:
     return archive.getvalue()
 
 
-def modules() -> dict[str, Path]:
+def find_modules() -> dict[str, Path]:
     """Returns the file of each module that the page loads, by its path in the archive."""
     run = [sys.executable, "-c", LOADED]
     root = Path(__file__).parents[3]

@@ -22,7 +22,7 @@ from testbed.teaching.grading import assignment
 from testbed.teaching.site import chapters, check_button, multicast
 from testbed.teaching.site.chapters import LINKS_MS, Arm, Chapter
 from testbed.teaching.site.check_button import Verdict
-from testbed.teaching.site.markup import marked
+from testbed.teaching.site.markup import render_markup
 from testbed.teaching.site.multicast import Multicast
 from topologies.graph import GraphError
 
@@ -67,8 +67,8 @@ def answer(asked: str) -> str:
 def judge(chapter: Chapter, path: Path, values: Values) -> dict[str, Any]:
     """Checks a reader's protocol, and returns the page's answer. A protocol that is to spread
     multicasts also runs beside a shipped one."""
-    question = assignment.question(str(path))
-    judged = check_button.of(path, question)
+    question = assignment.find_requirements(str(path))
+    judged = check_button.check_protocol(path, question)
     beside = question.like or "push"
     arms = {"yours": str(path), beside: beside}.items()
     lines = [Arm(label, protocol, delays_ms=LINKS_MS) for label, protocol in arms]
@@ -82,14 +82,14 @@ def judge(chapter: Chapter, path: Path, values: Values) -> dict[str, Any]:
 def show(chapter: Chapter, values: Values, judged: Verdict | None = None) -> dict[str, Any]:
     """Runs each arm of a chapter. Returns the `html` of the results, the measured `value` for the
     reader's guess, and the first mistake as `wrong`."""
-    results = [runs(arm, {**chapter.defaults, **values}) for arm in chapter.arms]
+    results = [simulate_arm(arm, {**chapter.defaults, **values}) for arm in chapter.arms]
     table = [[chapters.COLUMNS[name].of(each) for name in chapter.columns] for each in results]
     wrong = [failure for each in results for run in each for failure in run.failures][:1]
     if judged and judged.wrong:
         wrong = [*judged.wrong]
-    drawn = [typical(results[place]) for place in chapter.drawn]
+    drawn = [choose_median_run(results[place]) for place in chapter.drawn]
     until = max((each.epidemic.last for each in drawn), default=0.0)
-    text = rendering.fill(
+    text = rendering.fill_template(
         "answer.html",
         TEMPLATES,
         heads=[chapters.COLUMNS[name] for name in chapter.columns],
@@ -98,7 +98,7 @@ def show(chapter: Chapter, values: Values, judged: Verdict | None = None) -> dic
             (
                 chapter.arms[place],
                 each.epidemic,
-                formula(each, until) if chapter.arms[place].formula else "",
+                draw_formula(each, until) if chapter.arms[place].formula else "",
             )
             for place, each in zip(chapter.drawn, drawn, strict=True)
             if each.epidemic.last
@@ -109,9 +109,9 @@ def show(chapter: Chapter, values: Values, judged: Verdict | None = None) -> dic
         wrong=wrong,
         infected=chapters.INFECTED,
         found=chapter.sentences(table),
-        marked=marked,
-        curve=charts.curve,
-        ticks=charts.ticks,
+        marked=render_markup,
+        curve=charts.make_step_path,
+        ticks=charts.choose_ticks,
         width=network_layout.WIDTH,
         runs=RUNS,
     )
@@ -120,7 +120,7 @@ def show(chapter: Chapter, values: Values, judged: Verdict | None = None) -> dic
     return {"html": text, "value": value, "wrong": wrong[0] if wrong else None}
 
 
-def runs(arm: Arm, values: Values) -> list[Multicast]:
+def simulate_arm(arm: Arm, values: Values) -> list[Multicast]:
     known = {info.name for info in describe(registry.load(arm.protocol).protocol.Options)}
     options = {name: value for name, value in values.items() if name in known}
     conditions = multicast.Conditions(
@@ -135,13 +135,13 @@ def runs(arm: Arm, values: Values) -> list[Multicast]:
     return [multicast.run(conditions, SEED, repeat) for repeat in range(RUNS)]
 
 
-def typical(found: Sequence[Multicast]) -> Multicast:
+def choose_median_run(found: Sequence[Multicast]) -> Multicast:
     """Returns the run of median duration; runs that left a host out count as the longest."""
     ranked = sorted(found, key=lambda each: (each.missed, each.epidemic.last))
     return ranked[(len(ranked) - 1) // 2]
 
 
-def formula(run: Multicast, until: float) -> str:
+def draw_formula(run: Multicast, until: float) -> str:
     """Returns the lecture's curve for push, up to the round `until`, as an SVG path in the drawing
     of the run."""
     right, fan_out = network_layout.WIDTH - 70, run.asked.options["fan_out"]

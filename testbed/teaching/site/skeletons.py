@@ -20,10 +20,10 @@ class Skeleton:
     name: str
     code: str
     text: Sequence[str]
-    """What to do, in paragraphs for `markup.marked`."""
+    """What to do, in paragraphs for `markup.render_markup`."""
 
 
-def every() -> list[Skeleton]:
+def list_skeletons() -> list[Skeleton]:
     # A copy of push needs a number of its own for its messages, and gets one if it names none.
     push = re.sub(r"^ +TYPE = .*\n", "", registry.load("push").path.read_text("utf-8"), flags=re.M)
     return [
@@ -54,4 +54,4 @@ def _make_assignment_skeleton(name: str) -> Skeleton:
     paragraphs = task.text.strip().split("\n\n")
     first = next((n for n, each in enumerate(paragraphs) if each.startswith("    testbed ")), 0)
     text = [*paragraphs[: first - 1], "Press Run to look for mistakes."] if first else paragraphs
-    return Skeleton(f"assignment: {task.title}", assignment.skeleton(task), text)
+    return Skeleton(f"assignment: {task.title}", assignment.read_skeleton(task), text)

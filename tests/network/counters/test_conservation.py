@@ -176,6 +176,6 @@ def test_kernel_datagram_counts_change_only_with_traffic() -> None:
     graph = two_subnets(4)
     with Network(graph) as net:
         sockets = Sockets(net, graph)
-        assert _kernel_counts.datagrams(net, graph) == (0, 0)
+        assert _kernel_counts.count_datagrams(net, graph) == (0, 0)
         sockets.send([(0, 1), (0, 2)], count=10)
-        assert _kernel_counts.datagrams(net, graph) == (20, 20)
+        assert _kernel_counts.count_datagrams(net, graph) == (20, 20)

@@ -45,7 +45,7 @@ class Noted(Progress):
 
 @pytest.fixture(autouse=True)
 def _two_workers(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_work_queue, "workers", lambda _: 2)
+    monkeypatch.setattr(_work_queue, "count_affordable_workers", lambda _: 2)
 
 
 def load(folder: Path, *settings: str, faults: str = "") -> Experiment:
@@ -127,7 +127,7 @@ def test_cells_of_unfinished_networks_are_kept_and_resumed(tmp_path, monkeypatch
     with monkeypatch.context() as patch, pytest.raises(errors.TestbedError, match=r"^h1 is gone"):
         patch.setattr(Retries, "run_cell", fail_in_second_cell)
         emulate(loaded, tmp_path)
-    (folder,) = unfinished.newest_first(tmp_path / "grid")
+    (folder,) = unfinished.list_newest_first(tmp_path / "grid")
     assert set(unfinished.load(folder).runs["protocol"]) == {"push"}
     assert deliveries_by_seed(emulate(loaded, tmp_path, resume=True)) == deliveries_by_seed(serial)
 

@@ -55,10 +55,10 @@ def test_a_run_on_hosts_goes_on_after_its_finished_networks(tmp_path: Path) -> N
     words += ["--set", "nodes=8,12", "--set", "round_s=0.1", "--set", "concurrent=1"]
     words += ["--repeats", "20", "--no-plots"]
     process = begun(*words)
-    until(process, lambda: any(map(unfinished.newest_first, tmp_path.glob("latency"))))
+    until(process, lambda: any(map(unfinished.list_newest_first, tmp_path.glob("latency"))))
     process.send_signal(signal.SIGINT)
     _, said = process.communicate(timeout=60)
-    (path,) = unfinished.newest_first(tmp_path / "latency")
+    (path,) = unfinished.list_newest_first(tmp_path / "latency")
     assert process.returncode == 130
     assert said == (
         f"testbed: interrupted; finished runs are kept in {path} (1 of 2 cells are complete); the "
@@ -81,10 +81,10 @@ def test_a_run_goes_on_after_the_finished_cells_of_a_network(tmp_path: Path) -> 
     words += ["--set", "nodes=8", "--set", "round_s=0.1", "--set", "concurrent=1"]
     words += ["--results", str(tmp_path), "--no-plots"]
     process = begun(*words, "--repeats", "20")
-    until(process, lambda: any(map(unfinished.newest_first, tmp_path.glob("latency"))))
+    until(process, lambda: any(map(unfinished.list_newest_first, tmp_path.glob("latency"))))
     process.send_signal(signal.SIGINT)
     assert "1 of 2 cells are complete" in process.communicate(timeout=60)[1]
-    (path,) = unfinished.newest_first(tmp_path / "latency")
+    (path,) = unfinished.list_newest_first(tmp_path / "latency")
     before = run_directory.load(path)
     assert set(before.runs["protocol"]) == {"push"}
     process = begun(*words, "--repeats", "20", "--resume")
@@ -127,7 +127,7 @@ def test_a_killed_command_suggests_freeing_memory_and_resuming(tmp_path: Path) -
         *("--set", "repeats=3,20000", "--results", str(tmp_path)),
         one_processor=True,  # the work of a killed worker would be done by its parent
     )
-    until(process, lambda: any(map(unfinished.newest_first, tmp_path.glob("latency"))))
+    until(process, lambda: any(map(unfinished.list_newest_first, tmp_path.glob("latency"))))
     os.kill(innermost(process.pid), signal.SIGKILL)
     _, said = process.communicate(timeout=60)
     assert process.returncode == 137

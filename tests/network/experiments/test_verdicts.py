@@ -157,7 +157,7 @@ def test_multicasts_at_once_have_the_times_of_multicasts_alone(tmp_path: Path) -
     alone = rounds_to_all(tmp_path / "alone", concurrent=1, repeats=60)
     together = rounds_to_all(tmp_path / "together", concurrent=20, repeats=300)
     assert len(alone) > 50 and len(together) > 250
-    assert estimates.same_distribution(alone, together) > 1e-5
+    assert estimates.compare_distributions(alone, together) > 1e-5
 
 
 class Counted(Progress):

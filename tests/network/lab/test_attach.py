@@ -46,13 +46,13 @@ sys.exit(lab.run(main))
 @pytest.fixture(autouse=True)
 def alone(monkeypatch: pytest.MonkeyPatch) -> None:
     """Hides the labs that others have on this machine."""
-    everyone = attach.labs
+    everyone = attach.list_labs
 
     def mine() -> list[attach.Lab]:
         children = Path(f"/proc/self/task/{os.getpid()}/children").read_text().split()
         return [found for found in everyone() if str(found.command) in children]
 
-    monkeypatch.setattr(attach, "labs", mine)
+    monkeypatch.setattr(attach, "list_labs", mine)
 
 
 @pytest.fixture
@@ -182,21 +182,21 @@ def test_a_lab_is_listed_as_long_as_it_lives(
     start: Callable[[str], subprocess.Popen[str]],
 ) -> None:
     process = start("one")
-    (found,) = attach.labs()
+    (found,) = attach.list_labs()
     assert (found.command, found.arguments) == (process.pid, "-c one")
     init = namespaces.pidfd_open(found.init)
     process.kill()
     assert select.select([init], [], [], 10)[0]
     os.close(init)
-    assert attach.labs() == []
+    assert attach.list_labs() == []
 
 
 def test_attach_refuses_a_lab_whose_pid_was_reused(
     start: Callable[[str], object], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     start("one")
-    (found,) = attach.labs()
-    monkeypatch.setattr(attach, "labs", lambda: [dataclasses.replace(found, started="1")])
+    (found,) = attach.list_labs()
+    monkeypatch.setattr(attach, "list_labs", lambda: [dataclasses.replace(found, started="1")])
     with pytest.raises(LabError, match="it has ended"):
         attach.main("h1", ["true"])
 
@@ -205,9 +205,9 @@ def test_another_users_process_of_that_name_is_no_lab(
     start: Callable[[str], object], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     start("one")
-    assert len(attach.labs()) == 1
+    assert len(attach.list_labs()) == 1
     monkeypatch.setattr(os, "geteuid", lambda: os.getuid() + 1)
-    assert attach.labs() == []
+    assert attach.list_labs() == []
 
 
 def test_attaching_to_another_users_lab_names_the_user_to_run_as(
@@ -248,8 +248,8 @@ def test_a_lab_in_a_lab_sees_none_of_its_surroundings(
     start: Callable[[str], subprocess.Popen[str]],
 ) -> None:
     process = start("one")
-    assert lab.call(attach.labs) == []
-    assert [found.command for found in attach.labs()] == [process.pid]
+    assert lab.call(attach.list_labs) == []
+    assert [found.command for found in attach.list_labs()] == [process.pid]
 
 
 @pytest.mark.parametrize(

@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 
 
 def limits() -> tuple[int, int, int]:
-    ask = "from testbed import machine; print(machine.processors())"
+    ask = "from testbed import machine; print(machine.count_processors())"
     processors = int(subprocess.check_output([sys.executable, "-c", ask]))
     return processors, machine.memory_bytes(), free_bytes()
 

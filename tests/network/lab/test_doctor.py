@@ -25,7 +25,7 @@ def test_the_doctor_prints_one_document_and_its_exit_code_agrees(
 
 
 def test_exactly_the_failed_checks_have_a_remedy() -> None:
-    for check in doctor.examine():
+    for check in doctor.run_checks():
         assert bool(check.remedy) != check.ok, check
 
 
@@ -40,8 +40,8 @@ def test_a_kernel_without_hooks_at_bridge_ports_runs_nothing(
         change(self, commands)
 
     monkeypatch.setattr(Nft, "change", without_bridges)
-    checks = doctor.examine()
-    assert not doctor.works(checks)
+    checks = doctor.run_checks()
+    assert not doctor.has_needed_abilities(checks)
     missing = {check.name: check for check in checks if check.needed and not check.ok}
     assert set(missing) == {"nft at bridges", "run"}
     assert "CONFIG_NF_TABLES_BRIDGE" in missing["nft at bridges"].remedy

@@ -49,7 +49,7 @@ def test_four_runs_at_once_do_not_see_each_other(tmp_path: Path) -> None:
     numbers = {command.pid for command in commands}
     seen, deadline = 0, time.monotonic() + 60
     while seen < 4 and time.monotonic() < deadline and all(c.poll() is None for c in commands):
-        seen = max(seen, len(numbers & {found.command for found in attach.labs()}))
+        seen = max(seen, len(numbers & {found.command for found in attach.list_labs()}))
         select.select([], [], [], 0.01)
     said = [command.communicate(timeout=120) for command in commands]
     assert [command.returncode for command in commands] == [0] * 4, said

@@ -94,7 +94,7 @@ def test_a_failed_mount_names_its_target() -> None:
 @pytest.mark.parametrize("family", [socket.AF_INET, socket.AF_INET6])
 def test_a_port_is_open_once_a_socket_takes_datagrams_or_connections(family):
     def opened():
-        return open_ports.opened(os.getpid(), "udp"), open_ports.opened(os.getpid(), "tcp")
+        return open_ports.list_ports(os.getpid(), "udp"), open_ports.list_ports(os.getpid(), "tcp")
 
     if family == socket.AF_INET6 and not os.path.exists("/proc/net/tcp6"):
         pytest.skip("this kernel has no IPv6")

@@ -15,7 +15,7 @@ import pytest
 pytestmark = [pytest.mark.long, pytest.mark.network]
 
 ROOT = Path(__file__).parents[3]
-CODE = "from testbed.emulator.lab import parent_watch; print(len(parent_watch.watched()))"
+CODE = "from testbed.emulator.lab import parent_watch; print(len(parent_watch.open_ancestors()))"
 WAIT = '"$@"; exit $?'
 
 
@@ -78,7 +78,7 @@ from testbed.emulator.lab import parent_watch
 print("up", flush=True)
 sys.stdin.readline()
 try:
-    print(len(parent_watch.watched()))
+    print(len(parent_watch.open_ancestors()))
 except parent_watch.OrphanError:
     print("orphan")
 '''

@@ -32,7 +32,7 @@ def test_without_the_bridge_family_netdev_is_chosen(monkeypatch: pytest.MonkeyPa
 
     monkeypatch.delenv(bridge_hooks.VARIABLE, raising=False)
     monkeypatch.setattr(Nft, "change", without_bridges)
-    assert bridge_hooks.family() == "netdev"
+    assert bridge_hooks.detect_family() == "netdev"
     for trial in (self_test.bridge_counters, self_test.faults, self_test.multicast):
         trial()
 
@@ -40,7 +40,7 @@ def test_without_the_bridge_family_netdev_is_chosen(monkeypatch: pytest.MonkeyPa
 def test_an_unknown_family_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(bridge_hooks.VARIABLE, "inet")
     with pytest.raises(UsageError, match="=inet: unknown; use bridge or netdev"):
-        bridge_hooks.family()
+        bridge_hooks.detect_family()
 
 
 @each_family

@@ -24,10 +24,10 @@ from testbed.emulator.kernel import bridge_hooks
 from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.kernel.netlink import NetlinkSocket
 from testbed.emulator.kernel.nft import Nft
-from testbed.emulator.kernel.rtnetlink import link
+from testbed.emulator.kernel.rtnetlink import get_link
 from testbed.emulator.network import Network
 from testbed.emulator.shaping import backend_choice
-from testbed.emulator.shaping.netem import LIMIT_PACKETS, replaced
+from testbed.emulator.shaping.netem import LIMIT_PACKETS, make_replace_request
 from testbed.emulator.shaping.nfqueue import Nfqueue
 from testbed.emulator.shaping.nftables import TABLE
 from testbed.errors import ShapingError
@@ -73,7 +73,7 @@ def only(name: str) -> pytest.MarkDecorator:
 
 def test_some_backend_works_on_this_kernel() -> None:
     # Else all tests that are skipped for a missing backend would hide a broken one.
-    assert [name for name in BACKENDS if not backend_choice.probed(BACKENDS[name])] != []
+    assert [name for name in BACKENDS if not backend_choice.probe_backend(BACKENDS[name])] != []
 
 
 def test_each_host_achieves_its_configured_loss_ratio(backend: str) -> None:
@@ -400,7 +400,7 @@ def test_external_changes_to_the_rules_are_detected(backend: str) -> None:
     with Network(graph) as net:
         applied = shaping.apply(net, graph, backend)
         nft = Nft(net.get("r2").netns)
-        family = bridge_hooks.family()
+        family = bridge_hooks.detect_family()
         nft.change(f"delete element {family} {TABLE} ports {{ p3 }}")
         with pytest.raises(ShapingError, match=r"r2 p3 .*wanted loss_ratio = 0.25.* says 0.0"):
             applied.check()
@@ -417,7 +417,7 @@ def test_external_changes_to_a_queue_are_detected(backend: str) -> None:
         applied = shaping.apply(net, graph, backend)
         with in_netns(net.get("r2").netns):
             channel = NetlinkSocket("r2")
-        channel.ask([replaced(link(channel, "p3").index, "p3", loss(0.2))])
+        channel.ask([make_replace_request(get_link(channel, "p3").index, "p3", loss(0.2))])
         channel.close()
         with pytest.raises(ShapingError, match=r"r2 p3 .*wanted loss_ratio = 0.25.* says 0.2"):
             applied.check()

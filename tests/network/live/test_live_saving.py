@@ -108,7 +108,7 @@ def test_changes_during_a_run_are_its_faults(start_network) -> None:
     result = save(gossip)
     assert result.runs[outcome].to_numpy().tolist() == [[6, 0, 0]]
     assert result.runs["causes"][0] in ("", "late")
-    kinds = [fault.kind for fault in cell_conditions.of(result.tables)[0].faults]
+    kinds = [fault.kind for fault in cell_conditions.read_conditions(result.tables)[0].faults]
     assert kinds == ["kill", "partition", "link_down", "link_up", "restart", "heal", "weather"]
     assert result.report().exists()
 
@@ -252,7 +252,7 @@ def test_a_loop_over_the_loss_of_a_topo_has_that_loss_as_its_axis(start_network)
         spread = gossip.multicast().wait(30)
         net.stop()
         result = save(gossip)
-    cells = cell_conditions.of(result.tables)
+    cells = cell_conditions.read_conditions(result.tables)
     assert [cell.parameters for cell in cells.values()] == [
         {"router_link_loss_ratio": ratio} for ratio in (0.1, 0.2)
     ]
@@ -358,7 +358,9 @@ def test_rows_and_verdicts_are_named_after_the_core(start_network) -> None:
         result = gossip.save("mine", claims=["C11"], plots=False)
     assert [row["parameters"]["core"] for row in result.summary] == ["r0", "r1"]
     rows = [row for row in result.verdicts if row.part == "constant"]
-    assert [wording.part(row, rows) for row in rows] == [f"constant (core = r{n})" for n in (0, 1)]
+    assert [wording.name_part(row, rows) for row in rows] == [
+        f"constant (core = r{n})" for n in (0, 1)
+    ]
 
 
 @pytest.mark.long

@@ -183,7 +183,7 @@ def test_a_delayed_link_keeps_the_tags_of_frames() -> None:
         taps = []
         for name in ("h1", "h2"):
             with in_netns(net[name].netns):
-                taps.append(raw_sockets.tap(f"{name}-eth0"))
+                taps.append(raw_sockets.open_tap(f"{name}-eth0"))
         taps[0].send(frame)
         taps[1].settimeout(10)
         came = raw_sockets.read(taps[1])[0]

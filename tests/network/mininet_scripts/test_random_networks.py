@@ -14,7 +14,7 @@ import testbed
 from testbed.records import run_directory
 from testbed.records.checkpoints import Checkpoints
 from topologies import catalog
-from topologies._hooks import OTHER_DRAWS, drawing_from
+from topologies._hooks import OTHER_DRAWS, use_seed
 
 pytestmark = [
     pytest.mark.network,
@@ -94,7 +94,7 @@ def test_the_class_of_a_topo_draws_from_the_seed():
 def build_with(delay, seed=1, **parameters):
     text = BUILD.replace("random.random() + numpy.random.rand()", delay)
     Path("mine.py").write_text(f"import time\n{text}")
-    with drawing_from(seed):
+    with use_seed(seed):
         return catalog.build("./mine.py", **parameters)
 
 

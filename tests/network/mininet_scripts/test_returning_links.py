@@ -56,7 +56,7 @@ def test_static_arp_returns_and_lost_routes_are_named(said, how: str) -> None:
 @pytest.mark.in_lab
 def test_a_host_of_a_graph_gets_all_its_entries_back(said) -> None:
     with Network(catalog.build("two_subnets", hosts=4, lan="switched")) as net:
-        _neighbours.fill(net)
+        _neighbours.add_static_entries(net)
         h1, h2 = net.get("h1", "h2")
         for state in ("down", "up"):
             h1.intf().ifconfig(state)

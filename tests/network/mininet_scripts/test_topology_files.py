@@ -78,7 +78,7 @@ def write(tmp_path: Path) -> Write:
 
 def test_a_topo_has_its_own_size_and_parameters(write: Write) -> None:
     name = write(TOPO)
-    assert catalog.own_size(name, {"floors": 3}) == 6
+    assert catalog.find_fixed_size(name, {"floors": 3}) == 6
     graph = catalog.build(name, floors=3, loss=50, core="r")
     assert [host.name for host in graph.hosts] == ["h0a", "h0b", "h1a", "h1b", "h2a", "h2b"]
     assert {host.send.loss_ratio for host in graph.hosts} == {0.5}
@@ -92,7 +92,10 @@ def test_topos_for_mn_are_found_and_chosen(write: Write) -> None:
     name = write(
         TOPO + "topos = {'two': lambda: Office(2), 'three': lambda: Office(3)}\ncore = 'r'"
     )
-    assert (catalog.own_size(name, {}), catalog.own_size(name, {"which": "three"})) == (4, 6)
+    assert (
+        catalog.find_fixed_size(name, {}),
+        catalog.find_fixed_size(name, {"which": "three"}),
+    ) == (4, 6)
     with pytest.raises(GraphError, match="which = 'tow': no such Topo; did you mean two"):
         catalog.build(name, which="tow")
 
@@ -104,7 +107,7 @@ def test_a_script_is_read_up_to_its_network(write: Write) -> None:
 
 def test_a_network_that_starts_without_main_is_read_too(write: Write) -> None:
     started = "from testbed.emulator import Network\nNetwork(topo=Office(3)).start()\nraise OSError"
-    assert catalog.own_size(write(TOPO + started), {}) == 6
+    assert catalog.find_fixed_size(write(TOPO + started), {}) == 6
 
 
 def test_routers_of_our_topo_are_routers(write: Write) -> None:
@@ -117,7 +120,7 @@ def test_routers_of_our_topo_are_routers(write: Write) -> None:
 
 def test_a_file_with_our_decorator_grows(write: Write) -> None:
     name = write(OURS)
-    assert catalog.own_size(name, {}) is None
+    assert catalog.find_fixed_size(name, {}) is None
     graph = catalog.build(name, hosts=9, dear=3)
     assert (graph.name, graph.nodes) == ("mine", 9)
     assert [link.down.loss_ratio for link in graph.links] == [0.1, 0.2, 0.3]
@@ -185,7 +188,7 @@ def test_a_stored_run_needs_no_file(write: Write) -> None:
     Path(name).unlink()
     (cell, _) = json.loads(json.dumps(loaded.manifest()))["cells"]
     assert cell["topology"] == "mine"
-    assert networks.graph(cell) == loaded.cells[0].graph()
+    assert networks.rebuild_graph(cell) == loaded.cells[0].graph()
 
 
 def test_a_router_may_have_the_name_of_mininets_controller(write: Write) -> None:

@@ -142,7 +142,7 @@ def test_a_program_with_a_buffer_of_its_own_gets_a_warning(tmp_path: Path) -> No
     }
     with pytest.warns(Notice, match="prints its deliveries in blocks"):
         tables = play(tmp_path, flood(tmp_path, changes), repeats=1)
-    assert "in blocks" in text_tables.health_remarks(tables.health)[-1]
+    assert "in blocks" in text_tables.list_health_remarks(tables.health)[-1]
     with pytest.warns(Notice, match="in blocks"), testbed.Network("two_subnets", hosts=4) as net:
         gossip = net.start_gossip(str(tmp_path / "mine.toml"))
         gossip.measure_spread(2)

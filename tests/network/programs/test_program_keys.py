@@ -118,7 +118,7 @@ def test_a_program_that_must_be_asked_is_described_without_a_script(tmp_path: Pa
     waits = _polling.tabulate_waits(tables).loc[mine["run"]]
     assert (waits["seconds_to_last"] > 0).all() and (waits["seconds_to_conviction"] == 0).all()
     # Two multicasts reach two others, in each of two runs.
-    assert program_runs.own_events(tables)["name"].tolist() == ["mail"] * 8
+    assert program_runs.tabulate_program_events(tables)["name"].tolist() == ["mail"] * 8
     logs = {path: path.read_text().splitlines() for path in folder.glob("logs/*/h*.log")}
     lines = {(path.stem, line) for path, log in logs.items() for line in log}
     started = {(host, line) for host, line in lines if line.startswith("started")}

@@ -35,7 +35,7 @@ def describe(folder: Path, habits: str = "") -> Path:
 def summary(folder: Path, habits: str, faults: str = "", **settings: object) -> dict:
     tables = play(folder, describe(folder, habits), text=faults + EXPERIMENT, **settings)
     assert_healthy(tables)
-    (row,) = cell_summary.rows(tables)
+    (row,) = cell_summary.summarize_cells(tables)
     return row
 
 

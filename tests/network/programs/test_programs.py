@@ -149,7 +149,7 @@ def test_a_node_for_maelstrom_in_python_is_not_taken_for_a_protocol(tmp_path: Pa
     loaded = experiment.load("latency", settings=settings, repeats=2)
     outcome = emulation.run(loaded, folder=tmp_path, progress=Progress(), seed=1)
     assert outcome.headline.startswith("Glomers reached all 4 hosts")
-    assert user_protocols.protocols([run_directory.load(outcome.run_dir)]) == []
+    assert user_protocols.list_user_protocols([run_directory.load(outcome.run_dir)]) == []
 
 
 def test_a_node_for_maelstrom_that_prints_other_things_is_told_so(tmp_path: Path) -> None:

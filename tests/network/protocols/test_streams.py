@@ -77,7 +77,7 @@ def test_a_stream_ends_when_everybody_has_it(tmp_path: Path) -> None:
 def test_multicasts_of_protocols_are_accounted_for_and_cross_the_core_once(tmp_path: Path) -> None:
     for tables in both(tmp_path, CASTING):
         assert tables.health["unexplained"] == []
-        for row in cell_summary.rows(tables):
+        for row in cell_summary.summarize_cells(tables):
             assert row["delivery_ratio"]["mean"] == 1.0, row["protocol"]
             assert row["core_data_per_message"]["mean"] >= 1.0, row["protocol"]
 

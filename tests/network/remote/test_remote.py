@@ -100,7 +100,7 @@ def test_a_program_of_two_files_is_interrupted_and_resumed(sshd: Path, tmp_path:
     signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job ignores it
     command = machine.start(*run, "--seed", "5")
     home = machine.there / HOME
-    while not any(map(unfinished.newest_first, home.glob("jobs/*/results/latency"))):
+    while not any(map(unfinished.list_newest_first, home.glob("jobs/*/results/latency"))):
         assert command.poll() is None, command.stderr.read()
         time.sleep(0.02)
     command.send_signal(signal.SIGINT)

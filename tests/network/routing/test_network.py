@@ -238,14 +238,14 @@ def test_all_interfaces_pass_frames_when_start_returns() -> None:
     with Network(two_subnets.build(hosts=64)) as net:
         for router in net.routers:
             with router.channel() as channel:
-                down = [link for link in rtnetlink.links(channel) if not link.running]
+                down = [link for link in rtnetlink.list_links(channel) if not link.running]
             assert [link.name for link in down] == ["lo"]  # whose state is always unknown
 
 
 def test_start_waits_for_interfaces_that_pass_no_frames_yet(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    real, answers = rtnetlink.links, []
+    real, answers = rtnetlink.list_links, []
 
     def late(channel: NetlinkSocket) -> list[rtnetlink.LinkInfo]:
         found = real(channel)
@@ -254,7 +254,7 @@ def test_start_waits_for_interfaces_that_pass_no_frames_yet(
             return [replace(link, running=False) for link in found]
         return found
 
-    monkeypatch.setattr(rtnetlink, "links", late)
+    monkeypatch.setattr(rtnetlink, "list_links", late)
     net = Network(two_subnets.build(hosts=2))
     net.start()
     assert answers[:5] == ["r0", "r0", "r0", "r1", "r2"]
@@ -265,7 +265,7 @@ def test_interfaces_that_never_pass_frames_are_an_error(monkeypatch: pytest.Monk
     monkeypatch.setattr(bulk_build, "_READY_S", 0.0)
     monkeypatch.setattr(
         rtnetlink,
-        "links",
+        "list_links",
         lambda channel: [rtnetlink.LinkInfo(300, "d-r1", "", True, False, True)],
     )
     with pytest.raises(TestbedError, match=r"r0: d-r1 \(1 in all\) pass no frames 0 s after"):
@@ -406,8 +406,8 @@ def test_the_first_refusal_of_a_batch_is_the_one_reported() -> None:
                 [
                     rtnetlink.bridge("br0"),
                     rtnetlink.bridge("br0"),
-                    rtnetlink.switch(9999, True, "nothing"),
+                    rtnetlink.set_link_state(9999, True, "nothing"),
                     rtnetlink.bridge("br1"),
                 ]
             )
-        assert {link.name for link in rtnetlink.links(channel)} >= {"br0", "br1"}
+        assert {link.name for link in rtnetlink.list_links(channel)} >= {"br0", "br1"}

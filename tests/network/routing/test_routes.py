@@ -21,7 +21,7 @@ from testbed.emulator.network import Network
 from testbed.emulator.network.detours import Detours
 from testbed.experiment.orders import Order
 from testbed.records import collector
-from testbed.records.loads import amounts_of
+from testbed.records.loads import sum_amounts
 from testbed.simulator.events import unicast_paths
 from tests import meshes
 from tests.network import faulty
@@ -112,7 +112,7 @@ def test_a_packet_that_returns_to_the_core_counts_once(tmp_path, clock):
     network = f"topology={meshes.write_spines(tmp_path)}"
     tables = faulty.run(tmp_path, "", network, "nodes=12", "round_s=0.2", f"clock={clock}")
     sends = tables.events[tables.events["event"] == "send"]
-    crossed = meshes.through_core(cell_conditions.of(tables)[0].graph, sends)
+    crossed = meshes.through_core(cell_conditions.read_conditions(tables)[0].graph, sends)
     by_run = (crossed["bytes"] + 28).groupby(crossed["run"]).agg(["size", "sum"])
     counted = tables.batches.set_index("first_run")[["core_packets", "core_bytes"]]
     assert counted.sort_index().to_numpy().tolist() == by_run.to_numpy().tolist()
@@ -168,5 +168,5 @@ def test_the_kernel_follows_the_simulator_while_links_go_down_and_up(graph):
                 paths[graph.sender_group[a] * network.columns + paths.column[b]].carry(a, b, 1, 8)
             counts = [count for router in graph.numbers for count in bench.counters.read(router)]
             simulated = paths.traffic.amounts(graph, (), with_own=True)
-            assert (amounts_of(graph, counts, (), with_own=True) == simulated).all()
+            assert (sum_amounts(graph, counts, (), with_own=True) == simulated).all()
         detours.close()

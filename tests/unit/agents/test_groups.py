@@ -14,18 +14,22 @@ VIEW = View(4, (range(3, 5), range(9)), SUBNETS)
 
 
 def test_names_are_numbers() -> None:
-    assert [groups.number(name, VIEW) for name in ("all", "subnet:0", "subnet:2")] == [0, 1, 3]
+    assert [groups.parse_group_name(name, VIEW) for name in ("all", "subnet:0", "subnet:2")] == [
+        0,
+        1,
+        3,
+    ]
 
 
 @pytest.mark.parametrize("name", ["subnet:3", "subnet:-1", "subnet:", "subnet", "All", "", "x:1"])
 def test_an_unknown_group_name_is_refused_with_the_valid_names(name: str) -> None:
     with pytest.raises(ValueError, match=r'"all", or "subnet:0" to "subnet:2"'):
-        groups.number(name, VIEW)
+        groups.parse_group_name(name, VIEW)
 
 
 @pytest.mark.parametrize("me", range(9))
 def test_a_node_is_in_one_subnet(me: int) -> None:
-    number = groups.own(View(me, (range(9),), SUBNETS))
+    number = groups.find_subnet_group(View(me, (range(9),), SUBNETS))
     assert me in SUBNETS[number - 1]
 
 
@@ -43,4 +47,4 @@ def test_addresses_are_scoped_and_differ_in_the_bits_that_hardware_addresses_hav
 
 
 def test_records_tell_groups_apart() -> None:
-    assert len({groups.NEIGHBOURS, *map(groups.peer, range(5))}) == 6
+    assert len({groups.NEIGHBOURS, *map(groups.encode_group_as_peer, range(5))}) == 6

@@ -73,7 +73,10 @@ def test_an_encoded_payload_still_needs_a_message_with_data() -> None:
 
 
 def test_fixed_parts_are_the_commands_without_placeholders() -> None:
-    assert streams.fixed_parts("put a={node}; delete a", 64) == {b"put a=", b"delete a"}
+    assert streams.list_fixed_payload_parts("put a={node}; delete a", 64) == {
+        b"put a=",
+        b"delete a",
+    }
 
 
 @pytest.mark.parametrize(("body", "deliveries"), [(bytes(64), 1), (bytes(63), 0)])
@@ -111,7 +114,7 @@ def test_every_shipped_protocol_delivers(name: str, messages: int, payloads: str
 @pytest.mark.parametrize("name", assignment.names())
 def test_every_model_answer_delivers(name: str, tmp_path: Path) -> None:
     file = tmp_path / "answer.py"
-    file.write_text(assignment.answer(assignment.load(name)), encoding="utf-8")
+    file.write_text(assignment.make_model_answer(assignment.load(name)), encoding="utf-8")
     simulation = simulated(str(file), messages=3)
     assert simulation.failures == []
     assert (simulation.infected > 1) == (name != "failure_detector")  # which passes nothing on
@@ -235,6 +238,6 @@ def test_the_grader_names_a_delivery_of_a_multicast_that_is_only_known_to_exist(
         "        return [Deliver(before)] * gap + [*self.hear(message, sender, now)]\n\n"
         "    def hear("
     )
-    file = changed(tmp_path, assignment.answer(chosen), "    def on_message(", eager)
-    first = next(diagnosis.findings(Task(registry.load(file), chosen.question)))
+    file = changed(tmp_path, assignment.make_model_answer(chosen), "    def on_message(", eager)
+    first = next(diagnosis.collect_findings(Task(registry.load(file), chosen.question)))
     assert first.kind == "payload" and UNRECEIVED in first.text

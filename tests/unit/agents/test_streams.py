@@ -150,13 +150,15 @@ def test_a_stepped_clock_moves_the_time_that_the_protocol_sees(world: World) -> 
 
 
 def test_due_by_counts_the_multicasts_due_up_to_a_time() -> None:
-    assert streams.due_by(10**9, 0.4, 9) == 3
-    assert streams.due_by(0, 0.0, 5) == 5
-    assert streams.due_by(10**12, 1.0, 5) == 5
+    assert streams.count_due_multicasts(10**9, 0.4, 9) == 3
+    assert streams.count_due_multicasts(0, 0.0, 5) == 5
+    assert streams.count_due_multicasts(10**12, 1.0, 5) == 5
 
 
 def test_the_id_of_a_multicast_is_taken_from_its_first_actions() -> None:
     other, mine = Word(1, 7), Word(2, 3)
-    assert streams.named(2, [Send(1, other), Send(1, mine)]) == MessageId(2, 3)
-    assert streams.named(2, [Send(1, mine), Deliver(MessageId(2, 4))]) == MessageId(2, 4)
-    assert streams.named(2, [Note("n", 1.0)]) == streams.NAMELESS
+    assert streams.find_multicast_id(2, [Send(1, other), Send(1, mine)]) == MessageId(2, 3)
+    assert streams.find_multicast_id(2, [Send(1, mine), Deliver(MessageId(2, 4))]) == MessageId(
+        2, 4
+    )
+    assert streams.find_multicast_id(2, [Note("n", 1.0)]) == streams.NAMELESS

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from testbed._control_groups import memory_limits, processor_quotas
+from testbed._control_groups import read_memory_limits, read_processor_quotas
 
 
 def machine(root: Path, own: str, files: dict[str, object]) -> Path:
@@ -32,13 +32,13 @@ def machine(root: Path, own: str, files: dict[str, object]) -> Path:
     ],
 )
 def test_the_quotas_of_the_own_group_and_of_those_above_count(tmp_path, own, files, quotas) -> None:
-    assert sorted(processor_quotas(machine(tmp_path, own, files))) == quotas
+    assert sorted(read_processor_quotas(machine(tmp_path, own, files))) == quotas
 
 
 def test_the_file_cache_is_free_but_a_tmpfs_is_not(tmp_path: Path) -> None:
     stat = "anon 10\nfile 80\nshmem 30\ninactive_file 45\nactive_file 5"
     files = {"memory.max": 100, "memory.current": 90, "memory.stat": stat}
-    assert [*memory_limits(machine(tmp_path, "0::/", files))] == [(100, 60)]
+    assert [*read_memory_limits(machine(tmp_path, "0::/", files))] == [(100, 60)]
 
 
 def test_version_1_limits_memory_too(tmp_path: Path) -> None:
@@ -48,4 +48,4 @@ def test_version_1_limits_memory_too(tmp_path: Path) -> None:
         "memory/a/memory.usage_in_bytes": 90,
         "memory/a/memory.stat": "inactive_file 1\ntotal_inactive_file 45\ntotal_active_file 5",
     }
-    assert [*memory_limits(machine(tmp_path, "4:memory:/a\n0::/", files))] == [(100, 60)]
+    assert [*read_memory_limits(machine(tmp_path, "4:memory:/a\n0::/", files))] == [(100, 60)]

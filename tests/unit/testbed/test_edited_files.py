@@ -123,10 +123,10 @@ def test_an_edited_module_of_the_testbed_is_named(tmp_path, monkeypatch):
     module.__file__ = str(tmp_path / "new.py")
     monkeypatch.setitem(sys.modules, module.__name__, module)
     edit(tmp_path / "new.py", "old = 1")
-    assert module.__name__ not in provenance.describe().get("stale", ())
+    assert module.__name__ not in provenance.describe_environment().get("stale", ())
     edit(tmp_path / "new.py", "newer = 2")
     with pytest.warns(Notice, match="edited after Python imported it"):
-        assert module.__name__ in provenance.describe()["stale"]
+        assert module.__name__ in provenance.describe_environment()["stale"]
 
 
 def test_an_edited_module_that_a_protocol_imports_is_read_again(tmp_path, monkeypatch):

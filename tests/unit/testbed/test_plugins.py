@@ -194,7 +194,7 @@ def test_a_claim_without_runs_or_engines_has_no_verdict_and_says_why(name: str) 
 def for_maelstrom(tables: RunTables) -> RunTables:
     """The tables with a bound on one of Maelstrom's figures, an event for each delivery, and a
     timed message."""
-    timed = tables.events[:1].assign(event="note", **notes.fields(TRANSIT))
+    timed = tables.events[:1].assign(event="note", **notes.encode_name(TRANSIT))
     events = pd.concat(
         [tables.events, tables.deliveries.assign(event="deliver"), timed], ignore_index=True
     )
@@ -260,12 +260,12 @@ def test_a_metric_has_a_unit_and_one_number_for_each_run_or_batch(name: str, mad
 @pytest.mark.long
 def test_each_metric_can_be_a_column_of_the_table(made) -> None:
     """It has the mean of the summary, below a head that has its unit."""
-    (row,) = cell_summary.rows(made["batch"][2])
+    (row,) = cell_summary.summarize_cells(made["batch"][2])
     for name in metrics.names():
         metric = metrics.load(name)
         computed = (metric.compute(each).astype(float) for each in made[metric.OF])
         values = next(own for own in computed if len(own) and own.abs().lt(float("inf")).all())
-        first = row | {name: cell_summary.describe(values), "chosen_metrics": [name]}
+        first = row | {name: cell_summary.summarize_values(values), "chosen_metrics": [name]}
         answer = _answer.make_answer([first, first | {"protocol": "rival"}])
         # The hosts that were reached come first, if the metric says that some were missed.
         heading = _effects_table.tabulate(answer.tables[0]).headings[-1]

@@ -16,7 +16,7 @@ from testbed import progress
 
 def test_a_long_line_breaks_between_words():
     shown = StringIO()
-    bar = progress.BarProgress(progress.bar(Console(file=shown, width=20)))
+    bar = progress.BarProgress(progress.make_bar(Console(file=shown, width=20)))
     bar.say("twice the rounds (the kernel dropped 50%)")
     assert shown.getvalue().splitlines() == ["twice the rounds", "(the kernel dropped", "50%)"]
 
@@ -49,7 +49,7 @@ def test_the_bar_counts_down_once_the_pace_is_known(monkeypatch):
     now_s = 1000
     monkeypatch.setattr(progress, "time", SimpleNamespace(monotonic=lambda: now_s))
     console = Console(file=StringIO(), width=100)
-    steps = progress.BarProgress(bar := progress.bar(console))
+    steps = progress.BarProgress(bar := progress.make_bar(console))
 
     def draw() -> str:
         with console.capture() as capture:

@@ -60,11 +60,11 @@ def test_the_command_keeps_the_variables_that_it_needs(monkeypatch: pytest.Monke
     monkeypatch.setenv("TESTBED_NFT_FAMILY", "a b")
     monkeypatch.setenv("PATH", "~/node/bin:/usr/bin")
     with _sudo_command.running_command(["run", "chat.toml"]):
-        assert _sudo_command.append_to("run with sudo") == (
+        assert _sudo_command.append_to_remedy("run with sudo") == (
             "run with sudo: sudo env 'TESTBED_NFT_FAMILY=a b' "
             f'"PATH=$PATH" {TESTBED} run chat.toml'
         )
-        assert _sudo_command.append_to("boot another kernel") == "boot another kernel"
+        assert _sudo_command.append_to_remedy("boot another kernel") == "boot another kernel"
 
 
 def test_a_script_is_repeated_with_its_python(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -72,6 +72,6 @@ def test_a_script_is_repeated_with_its_python(monkeypatch: pytest.MonkeyPatch) -
     monkeypatch.setattr(sys.modules["__main__"], "__file__", __file__, raising=False)
     monkeypatch.setattr(sys, "orig_argv", ["python3", "my script.py", "-n"])
     command = f"sudo {shlex.quote(sys.executable)} 'my script.py' -n"
-    assert _sudo_command.append_to("run with sudo") == f"run with sudo: {command}"
+    assert _sudo_command.append_to_remedy("run with sudo") == f"run with sudo: {command}"
     monkeypatch.delattr(sys.modules["__main__"], "__file__")  # as at Python's prompt
-    assert _sudo_command.append_to("run with sudo") == "run with sudo"
+    assert _sudo_command.append_to_remedy("run with sudo") == "run with sudo"

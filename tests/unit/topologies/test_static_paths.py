@@ -26,7 +26,7 @@ def test_predictions_are_the_sum_over_all_pairs():
     others = GRAPH.nodes - 1
     assert GRAPH.uniform_load(others) == (pytest.approx(AT_ROUTERS), pytest.approx(ON_LINKS))
     assert backbone.expected_load(GRAPH, backbone.UNIFORM, others) == pytest.approx(ON_LINKS)
-    assert networks.delay_range_ms(GRAPH) == (0, max(map(delay_ms, PATHS.values())))
+    assert networks.compute_delay_range_ms(GRAPH) == (0, max(map(delay_ms, PATHS.values())))
 
 
 def test_the_simulator_counts_a_packet_again_only_after_a_long_detour_from_the_core():

@@ -28,7 +28,9 @@ def test_only_a_file_without_a_program_gets_the_hint(tmp_path: Path, program: st
     command = [sys.executable, file.name]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
     assert ("testbed shell './my net.py'" in done.stderr) == (not program)
-    assert topology_files.script(str(file)) is None  # so that command opens its network
+    assert (
+        topology_files.find_mininet_script(str(file)) is None
+    )  # so that command opens its network
 
 
 def test_a_changed_copy_builds_its_own_network(tmp_path: Path, monkeypatch) -> None:

@@ -249,7 +249,7 @@ async def read_block(reader: asyncio.StreamReader) -> bytes | None:
             lines.append(line)
 
 
-def block(data: bytes) -> bytes:
+def encode_block(data: bytes) -> bytes:
     """Encodes lines as an NNTP data block: leading dots are doubled, and a single dot ends it."""
     lines = data.removesuffix(b"\r\n").split(b"\r\n") if data else []
     stuffed = (b"." + line if line.startswith(b".") else line for line in lines)
@@ -365,7 +365,7 @@ class Client:
             "OVER MSGID",
             "LIST ACTIVE NEWSGROUPS",
         )
-        await self.say("101 capabilities:", block("\r\n".join(lines).encode()))
+        await self.say("101 capabilities:", encode_block("\r\n".join(lines).encode()))
 
     # From newsreaders
 
@@ -389,11 +389,12 @@ class Client:
             self.number = min(1, len(self.store.order))
             there = "\r\n".join(map(str, range(1, len(self.store.order) + 1)))
             await self.say(
-                f"211 {self._format_group_range()} {GROUP} list follows", block(there.encode())
+                f"211 {self._format_group_range()} {GROUP} list follows",
+                encode_block(there.encode()),
             )
 
     async def new_groups(self, *_: str) -> None:
-        await self.say("231 none", block(b""))
+        await self.say("231 none", encode_block(b""))
 
     def _format_group_range(self) -> str:
         """Returns the count, the first number and the last number of the group's articles."""
@@ -408,7 +409,7 @@ class Client:
             "OVERVIEW.FMT": "\r\n".join(f"{name}:" for name in OVERVIEW) + "\r\n:bytes\r\n:lines",
         }
         if what.upper() in lists:
-            await self.say("215 list follows", block(lists[what.upper()].encode()))
+            await self.say("215 list follows", encode_block(lists[what.upper()].encode()))
         else:
             await self.say("503 no such list")
 
@@ -438,7 +439,7 @@ class Client:
         if article is None:
             await self.say(missing)
         else:
-            data = b"" if part is None else block(part(article))
+            data = b"" if part is None else encode_block(part(article))
             await self.say(f"{code} {number} {article.id}", data)
 
     async def article(self, which: str = "") -> None:
@@ -468,7 +469,7 @@ class Client:
             if article is not None
         ]
         if lines:
-            await self.say("224 overview follows", block("\r\n".join(lines).encode()))
+            await self.say("224 overview follows", encode_block("\r\n".join(lines).encode()))
         else:
             await self.say("430 no such article" if which.startswith("<") else "423 none there")
 
@@ -500,7 +501,7 @@ class Client:
         await self.say(f"111 {time.strftime('%Y%m%d%H%M%S', time.gmtime())}")
 
     async def help(self) -> None:
-        await self.say("100 commands:", block(" ".join(self.COMMANDS).encode()))
+        await self.say("100 commands:", encode_block(" ".join(self.COMMANDS).encode()))
 
     async def no_posting(self) -> None:
         await self.say("440 no posting")
@@ -606,7 +607,7 @@ class Feed:
             self.pending.discard(id)
             return
         self.server.counts["TAKETHIS"] += 1
-        writer.write(f"TAKETHIS {id}\r\n".encode() + block(article.data))
+        writer.write(f"TAKETHIS {id}\r\n".encode() + encode_block(article.data))
 
     async def _handle_responses(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter

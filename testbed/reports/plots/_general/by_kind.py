@@ -22,11 +22,12 @@ def assign_metrics(cells: Sequence[PlotCell], view: View) -> tuple[Sequence[Plot
     first kind that has it. Nothing changes if there is only one kind, or if the view compares the
     kinds.
     """
-    rows_by_kind = _kinds.divided([cell.row for cell in cells])
+    rows_by_kind = _kinds.split_by_kind([cell.row for cell in cells])
     if len(rows_by_kind) < 2 or _KIND_SETTINGS & {view.x, view.hue, view.col}:
         return cells, view
     cells_by_kind = {
-        kind: [cell for cell in cells if _kinds.classify(cell.row) == kind] for kind in rows_by_kind
+        kind: [cell for cell in cells if _kinds.classify_row(cell.row) == kind]
+        for kind in rows_by_kind
     }
     default_metrics = {
         kind: layout.choose_default_metrics(kind_cells)[0]

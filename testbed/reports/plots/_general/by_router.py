@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from testbed._spelling import option
+from testbed._spelling import spell_option
 from testbed.analysis.queries import _independent_runs, _router_groups, loads
 from testbed.analysis.summaries import _intervals, _row, cell_summary, figures
 from testbed.errors import UsageError
@@ -15,7 +15,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots._general.cells import PlotCell, cells_of
 from testbed.reports.plots._general.layout import MAX_LINES
 from testbed.reports.plots._view import View
-from topologies.parts._levels import routers_by_level
+from topologies.parts._levels import group_routers_by_level
 
 # The metrics of a router: packets per round, bytes per round, and packets per multicast.
 PACKETS, _BYTES, _PER_MULTICAST = _router_groups.MEASURES
@@ -39,7 +39,7 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[PlotCell]
     not allow that."""
     cells = cells_of(tables)
     user_options = {
-        name: option(role, name)
+        name: spell_option(role, name)
         for role, name in (("x", view.x), ("hue", view.hue), ("col", view.col))
         if name in _FOOTNOTES and not any(name in cell.settings for cell in cells)
     }
@@ -58,7 +58,8 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[PlotCell]
         user_option = user_options.get("level", user_options[split_setting])
         raise UsageError(
             f"{user_option}: a network of these runs has no core; "
-            f"name its core routers in the setting core, or try {option('hue', 'router')} alone"
+            f"name its core routers in the setting core, or try {spell_option('hue', 'router')} "
+            "alone"
         )
     router_names = {router.name for graph in graphs for router in graph.routers}
     if (
@@ -108,7 +109,7 @@ def _choose_metrics(cells: Sequence[PlotCell], view: View, user_option: str) -> 
     for name in view.y:
         if name not in (load_metrics := [*_router_groups.MEASURES, *_ROUTER_METRIC_FOR]):
             raise UsageError(
-                f"{option('y', name)}: {user_option} divides only a load; "
+                f"{spell_option('y', name)}: {user_option} divides only a load; "
                 f"name one of {', '.join(load_metrics)}"
             )
     default_metric = max(
@@ -123,9 +124,9 @@ def _make_router_cells(
     """Yields a copy of each cell for each router or level, with the load of those routers in its
     row. `split_settings` holds `router`, `level` or both."""
     router_loads, link_loads = (
-        {load.cell: load for load in loads.by_cell(tables, kind)} for kind in loads.KINDS
+        {load.cell: load for load in loads.read_cell_loads(tables, kind)} for kind in loads.KINDS
     )
-    returns = _router_groups.returns_by_cell(tables)
+    returns = _router_groups.count_returns_by_cell(tables)
     for cell in filter(_has_router_counts, cells_of([tables])):
         cell_loads = router_loads[cell.row["cell"]], link_loads.get(cell.row["cell"])
         for group_labels, router_group in _group_routers(
@@ -145,11 +146,11 @@ def _make_router_cells(
                 cheapest="",
             )
             for metric in (name for name in metric_names if name in row):
-                values = _router_groups.measurements(metric, router_group, *cell_loads)
+                values = _router_groups.measure_group_load(metric, router_group, *cell_loads)
                 if is_whole_core(group_cell) and row["cell"] in returns:
                     values -= _router_groups.MEASURES[metric](returns[row["cell"]]).sum(axis=1)
-                values = _independent_runs.samples(tables, cell_loads[0].batches, values)
-                row[metric] = row[metric] | cell_summary.describe(values)
+                values = _independent_runs.make_samples(tables, cell_loads[0].batches, values)
+                row[metric] = row[metric] | cell_summary.summarize_values(values)
                 row[metric] = _intervals.fit_interval(metric, row, values, cell_summary.LEVEL)
             yield replace(group_cell, row=_row.merge(row))
 
@@ -166,7 +167,7 @@ def _group_routers(
     """Yields the routers level by level from the core outwards, or one by one with `per_router`.
     Each group comes with its values of the settings `level` and `router`."""
     graph = cell.conditions.graph
-    levels = routers_by_level(graph) or [frozenset(graph.numbers)]
+    levels = group_routers_by_level(graph) or [frozenset(graph.numbers)]
     titles = [router.title for router in graph.routers]
     for hops, level in enumerate(levels[:1] if only_core else levels):
         group_labels = {"level": str(hops or "0 (core)")}

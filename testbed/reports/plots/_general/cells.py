@@ -70,7 +70,7 @@ def cells_of(tables: Iterable[RunTables]) -> list[PlotCell]:
     tables, cells = [*tables], []
     for run_tables in tables:
         if run_tables not in _cache:
-            _cache[run_tables] = make_cells(run_tables, cell_summary.rows(run_tables))
+            _cache[run_tables] = make_cells(run_tables, cell_summary.summarize_cells(run_tables))
     for _, together in groupby(tables, _identify_question):
         cells += add_verdicts([cell for each in together for cell in _cache[each]])
     return cells
@@ -97,8 +97,8 @@ def add_verdicts(cells: Sequence[PlotCell]) -> list[PlotCell]:
 
 def make_cells(tables: RunTables, rows: Sequence[Row]) -> list[PlotCell]:
     """Returns the cells of a run directory, given its summary rows."""
-    conditions_by_cell, runs = cell_conditions.of(tables), metrics.per_run(tables)
-    user_protocol_names = user_protocols.protocols([tables])
+    conditions_by_cell, runs = cell_conditions.read_conditions(tables), metrics.per_run(tables)
+    user_protocol_names = user_protocols.list_user_protocols([tables])
     cells = []
     for row in rows:
         conditions = conditions_by_cell[row["cell"]]
@@ -127,7 +127,7 @@ def make_comparable(cells: Sequence[PlotCell]) -> list[PlotCell]:
     whose settings are all equal are numbered in an extra setting.
     """
     parameters = [cell.conditions.parameters for cell in cells]
-    settings = _long_values.without_digests([cell.settings for cell in cells], parameters)
+    settings = _long_values.replace_digests([cell.settings for cell in cells], parameters)
     prefixed_names = {
         name for cell_settings in settings for name in cell_settings if name.startswith("topology.")
     }
@@ -135,7 +135,7 @@ def make_comparable(cells: Sequence[PlotCell]) -> list[PlotCell]:
         for name in cell.conditions.parameters:
             if f"topology.{name}" in prefixed_names - cell_settings.keys():
                 cell_settings[f"topology.{name}"] = cell_settings.pop(name)
-    _optional_parameters.complete(settings, parameters)
+    _optional_parameters.fill_in_parameters(settings, parameters)
     for name in (*_IMPAIRMENTS, *_optional_parameters.find_levels(parameters)):
         setting = f"topology.{name}" if f"topology.{name}" in prefixed_names else name
         for varying, numbers in _find_varying_fields(cells, name).items():

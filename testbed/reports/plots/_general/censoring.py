@@ -55,7 +55,7 @@ def compute_lower_bounds(row: Row, runs: pd.DataFrame) -> dict[str, LowerBound]:
         if not is_unfinished.any():
             continue
         if is_spread_time and (horizon := row.get("stopped_after_rounds")):
-            round_length = row["round_s"] if _equal_terms.in_seconds(name) else 1
+            round_length = row["round_s"] if _equal_terms.is_in_seconds(name) else 1
             values[np.isinf(values) & is_stopped] = horizon * round_length
         finite_values = values[np.isfinite(values)]
         value = float(finite_values.mean()) if len(finite_values) else math.inf

@@ -145,7 +145,7 @@ def describe_axis(name: str, cells: Sequence[PlotCell]) -> tuple[str, str]:
         return f"{label} at unequal rounds", unit_text
     if _equal_terms.mixes_costs(name, rows):  # then the words name protocols
         rows = [_row.merge(row, {"protocol": rename(row["protocol"])}) for row in rows]
-    return f"{label} {_equal_terms.cost_words(name, rows)}".rstrip(), unit_text
+    return f"{label} {_equal_terms.qualify_costs(name, rows)}".rstrip(), unit_text
 
 
 def format_number(value: float) -> str:
@@ -188,7 +188,7 @@ def format_setting(name: str, value: Any) -> str:
         return format_value(name, value)
     if not name.startswith(("topology.", "protocol.")):
         name = _NAME_DOT.sub(" ", name.removesuffix(".ratio"))
-    return _settings.phrases({name: value})
+    return _settings.format_settings({name: value})
 
 
 def describe_group(
@@ -209,7 +209,7 @@ def describe_group(
 
     def join_phrases(phrases: Iterable[str]) -> str:
         if "protocol" in settings:
-            return _settings.label(cell.conditions.protocol, ", ".join(phrases))
+            return _settings.format_label(cell.conditions.protocol, ", ".join(phrases))
         return ", ".join(phrases) or ("default" if settings else "")
 
     values = join_phrases(starmap(format_value, shown)) if bare else None
@@ -295,9 +295,11 @@ def describe_conditions(cells: Sequence[PlotCell], layout: Layout) -> str:
     """Returns the footnote on the conditions: the settings that all cells share, and settings that
     vary but have no axis, line or panel."""
     shown_settings = (*layout.x, *layout.hue, *layout.shade, *layout.col)
-    shows_seconds = any(map(_equal_terms.in_seconds, layout.y)) and "round_s" not in shown_settings
+    shows_seconds = (
+        any(map(_equal_terms.is_in_seconds, layout.y)) and "round_s" not in shown_settings
+    )
     conditions = [cell.conditions for cell in cells]
-    in_bytes = any(map(_equal_terms.in_bytes, layout.y))
+    in_bytes = any(map(_equal_terms.is_in_bytes, layout.y))
     footnote = _captions.describe_conditions(
         conditions, in_seconds=shows_seconds, in_bytes=in_bytes, with_paired=False
     )
@@ -326,10 +328,10 @@ def describe_conditions(cells: Sequence[PlotCell], layout: Layout) -> str:
         f" The points also differ in {join_words(unshown_settings)}." if unshown_settings else ""
     )
     partial_cost_notes = dict.fromkeys(
-        _equal_terms.partial_footnote(name, rows) for name in layout.y
+        _equal_terms.make_partial_cost_footnote(name, rows) for name in layout.y
     )
     shows_load = any("packets" in name for name in layout.y)
-    missing_load_notes = _equal_terms.unmeasurable_loads(rows) if shows_load else []
+    missing_load_notes = _equal_terms.explain_unmeasurable_loads(rows) if shows_load else []
     sentences = (f"{text[0].upper()}{text[1:]}." for text in missing_load_notes)
     return " ".join(filter(None, [footnote + unshown_sentence, *partial_cost_notes, *sentences]))
 

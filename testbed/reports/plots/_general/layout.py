@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from difflib import get_close_matches
 from typing import Literal
 
-from testbed._spelling import either, option
+from testbed._spelling import choose_spelling, spell_option
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import shown_in
 from testbed.analysis.summaries import _chosen, _equal_terms, _loads, _results, _row, figures
@@ -143,7 +143,7 @@ def _resolve_roles(cells: Sequence[PlotCell], view: View) -> tuple[list[str], li
     for role, names in (("hue", hue), ("col", col)):
         if x and names == x and is_numeric(cells, x[0]):
             raise UsageError(
-                f"{option(role, x[0])}: that is the x axis already; name another setting"
+                f"{spell_option(role, x[0])}: that is the x axis already; name another setting"
             )
     _check_value_count(cells, "hue", _select_legend_settings(cells, hue), MAX_LINES)
     _check_value_count(cells, "col", col, MAX_PANELS)
@@ -293,7 +293,7 @@ def choose_default_metrics(cells: Sequence[PlotCell]) -> tuple[list[str], str]:
     """
     rows = [cell.row for cell in cells if figures.has_result(cell.row)]
     names, omitted_reach = _choose_headline_metrics(rows)
-    if chosen := _chosen.available(rows):
+    if chosen := _chosen.list_available_metrics(rows):
         shown = _results.choose_figures(rows)
         if shown.topic and any(_results.has_failed(row, shown) for row in rows):
             chosen = [*dict.fromkeys([*chosen, shown.topic.metric])]
@@ -440,13 +440,15 @@ def resolve_setting(cells: Sequence[PlotCell], role: str, name: str) -> str:
     varied_words = f"the runs vary {', '.join(varied_settings) or 'nothing'}{advice}"
     if name == "source" and not varied_matches and name not in matches:  # each fault has a `source`
         raise UsageError(
-            f"{option(role, name)}: the source was not varied as a setting; {varied_words}"
+            f"{spell_option(role, name)}: the source was not varied as a setting; {varied_words}"
         )
     matches = varied_matches or matches
     if len(matches) == 1:
         return matches[0]
     if matches:
-        raise UsageError(f"{option(role, name)}: it may mean {' or '.join(matches)}; name one")
+        raise UsageError(
+            f"{spell_option(role, name)}: it may mean {' or '.join(matches)}; name one"
+        )
     if role == "x" and not any(setting.startswith(f"{name}_") for setting in varied_settings):
         _refuse_time_series(role, name)
     setting_names = {setting for cell in cells for setting in cell.settings} | {"router", "level"}
@@ -458,8 +460,8 @@ def resolve_setting(cells: Sequence[PlotCell], role: str, name: str) -> str:
     )
     problem = f"these runs have no such setting;{suggestion}"
     if name in metrics.names():
-        problem = f"that is a metric, which only {option('x')} and {option('y')} take;"
-    raise UsageError(f"{option(role, name)}: {problem} {varied_words}")
+        problem = f"that is a metric, which only {spell_option('x')} and {spell_option('y')} take;"
+    raise UsageError(f"{spell_option(role, name)}: {problem} {varied_words}")
 
 
 def resolve_metric(cells: Sequence[PlotCell], name: str, role: str = "y") -> str:
@@ -472,22 +474,23 @@ def resolve_metric(cells: Sequence[PlotCell], name: str, role: str = "y") -> str
     _refuse_time_series(role, name)
     if name not in metrics.names() and match_settings(cells, name):
         raise UsageError(
-            f"{option(role, name)}: that is a setting, and no metric; for a line with each of its "
-            f"values, use {option('hue', name)}"
+            f"{spell_option(role, name)}: that is a setting, and no metric; for a line with each "
+            f"of its values, use {spell_option('hue', name)}"
         )
     if any(_equal_terms.is_unmeasurable(name, cell.row) for cell in cells):
-        reason, *_ = _equal_terms.unmeasurable_loads([cell.row for cell in cells])
-        raise UsageError(f"{option(role, name)}: {reason}")
+        reason, *_ = _equal_terms.explain_unmeasurable_loads([cell.row for cell in cells])
+        raise UsageError(f"{spell_option(role, name)}: {reason}")
     if not measured_metrics:
         raise UsageError("all runs are void, so there is nothing to draw; run the experiment again")
     rows = [cell.row for cell in cells]
     has_core = any("core_routers" in row for row in rows)
     if name.startswith("core_") and not has_core and (loads := _loads.choose_loads(rows)):
         raise UsageError(
-            f"{option(role, name)}: the network has no core; try {option(role, loads[0].metric)}"
+            f"{spell_option(role, name)}: the network has no core; try "
+            f"{spell_option(role, loads[0].metric)}"
         )
     raise UsageError(
-        f"{option(role, name)}: these runs have no such metric;"
+        f"{spell_option(role, name)}: these runs have no such metric;"
         f"{_suggest_name(name, measured_metrics)} they have {', '.join(measured_metrics)}"
     )
 
@@ -496,10 +499,10 @@ def _refuse_time_series(role: str, name: str) -> None:
     """Raises `UsageError` if an unknown name asks for the spread over time, which other plots
     show."""
     if name.casefold() in _COURSE_OF_RUN[role]:
-        command = either("testbed plot RUN infection_curve", 'plot("infection_curve")')
+        command = choose_spelling("testbed plot RUN infection_curve", 'plot("infection_curve")')
         raise UsageError(
-            f"{option(role, name)}: this plot has one point for each cell; for the infected hosts "
-            f"in each round, use {command}, or arrival_times for seconds"
+            f"{spell_option(role, name)}: this plot has one point for each cell; for the infected "
+            f"hosts in each round, use {command}, or arrival_times for seconds"
         )
 
 
@@ -515,6 +518,6 @@ def _check_value_count(
     panels."""
     if (value_count := count_combinations(cells, settings)) > limit:
         raise UsageError(
-            f"{option(role, settings[0])}: it has {value_count} values, and a plot has room for "
-            f"{limit}; try {option('x', settings[0])}"
+            f"{spell_option(role, settings[0])}: it has {value_count} values, and a plot has room "
+            f"for {limit}; try {spell_option('x', settings[0])}"
         )

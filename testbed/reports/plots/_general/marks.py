@@ -341,7 +341,11 @@ def _make_arrow_style(sideways: bool, shift: float = 0.0) -> Style:
 
 
 def _make_infinity_style() -> Style:
-    return {"marker": _style.glyph("∞"), "ms": _style.text_size(), "mew": _style.text_size() / 30}
+    return {
+        "marker": _style.make_letter_marker("∞"),
+        "ms": _style.text_size(),
+        "mew": _style.text_size() / 30,
+    }
 
 
 def make_legend_entries(points: Sequence[Point], sideways: bool) -> list[tuple[Line2D, str]]:

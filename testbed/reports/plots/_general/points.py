@@ -114,5 +114,5 @@ def make_table(points: Iterable[Point], settings: Sequence[str]) -> pd.DataFrame
         ]
         row = dict(zip(setting_columns, point.cell.key(settings), strict=True)) | point_fields
         row.pop("clock", None)  # a simulation has the setting, but no such clock
-        rows.append(row | _host_clock.column([point.cell.conditions]))
+        rows.append(row | _host_clock.make_clock_field([point.cell.conditions]))
     return pd.DataFrame(rows).replace({"mean": math.inf, "at_least": math.inf}, math.nan)

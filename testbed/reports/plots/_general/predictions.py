@@ -142,7 +142,9 @@ def _predict_load(cell: PlotCell, metric: str) -> float:
         conditions.loss_ratio,
         rules.reference_runs(conditions.nodes),
     )
-    return _computed.prediction(("crossings", *arguments), lambda: crossings_per_round(*arguments))
+    return _computed.memoize_prediction(
+        ("crossings", *arguments), lambda: crossings_per_round(*arguments)
+    )
 
 
 def _select_load(load: ExpectedLoad, cell: PlotCell, metric: str) -> float:

@@ -19,7 +19,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
-from testbed._spelling import option
+from testbed._spelling import spell_option
 from testbed.analysis import metrics
 from testbed.analysis.summaries import _equal_terms, _loads, _pareto, figures
 from testbed.analysis.summaries._settings import capitalize, join_words
@@ -62,12 +62,13 @@ def draw(cells: Sequence[PlotCell], view: View, note: str = "") -> Figure:
     is_time = metrics.load(x).UNIT in ("periods", "seconds")
     y = [name for name in view.y if name != x] or (default_y[-1:] if is_time else default_y[:1])
     if x in view.y or not y:
-        raise UsageError(f"{option('x', x)}: name another metric as {option('y')}")
+        raise UsageError(f"{spell_option('x', x)}: name another metric as {spell_option('y')}")
     plot = TradeOffPlot.lay_out(cells, [x], y, view)
     x_label, *y_labels = (labels.describe_metric(name, cells)[0] for name in plot.layout.y)
     if not any(map(plot.placed_cells, plot.grid.values())):
         raise UsageError(
-            f"{option('x', x)}: no cell has both this metric and {y[0]}; name a setting instead"
+            f"{spell_option('x', x)}: no cell has both this metric and {y[0]}; name a setting "
+            "instead"
         )
     with _style.style_context():
         return plot.make_figure(f"{join_words(y_labels)} against {x_label}", "", note)
@@ -128,7 +129,7 @@ class TradeOffPlot(drawing.Plot):
             cells = self.placed_cells(Panel(y, (x,), self.cells))
             found[x, y] = set()
             for rivals in group_cells(cells, find_conditions(self.cells)).values():
-                if len(rivals) > 1 and _pareto.direction(x) and _pareto.direction(y):
+                if len(rivals) > 1 and _pareto.get_cost_sign(x) and _pareto.get_cost_sign(y):
                     flags = _pareto.find_unbeaten([self._make_rival(c, x, y) for c in rivals])
                     found[x, y] |= {cell for cell, flag in zip(rivals, flags, strict=True) if flag}
         return found
@@ -256,7 +257,7 @@ class TradeOffPlot(drawing.Plot):
                 "clearly better in one."
             )
         for name in self.layout.y:
-            if not _pareto.direction(name):
+            if not _pareto.get_cost_sign(name):
                 yield f"No point is marked, since {name} has no better or worse end."
         rows = [cell.row for cell in self.cells]
         if any(not _equal_terms.is_fair_load(name, rows) for name in self.layout.y):
@@ -265,7 +266,7 @@ class TradeOffPlot(drawing.Plot):
             name.startswith(("core_", "between_groups_", "busiest_router_"))
             for name in self.layout.y
         ):
-            yield from (f"{capitalize(note)}." for note in _loads.notes(rows))
+            yield from (f"{capitalize(note)}." for note in _loads.explain_busiest_router(rows))
         unplaced = {
             cell
             for panel in self.grid.values()

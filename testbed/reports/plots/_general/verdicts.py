@@ -20,7 +20,7 @@ from testbed.analysis.summaries import (
     figures,
     wording,
 )
-from testbed.analysis.summaries._axes import Grid, group
+from testbed.analysis.summaries._axes import Grid, group_by
 from testbed.analysis.summaries._claim_text import describe_claim, word_claim
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts.verdict import REFUTED, Verdict
@@ -52,7 +52,7 @@ def judge_rows(rows: Sequence[Row]) -> list[dict[Claim, str]]:
             if all(each["differs_in"] for each in own):  # otherwise it is the baseline
                 words[at][claim] = wording.word(verdict)
     entries = [(at, each) for at, row in enumerate(rows) for each in row.get("bounds", ())]
-    for alike in group(entries, lambda pair: repr(pair[1]["claim"])):
+    for alike in group_by(entries, lambda pair: repr(pair[1]["claim"])):
         bound = Bound(**alike[0][1]["claim"])
         claim = Claim(word_claim([each for _, each in alike]), bound.metric, _list_limits(bound))
         for at, each in alike:
@@ -68,7 +68,7 @@ def _judge_means(rows: Sequence[Row]) -> Iterator[Verdict]:
     """Judges laws and comparisons, with the index of each row as its cell. A result that repeats
     the settings of another one is judged by itself."""
     numbered = (_row.merge(row, {"cell": at}) for at, row in enumerate(rows))
-    for layer in zip_longest(*group(numbered, lambda row: repr(row["settings"]))):
+    for layer in zip_longest(*group_by(numbered, lambda row: repr(row["settings"]))):
         yield from _user_claims.judge_means([*filter(None, layer)])
 
 
@@ -86,8 +86,8 @@ def _list_limits(bound: Bound) -> tuple[float, ...]:
 def find_cheapest(rows: Sequence[Row]) -> Iterator[tuple[int, str]]:
     """Yields the index of the cheapest row that keeps all bounds, with the sentence on it. Only a
     script's result with several kinds of run can have more than one."""
-    for own in _kinds.answering(rows).values():
+    for own in _kinds.split_for_answer(rows).values():
         grid = Grid(own)
-        if choice := _cheapest.choose(grid, _results.choose_figures(own)):
+        if choice := _cheapest.choose_cheapest_cell(grid, _results.choose_figures(own)):
             conditions = grid.conditions(choice.rivals, with_size=True)
             yield rows.index(choice.row), f"{conditions}, {choice.text}"

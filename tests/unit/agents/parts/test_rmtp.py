@@ -10,7 +10,12 @@ from agents.api import View
 from agents.parts.rmtp_sender import Sender
 from agents.parts.rmtp_session import Session
 from agents.parts.rmtp_status import WIDEST, Status, pack, unpack
-from agents.parts.rmtp_tree import addresses, served, smallest, way_up
+from agents.parts.rmtp_tree import (
+    addresses,
+    list_designated_ancestors,
+    list_served_groups,
+    smallest,
+)
 
 SUBNETS = tuple(range(4 * place, 4 * place + 4) for place in range(4))
 
@@ -37,14 +42,16 @@ def view(me: int) -> View:
 def test_a_node_reports_to_the_nearest_designated_receiver(
     me: int, source: int, above: tuple[int, ...]
 ) -> None:
-    assert way_up(view(me), source) == above
+    assert list_designated_ancestors(view(me), source) == above
 
 
 def test_a_path_to_the_source_continues_as_the_path_of_its_first_hop() -> None:
     for source in range(16):
         for me in range(16):
-            first, *rest = way_up(view(me), source) or (source,)
-            assert tuple(rest) == (way_up(view(first), source) if me != source else ())
+            first, *rest = list_designated_ancestors(view(me), source) or (source,)
+            assert tuple(rest) == (
+                list_designated_ancestors(view(first), source) if me != source else ()
+            )
 
 
 @pytest.mark.parametrize(
@@ -60,7 +67,7 @@ def test_a_path_to_the_source_continues_as_the_path_of_its_first_hop() -> None:
 def test_a_designated_receiver_serves_its_groups(
     me: int, source: int, groups: tuple[range, ...]
 ) -> None:
-    assert served(view(me), source) == groups
+    assert list_served_groups(view(me), source) == groups
 
 
 def test_a_subtree_is_addressed_by_its_subnets_and_the_whole_group_at_once() -> None:

@@ -17,7 +17,7 @@ from testbed.teaching.checker import promises
 
 def played(schedule: Schedule, until_s: float = 12.0, **values: int) -> Sandbox:
     plugin = registry.load("bayou")
-    world = Sandbox(plugin, promises.options(plugin, schedule, values), schedule)
+    world = Sandbox(plugin, promises.make_options(plugin, schedule, values), schedule)
     world.advance(until_s)
     return world
 

@@ -13,7 +13,7 @@ from agents.protocols.centralized import LOW, PACE, Centralized, CentralizedAck,
 from agents.seeds import derive
 from testbed.simulator.sandbox.driver import Sandbox
 from testbed.simulator.sandbox.schedule import Schedule
-from testbed.teaching.checker.promises import options as chosen
+from testbed.teaching.checker.promises import make_options as chosen
 
 FIRST = MessageId(1, 1)
 

@@ -20,7 +20,7 @@ def replicas(*crashes: Crash, session_bytes: int = 10_000) -> Sandbox:
     """Five replicas for 12 s; the first four write for 2 s."""
     plugin = registry.load("refdbms")
     schedule = Schedule(3, nodes=5, loss_ratio=0.3, multicasts=WRITES, crashes=crashes)
-    options = promises.options(plugin, schedule, {"session_bytes": session_bytes})
+    options = promises.make_options(plugin, schedule, {"session_bytes": session_bytes})
     world = Sandbox(plugin, options, schedule)
     world.advance(12.0)
     return world

@@ -107,7 +107,7 @@ def test_the_first_requests_of_a_star_are_as_many_as_the_exact_formula() -> None
         requests = group.of(SrmRequest)
         sent.append(len(requests))
         delays.append((requests[0][0] - 5.0 - D) / D)
-    assert fmean(sent) == pytest.approx(srm_star.requests(16, 2.0), abs=3 * 2 / 40**0.5)
+    assert fmean(sent) == pytest.approx(srm_star.expected_requests(16, 2.0), abs=3 * 2 / 40**0.5)
     assert fmean(delays) == pytest.approx(srm_star.request_delay(16, 2.0, 2.0), abs=0.06)
 
 

@@ -123,7 +123,7 @@ def test_below_a_dead_node_all_are_cut_off_where_nobody_mends() -> None:
     made = world(schedule, repair="none")
     made.advance(60.0)
     assert set(range(15)) - set(delivered(made)) == {1, 3, 4, 7, 8, 9, 10}
-    assert k_ary_tree.cut_off(15, 2) == 7
+    assert k_ary_tree.count_cut_off(15, 2) == 7
 
 
 def test_a_lost_copy_holds_up_nothing_where_nobody_mends() -> None:

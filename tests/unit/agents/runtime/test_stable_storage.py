@@ -63,7 +63,7 @@ def test_damage_is_one_line_with_its_place_and_a_copy_leaves_it_out(
     path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     whole = path.read_bytes()
-    (at,) = [line.at for line in stable_storage.lines(whole) if line.key == "c"]
+    (at,) = [line.at for line in stable_storage.decode_lines(whole) if line.key == "c"]
     path.write_bytes(whole[: at + 30] + b"9" + whole[at + 31 :])
     with pytest.raises(
         StorageError, match=f"3.kept, byte {at}: the checksum of 'c' is wrong"

@@ -4,14 +4,14 @@ import signal
 import sys
 
 from agents.api import Send
-from agents.runtime.protocol_run import watch
+from agents.runtime.protocol_run import make_watchdog
 from agents.runtime.watchdog import LOOK_S, LOOKS
 from agents.trace import Event
 from tests.outlet import Word, World
 
 
 def test_an_overdue_call_is_interrupted_after_its_send(tmp_path, monkeypatch):
-    watchdog, waits_s = watch(), []
+    watchdog, waits_s = make_watchdog(), []
     monkeypatch.setattr(signal, "setitimer", lambda _, wait_s, *__: waits_s.append(wait_s))
 
     class SlowSocket(World):

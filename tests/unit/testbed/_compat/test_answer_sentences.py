@@ -11,7 +11,9 @@ def test_there_is_a_sentence_for_each_protocol_under_each_loss() -> None:
     rows = [
         row
         for loss, seed in ((0.3, 1), (0.0, 2))
-        for row in cell_summary.rows(synthetic.latency((8, 16), 12, seed=seed, loss_ratio=loss))
+        for row in cell_summary.summarize_cells(
+            synthetic.latency((8, 16), 12, seed=seed, loss_ratio=loss)
+        )
     ]
     said = answer_sentences.of(rows)
     assert [each.partition(" reached all 16 hosts in ")[0] for each in said] == [

@@ -18,7 +18,7 @@ from testbed.experiment.settings import RunSettings
 from testbed.records import _listing
 from topologies.formats import manifest_json
 from topologies.graph import Graph
-from topologies.parts._core import with_core
+from topologies.parts._core import apply_core
 from topologies.two_subnets import build
 
 
@@ -76,7 +76,7 @@ def of_graph(graph: Graph, **parameters: Any) -> Cell:
 
 def test_the_core_is_named_and_keeps_its_impairments() -> None:
     graph = build(4, core="delay_ms=5")
-    given = [of_graph(with_core(graph, (name,)), core="delay_ms=5") for name in ("r0", "r1")]
+    given = [of_graph(apply_core(graph, (name,)), core="delay_ms=5") for name in ("r0", "r1")]
     cells, derived = saved_cells.distinguish_cells(given)
     assert [each.parameters for each in cells] == [{"core": f"r{n},delay_ms=5"} for n in (0, 1)]
     assert saved_cells.number_variants([*given, given[0]], derived) == [1, 2, 1]

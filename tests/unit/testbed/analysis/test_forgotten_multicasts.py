@@ -103,5 +103,5 @@ def test_a_stream_names_the_deliveries_that_a_restart_erased(tmp_path, protocol,
 
 def test_only_the_databases_store_their_multicasts() -> None:
     cells = experiment.load("churn", protocols=registry.names()).cells
-    storing = {cell.protocol for cell in cells if not _protocol_traits.forgets(cell)}
+    storing = {cell.protocol for cell in cells if not _protocol_traits.forgets_on_restart(cell)}
     assert storing == {"bayou", "clearinghouse", "refdbms"}

@@ -51,7 +51,11 @@ def simulate(tmp_path: Path) -> Simulate:
 
 
 def column(result: Result, head: str) -> list[str]:
-    return next([*each.cells] for each in text_tables.of_cells(result.summary) if each.head == head)
+    return next(
+        [*each.cells]
+        for each in text_tables.make_summary_columns(result.summary)
+        if each.head == head
+    )
 
 
 @pytest.mark.parametrize("metric", ["t_last", "traffic", "rounds_to_all"])
@@ -147,7 +151,9 @@ def test_two_protocols_at_three_losses_get_a_headline_about_loss(simulate: Simul
 def test_the_table_names_the_loss_of_a_fault(simulate: Simulate) -> None:
     result = simulate('[[faults]]\nkind = "loss"\nnodes = "all"\nloss_ratio = 0.1\nat_s = 0')
     assert column(result, "loss") == ["0"]
-    assert "by the fault loss" in text_tables.explained(text_tables.of_cells(result.summary))
+    assert "by the fault loss" in text_tables.explain_columns(
+        text_tables.make_summary_columns(result.summary)
+    )
 
 
 def test_a_partition_that_outlasts_its_runs_is_named(simulate: Simulate) -> None:
@@ -165,7 +171,7 @@ def test_networks_from_files_are_compared_at_each_size(simulate: Simulate, tmp_p
     (file := tmp_path / "regions.csv").write_text("rtt_ms,a,b\na,2,20\nb,20,2\n")
     one, other = (simulate(nodes=[4, 8], topology=name) for name in (str(file), "two_subnets"))
     groups = (Group("", each.tables) for each in (one, other))
-    assert {row.nodes for row in text_tables.compared(*groups).rows} == {4, 8}
+    assert {row.nodes for row in text_tables.compare_groups(*groups).rows} == {4, 8}
 
 
 @pytest.mark.parametrize(("at_round", "misled"), [(0, None), (8, 0), (30, None)])

@@ -214,7 +214,7 @@ def test_no_option_of_the_command_is_left_in_a_message_of_the_layers_below() -> 
         nodes = [*ast.walk(ast.parse(text))] if "--" in (text := path.read_text()) else []
         exempt = [node.value for node in nodes if isinstance(node, ast.Expr)]  # docstrings
         for node in nodes:
-            if isinstance(node, ast.Call) and ast.unparse(node.func) == "_spelling.either":
+            if isinstance(node, ast.Call) and ast.unparse(node.func) == "_spelling.choose_spelling":
                 exempt += ast.walk(node.args[0])
         found = (node for node in nodes if isinstance(node, ast.Constant) and node not in exempt)
         texts += [f"{node.value} " for node in found if re.search(r"--\w", str(node.value))]

@@ -138,19 +138,19 @@ def test_the_help_lists_check_beside_the_experiments(capsys: pytest.CaptureFixtu
 
 
 def test_claims_may_be_typed_in_lower_case() -> None:
-    first = plugin_index.entries("claims")[0]
+    first = plugin_index.list_entries("claims")[0]
     assert plugin_index.check_claims([first["id"].lower()]) == (first["id"],)
     assert plugin_index.check_claims([first["name"]]) == (first["id"],)
 
 
 def test_a_claim_is_listed_as_it_registers_itself() -> None:
-    listed = {entry["name"]: entry["id"] for entry in plugin_index.entries("claims")}
+    listed = {entry["name"]: entry["id"] for entry in plugin_index.list_entries("claims")}
     assert listed == {name: claims.load(name).CLAIM.id for name in claims.names()}
 
 
 def test_no_claim_named_means_all_of_them() -> None:
     assert list(plugin_index.check_claims([])) == [
-        each["id"] for each in plugin_index.entries("claims")
+        each["id"] for each in plugin_index.list_entries("claims")
     ]
 
 

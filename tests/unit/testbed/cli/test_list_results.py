@@ -12,7 +12,7 @@ import pytest
 from testbed import experiment
 from testbed.cli import main
 from testbed.records import run_directory
-from testbed.records._listing import stored_results
+from testbed.records._listing import list_stored_results
 
 RUN = "latency/20261217T211842.221491Z-7"
 
@@ -43,7 +43,7 @@ def test_runs_sweeps_and_validations_are_listed_once(results: Path, capsys) -> N
 
 
 def test_the_size_is_that_of_du(results: Path) -> None:
-    for each in stored_results(results):
+    for each in list_stored_results(results):
         kib = int(subprocess.check_output(["du", "-sk", results / each.name]).split()[0])
         assert each.size_bytes == pytest.approx(kib * 1024, abs=1023)
 
@@ -51,12 +51,15 @@ def test_the_size_is_that_of_du(results: Path) -> None:
 @pytest.mark.parametrize("text", ["{", "[]", "{}", '{"experiment": {"cells": [3]}}'])
 def test_a_damaged_run_spoils_only_its_own_line(results: Path, text: str) -> None:
     (results / RUN / "manifest.json").write_text(text)
-    assert [each.state for each in stored_results(results)] == ["unreadable", *["complete"] * 5]
+    assert [each.state for each in list_stored_results(results)] == [
+        "unreadable",
+        *["complete"] * 5,
+    ]
 
 
 def test_a_sweep_without_all_trials_is_unfinished(results: Path) -> None:
     shutil.rmtree(next(results.glob("sweeps/*/latency/*")))
-    assert stored_results(results)[1].state == "unfinished"
+    assert list_stored_results(results)[1].state == "unfinished"
 
 
 def test_an_unfinished_run_has_the_settings_that_the_user_varied(tmp_path: Path) -> None:
@@ -66,7 +69,7 @@ def test_an_unfinished_run_has_the_settings_that_the_user_varied(tmp_path: Path)
     folder = tmp_path / "latency/unfinished-20260102T030405.000000Z-1"
     folder.mkdir(parents=True)
     (folder / "parts.jsonl").write_text(json.dumps(plan, default=str) + "\n{}\n")
-    (found,) = stored_results(tmp_path)
+    (found,) = list_stored_results(tmp_path)
     assert (found.state, found.date) == ("unfinished", "2026-01-02T03:04:05+00:00")
     varied = {"protocol": ["push", "pull"], "topology.core_delay_ms": [0, 5], "fan_out": [1, 3]}
     assert found.varied == varied

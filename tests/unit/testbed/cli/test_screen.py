@@ -59,7 +59,7 @@ def test_details_and_json_include_the_notes_omitted_from_the_screen(tmp_path, mo
         "network: hierarchy, 8 hosts in 4 subnets; core r0; no loss or delay",
         "Kept in sources/: mine.py.",
     ]
-    page, _ = content.of((tmp_path / "results/latency/latest").resolve())
+    page, _ = content.load_content((tmp_path / "results/latency/latest").resolve())
     assert any(note.startswith("Your mine reaches everybody") for note in page.notes)
     for text in (printed("--details"), printed("--json")):
         assert all(each in text for each in ("7 routers", "groups: 2", "your mine reaches"))
@@ -97,7 +97,7 @@ def test_ctrl_c_after_the_answer_keeps_the_verdicts_on_bounds(tmp_path):
     loaded = experiment.load(str(file))
     with pytest.raises(KeyboardInterrupt):
         simulation.run(loaded, folder=tmp_path, progress=Progress(), seed=1, on_summary=interrupt)
-    (row,) = run_directory.verdicts(tmp_path / "bound" / "latest")
+    (row,) = run_directory.read_verdicts(tmp_path / "bound" / "latest")
     assert row["verdict"] == "refuted"
 
 

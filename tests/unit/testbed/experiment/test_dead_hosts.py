@@ -10,7 +10,7 @@ import pytest
 
 import testbed
 from testbed import experiment
-from testbed.analysis.queries.cell_conditions import differences, from_cell
+from testbed.analysis.queries.cell_conditions import find_differences, parse_conditions
 from testbed.errors import Notice, UsageError
 from testbed.experiment import faults
 from testbed.experiment.batches import batches
@@ -54,7 +54,11 @@ def test_dead_ratio_replaces_an_initial_kill_and_adds_to_other_faults() -> None:
     with pytest.warns(Notice, match="dead_ratio replaces nodes = 0.5"):
         quarter, half = cells("half_the_nodes_die", "dead_ratio=0.25,0.5")
     assert faults.describe(quarter.faults) == "kill 0.25 at_round 0"
-    assert from_cell(asdict(half)) == from_cell(asdict(shipped)) != from_cell(asdict(quarter))
+    assert (
+        parse_conditions(asdict(half))
+        == parse_conditions(asdict(shipped))
+        != parse_conditions(asdict(quarter))
+    )
     (both,) = cells("half_the_nodes_die", "faults.0.at_round=2", "round_s=1", "dead_ratio=0.25")
     assert faults.describe(both.faults) == "kill 0.5 at_round 2; kill 0.25 at_round 0"
 
@@ -121,9 +125,9 @@ def test_default_sizes_without_a_dead_host_are_left_out(name, setting, cause, sm
 
 def test_0_is_no_fault() -> None:
     (zero,), (plain,) = cells("core_load", "dead_ratio=0"), cells("core_load")
-    assert not zero.faults and from_cell(asdict(zero)) == from_cell(asdict(plain))
-    both = [from_cell(asdict(cell)) for cell in cells("churn", "dead_ratio=0,0.5")[:2]]
-    assert differences(both) == {"dead_ratio": [0, 0.5]}
+    assert not zero.faults and parse_conditions(asdict(zero)) == parse_conditions(asdict(plain))
+    both = [parse_conditions(asdict(cell)) for cell in cells("churn", "dead_ratio=0,0.5")[:2]]
+    assert find_differences(both) == {"dead_ratio": [0, 0.5]}
 
 
 @pytest.mark.parametrize(
@@ -186,8 +190,8 @@ def test_a_users_own_dead_ratio_wins_in_any_order(tmp_path: Path, kind: str, tex
         assert {**cell.options, **cell.parameters}["dead_ratio"] == 0.5
         assert not cell.faults
     (cell,) = cells("latency", *settings, "grid.dead_ratio=0.25")
-    assert from_cell(asdict(cell)).settings["dead_ratio"] == 0.25
-    assert from_cell(asdict(cell)).settings[f"{kind}.dead_ratio"] == 0.5
+    assert parse_conditions(asdict(cell)).settings["dead_ratio"] == 0.25
+    assert parse_conditions(asdict(cell)).settings[f"{kind}.dead_ratio"] == 0.5
 
 
 @pytest.mark.parametrize("table", [{"kind": "restart"}, {"kind": "loss", "loss_ratio": 1.0}])

@@ -272,7 +272,7 @@ def test_cells_that_differ_in_the_topology_have_names_of_their_own(tmp_path, cap
     runs = pd.read_parquet(f"{found['run_dir']}/runs.parquet").drop_duplicates("cell")
     assert [json.loads(text)["fan_out"] for text in runs["parameters"]] == [2, 3, 2, 3]
     trial = [{**row, "trial": 0} for row in found["summary"][:2]]
-    assert cell_summary.names_in_trials(trial) == [
+    assert cell_summary.label_sweep_rows(trial) == [
         f"push (topology.fan_out = {below})" for below in (2, 3)
     ]
 

@@ -384,7 +384,7 @@ def test_a_missing_file_is_named() -> None:
 
 @pytest.mark.parametrize(("text", "value"), [(".5", 0.5), ("0.5", 0.5), ("1.", 1.0), ("a.", "a.")])
 def test_a_number_may_be_typed_short(text: str, value: object) -> None:
-    assert experiment_file.from_text(text) == value
+    assert experiment_file.parse_value(text) == value
 
 
 def test_a_file_that_is_no_text_is_named(tmp_path: Path) -> None:

@@ -9,12 +9,12 @@ import pytest
 from testbed import experiment
 from testbed.errors import Notice
 from testbed.experiment import link_state
-from testbed.experiment.replicates import concurrency
+from testbed.experiment.replicates import compute_concurrency
 
 
 def at_once(*settings: str, name: str = "latency") -> int:
     loaded = experiment.load(name, settings=["nodes=8", "loss_ratio=0.3", *settings])
-    return concurrency(loaded.cells[0], 1.0)
+    return compute_concurrency(loaded.cells[0], 1.0)
 
 
 @pytest.mark.parametrize(
@@ -36,7 +36,7 @@ def test_a_line_says_why_runs_take_place_one_at_a_time() -> None:
     settings = ["nodes=8", "loss_ratio=0.3", "access=burst_packets=9,rate_mbit=1,queue_packets=9"]
     cells = experiment.load("latency", settings=settings).cells
     with pytest.warns(Notice, match="links have bursts of loss, rates and queues, so runs take"):
-        link_state.announce(cells)
+        link_state.announce_serial_runs(cells)
 
 
 def test_runs_share_links_without_state() -> None:

@@ -58,4 +58,6 @@ def test_the_subnet_of_a_fault_is_printed_with_its_router(
     fault: str, nodes: str, places: str, tmp_path: Path
 ) -> None:
     loaded, _ = load_chain(tmp_path, fault, f"nodes={nodes}")
-    assert f"faults on chain: {places}" in network_line.of_cells(loaded.manifest()["cells"])
+    assert f"faults on chain: {places}" in network_line.describe_cell_networks(
+        loaded.manifest()["cells"]
+    )

@@ -41,7 +41,7 @@ def test_plan_runs_chooses_the_number_and_length_of_runs_for_each_clock(
     cell = load(tmp_path, settings)
     assert _saturation.plan_runs(cell, at_once) == virtual
     assert _saturation.plan_runs(cell, at_once, in_real_time=True) == real
-    part = _saturation.with_runs(cell, 2, real[1])
+    part = _saturation.set_run_plan(cell, 2, real[1])
     assert _saturation.plan_runs(part, at_once) == (2, real[1])
 
 

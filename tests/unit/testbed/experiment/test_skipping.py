@@ -43,21 +43,23 @@ def test_hosts_refuse_settings_that_need_real_time_before_they_start(
 )
 def test_faults_that_need_real_time_are_named(fault):
     cell = replace(loaded("latency").cells[0], faults=(fault,))
-    assert _skipping.obstacle(cell) == f"the fault `{fault}`"
+    assert _skipping.find_real_time_need(cell) == f"the fault `{fault}`"
 
 
 def test_a_link_may_go_down_unless_routes_go_around_it():
     cell, down = loaded("latency").cells[0], Fault("link_down", link="r0-r1")
-    assert not _skipping.obstacle(replace(cell, faults=(down, Fault("link_up"))))
+    assert not _skipping.find_real_time_need(replace(cell, faults=(down, Fault("link_up"))))
     rerouted = replace(cell, faults=(replace(down, reroute_s=0),))
-    assert _skipping.obstacle(rerouted).startswith("reroute_s in the fault `link_down r0-r1")
+    assert _skipping.find_real_time_need(rerouted).startswith(
+        "reroute_s in the fault `link_down r0-r1"
+    )
 
 
 def test_a_capture_needs_real_time_but_loss_and_dead_hosts_do_not():
     cells = loaded("half_the_nodes_die", "loss_ratio=0.5").cells
-    _skipping.check(cells)
+    _skipping.check_cells(cells)
     with pytest.raises(UsageError, match="--pcap needs real time"):
-        _skipping.check(cells, pcap=True)
+        _skipping.check_cells(cells, pcap=True)
 
 
 def test_a_sweep_is_refused_before_its_first_trial():
@@ -69,6 +71,6 @@ def test_a_sweep_is_refused_before_its_first_trial():
 @pytest.mark.filterwarnings("error")
 def test_rates_and_queues_are_left_out_only_if_the_user_asks_hosts_to_skip():
     cells = loaded("latency", "access=rate_mbit=10,queue_packets=50", "concurrent=4").cells
-    _skipping.check(cells)
-    assert _skipping.limits(cells[0]) == ["rate_mbit", "queue_packets"]
-    assert _skipping.obstacle(cells[0]) == "a link with rate_mbit"
+    _skipping.check_cells(cells)
+    assert _skipping.list_link_limits(cells[0]) == ["rate_mbit", "queue_packets"]
+    assert _skipping.find_real_time_need(cells[0]) == "a link with rate_mbit"

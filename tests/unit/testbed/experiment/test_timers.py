@@ -238,7 +238,7 @@ def test_the_planned_length_of_runs_follows_the_timers_period(
     cell = load(tmp_path, every(period_s), settings)
     assert _saturation.plan_runs(cell, 1)[1] == virtual
     assert _saturation.plan_runs(cell, 1, in_real_time=True)[1] == real
-    part = _saturation.with_runs(cell, 2, real)
+    part = _saturation.set_run_plan(cell, 2, real)
     assert _saturation.plan_runs(part, 1, in_real_time=True) == (2, real)
 
 

@@ -32,8 +32,11 @@ def test_typed_claims_equal_those_of_a_file_and_count_once():
     table = {"seconds_to_reach": {"hosts": 0.999, "most": 5, "grows": "ln n"}}
     of_file = expectations.read("file", table)
     texts = ["seconds_to_reach 99.9% <= 5", "seconds_to_reach=O(log N)"]
-    assert _typed_bounds.add((), texts) == of_file
-    assert _typed_bounds.add(of_file, [*texts, "reach >= .5"]) == (*of_file, Bound("reach", 0.5))
+    assert _typed_bounds.add_typed_bounds((), texts) == of_file
+    assert _typed_bounds.add_typed_bounds(of_file, [*texts, "reach >= .5"]) == (
+        *of_file,
+        Bound("reach", 0.5),
+    )
 
 
 @pytest.mark.parametrize("sizes", [[2], [16, 32], [8, 1024], [10, 11, 12, 13, 14], [4096]])

@@ -31,17 +31,17 @@ def test_a_link_in_place_of_the_cache_is_not_followed(run_dir, tmp_path) -> None
     copy = shutil.copytree(run_dir, tmp_path / "copy")
     (copy / _analysis_cache.FILE).unlink()
     (copy / _analysis_cache.FILE).symlink_to(tmp_path / "notes")
-    _analysis_cache.save(copy, run_directory.load(copy))
+    _analysis_cache.save_cache(copy, run_directory.load(copy))
     assert not (tmp_path / "notes").exists()
 
 
 def test_the_stored_results_equal_new_ones(run_dir, monkeypatch) -> None:
     fresh = run_directory.load(run_dir)
-    rows, per_run = cell_summary.rows(fresh), metrics.per_run(fresh)
+    rows, per_run = cell_summary.summarize_cells(fresh), metrics.per_run(fresh)
     monkeypatch.delattr(cell_summary, "_compute_rows")
     monkeypatch.delattr(metrics._registry, "_compute_metrics")
     (tables,) = redraw.tables_of(run_dir)
-    assert cell_summary.rows(tables) == rows
+    assert cell_summary.summarize_cells(tables) == rows
     assert metrics.per_run(tables)[metrics_of(per_run)].equals(per_run[metrics_of(per_run)])
 
 
@@ -59,7 +59,7 @@ def test_plots_are_redrawn_alike_without_sampling_the_reference(tmp_path, monkey
 def test_the_page_uses_the_stored_results(run_dir, monkeypatch) -> None:
     monkeypatch.delattr(cell_summary, "_compute_rows")
     monkeypatch.delattr(metrics._registry, "_compute_metrics")
-    page, _ = content.of(run_dir)
+    page, _ = content.load_content(run_dir)
     assert len(page.experiments) == 1
 
 
@@ -75,4 +75,4 @@ def test_a_change_makes_the_cache_invalid(run_dir, changed, tmp_path, monkeypatc
     else:
         (copy / changed).write_text((copy / changed).read_text() + " ")
     (tables,) = redraw.tables_of(copy)
-    assert _computed.result(tables, "summary", lambda: "computed") == "computed"
+    assert _computed.memoize_result(tables, "summary", lambda: "computed") == "computed"

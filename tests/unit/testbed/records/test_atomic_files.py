@@ -66,10 +66,10 @@ def test_the_parent_of_each_new_folder_is_synced(
 ) -> None:
     told: list[Path] = []
     monkeypatch.setattr(atomic_files, "fsync", told.append)
-    atomic_files.make(tmp_path / "sweeps" / "latency-1" / "latency")
+    atomic_files.make_folder(tmp_path / "sweeps" / "latency-1" / "latency")
     assert set(told) == {tmp_path, tmp_path / "sweeps", tmp_path / "sweeps" / "latency-1"}
     told.clear()
-    atomic_files.make(tmp_path / "sweeps")
+    atomic_files.make_folder(tmp_path / "sweeps")
     assert told == []
 
 
@@ -84,7 +84,7 @@ def test_a_folder_is_made_where_one_may_write_and_not_read(
         return opened(path, flags)
 
     monkeypatch.setattr(os, "open", open_)
-    atomic_files.make(tmp_path / "results" / "latency")
+    atomic_files.make_folder(tmp_path / "results" / "latency")
     assert (tmp_path / "results" / "latency").is_dir()
 
 
@@ -99,7 +99,7 @@ def test_a_folder_name_refused_by_the_drive_is_reported_as_such(
     folder = tmp_path / "fan:out"
     words = "this drive does not allow a folder of that name; name another folder with --results"
     with pytest.raises(ResultsError, match=words), atomic_files.catch_write_errors(folder):
-        atomic_files.make(folder)
+        atomic_files.make_folder(folder)
 
 
 def test_an_unsupported_fsync_is_ignored_but_an_io_error_is_raised(

@@ -156,7 +156,7 @@ def test_on_a_full_disk_all_parts_move_to_another(
 def test_without_a_disk_that_has_room_the_finished_parts_stay(
     full: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(atomic_files, "spare_folders", lambda: iter(()))
+    monkeypatch.setattr(atomic_files, "make_spare_folders", lambda: iter(()))
     made = begun(full / "latency" / "x")
     (full / "full").touch()
     with pytest.raises(ResultsError, match="No space left on device; make room"):

@@ -55,7 +55,7 @@ def test_a_run_directory_opens_with_all_its_rows(name: str) -> None:
     assert len(tables.runs) == runs
     assert len(tables.deliveries) == deliveries
     assert len(tables.healthy()) == len(tables.runs) > 0
-    assert cell_summary.rows(tables)
+    assert cell_summary.summarize_cells(tables)
 
 
 def test_a_run_is_found_by_name_and_plotted(stored: Path) -> None:
@@ -136,7 +136,7 @@ def test_a_stored_sweep_opens_but_resumes_only_with_its_own_code(stored: Path) -
     table = pd.read_parquet(folder / sweeps.TABLE)
     for row in table.itertuples():
         tables = run_directory.load(folder / row.run_dir)
-        (now,) = cell_summary.rows(tables)
+        (now,) = cell_summary.summarize_cells(tables)
         assert now["rounds_to_all"]["mean"] == pytest.approx(row.rounds_to_all_mean)
     assert redraw.redraw(folder / table["run_dir"][0], ["infection_curve"])
 

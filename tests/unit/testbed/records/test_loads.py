@@ -101,7 +101,9 @@ def test_a_core_of_several_routers_is_called_so(simulate):
     result = simulate(SATURATED.replace("300", "5"), topology="fat_tree")
     assert result.headline.endswith("through the core routers together (95% interval 28 to 34).")
     assert result.remarks[-1].startswith("The busiest router")
-    assert "traffic" not in [column.head for column in text_tables.measured(result.summary)]
+    assert "traffic" not in [
+        column.head for column in text_tables.make_result_columns(result.summary)
+    ]
 
 
 def test_a_switch_is_not_called_a_router(simulate, tmp_path):

@@ -13,12 +13,12 @@ import testbed
 from agents import groups
 from testbed.analysis.queries import cell_conditions, streams
 from testbed.analysis.summaries import network_line
-from testbed.analysis.summaries._hierarchy_line import hierarchy_lines
+from testbed.analysis.summaries._hierarchy_line import describe_hierarchies
 from testbed.analysis.theory._network_load import network_load
 from testbed.analysis.verdicts._predicted_load import predicted_load
 from testbed.emulator.counters import _copies
-from testbed.records.fidelity.packet_counts import Count, leaving_core
-from testbed.records.loads import amounts_of
+from testbed.records.fidelity.packet_counts import Count, select_leaving_core
+from testbed.records.loads import sum_amounts
 from testbed.reports.plots._view import View
 from testbed.simulator.events import unicast_paths
 from tests import meshes
@@ -61,7 +61,7 @@ def test_counters_simulator_prediction_and_line_agree_with_a_count_by_hand(seed)
     expected = sum(by_pair.values())
 
     counts = kernel_counts(graph, by_pair)
-    at_core = leaving_core(graph, counts)
+    at_core = select_leaving_core(graph, counts)
     assert sum(count.packets for count in at_core) == expected
     assert sum(count.bytes for count in at_core) == 36 * expected
     assert {count.router for count in at_core} <= graph.cores | graph.detour_routers
@@ -71,11 +71,11 @@ def test_counters_simulator_prediction_and_line_agree_with_a_count_by_hand(seed)
         paths[graph.sender_group[a] * paths.network.columns + paths.column[b]].carry(a, b, 1, 8)
     assert sum(each.packets[1] for each in paths.crossings.values()) == expected
     simulated = paths.traffic.amounts(graph, {1}, with_own=True)
-    assert (simulated == amounts_of(graph, counts, {1}, with_own=True)).all()
+    assert (simulated == sum_amounts(graph, counts, {1}, with_own=True)).all()
 
     assert network_load(graph, "uniform", graph.nodes - 1).core == pytest.approx(expected)
     twice = {", ".join(graph.path(*pair)) for pair, count in by_pair.items() if count > 1}
-    named = re.findall("such as (.*);", "\n".join(hierarchy_lines([("mine", graph, None)])))
+    named = re.findall("such as (.*);", "\n".join(describe_hierarchies([("mine", graph, None)])))
     assert {*named} <= twice and bool(named) == bool(twice)
 
 
@@ -91,11 +91,11 @@ def test_each_run_and_message_type_has_the_packets_of_the_traces(tmp_path, rate)
         '[grid]\nprotocol = "pbcast"\n[run]\nkind = "stream"\nmessages = 3\nrepeats = 2\n'
     )
     tables = simulate(tmp_path, str(tmp_path / "mine.toml"), *filter(None, [rate])).tables
-    graph, events = cell_conditions.of(tables)[0].graph, tables.events
+    graph, events = cell_conditions.read_conditions(tables)[0].graph, tables.events
     sends = events[events["event"] == "send"]
     assert tables.routers["returned_packets"].sum() > 0
     unicasts = meshes.through_core(graph, sends[sends["peer"] >= 0])
-    counted = streams.core_packets(tables).merge(tables.batches[["batch", "first_run"]])
+    counted = streams.tabulate_core_packets(tables).merge(tables.batches[["batch", "first_run"]])
     by_type = counted.set_index(["first_run", "type"])["packets"]
     expected = unicasts.groupby(["run", "type"]).size()
     assert len(expected) and by_type[expected.index].tolist() == expected.tolist()
@@ -106,15 +106,17 @@ def test_the_load_is_predicted_and_a_result_without_the_counts_keeps_its_line(tm
     result = simulate(tmp_path, "core_load", "protocol=push", "lan=switched", "rounds=300")
     tables, load = result.tables, result.summary[0]["core_packets_per_round"]["mean"]
     once = 12 * 2 * 10 / 11  # every packet to another subnet passes a spine
-    assert predicted_load(cell_conditions.of(tables)[0]).core == pytest.approx(once)
+    assert predicted_load(cell_conditions.read_conditions(tables)[0]).core == pytest.approx(once)
     assert load == pytest.approx(once, rel=0.02)  # five standard errors
     levels, _ = drawn(result, View(hue="level"))
     assert (levels["mean"][0], levels["predicted"][0]) == pytest.approx((load, once))
-    assert "each time" not in "".join(network_line.of_runs([tables]))
+    assert "each time" not in "".join(network_line.describe_run_networks([tables]))
 
     old = replace(tables, routers=tables.routers.drop(columns="returned_packets"))
-    assert predicted_load(cell_conditions.of(old)[0]).core == pytest.approx(once + 2 * 8 / 11)
-    assert "each time" in "".join(network_line.of_runs([old]))
+    assert predicted_load(cell_conditions.read_conditions(old)[0]).core == pytest.approx(
+        once + 2 * 8 / 11
+    )
+    assert "each time" in "".join(network_line.describe_run_networks([old]))
 
 
 def test_each_copy_of_a_multicast_counts_where_it_leaves_the_core():
@@ -131,6 +133,6 @@ def test_only_the_unicast_part_of_a_count_returns_to_the_core():
     sides = {"eth0": "hub1", "eth1": "hub2"}
     rows = [("eth0", "eth1", 1, 2, 80), (_copies.name_input(1), "eth1", 1, 3, 300)]
     counts = _copies.make_counts("a", sides, rows)
-    assert leaving_core(graph, counts) == [Count("a", "hub1", "hub2", 1, -2, -80)]
-    amounts = amounts_of(graph, counts, {1}, with_own=True)
+    assert select_leaving_core(graph, counts) == [Count("a", "hub1", "hub2", 1, -2, -80)]
+    amounts = sum_amounts(graph, counts, {1}, with_own=True)
     assert amounts[graph.numbers["a"]].tolist() == [5, 380, 0, 0, 2, 80]

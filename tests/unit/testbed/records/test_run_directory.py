@@ -34,8 +34,11 @@ def write_whole(folder: Path, experiment: str = "latency", seed: int = 7) -> Pat
 def test_a_link_in_place_of_the_headline_is_not_followed(tmp_path: Path) -> None:
     (notes := tmp_path / "notes").write_text("mine")
     (tmp_path / run_directory.HEADLINE).symlink_to(notes)
-    run_directory.keep_headline(tmp_path, "Push won.")
-    assert (notes.read_text(), run_directory.current_headline(tmp_path)) == ("mine", "Push won.")
+    run_directory.store_headline(tmp_path, "Push won.")
+    assert (notes.read_text(), run_directory.read_current_headline(tmp_path)) == (
+        "mine",
+        "Push won.",
+    )
 
 
 def test_a_whole_run_is_read_back(tmp_path: Path) -> None:
@@ -380,7 +383,7 @@ def test_under_sudo_only_new_plots_are_given_to_the_caller(
     for path in (old, again):
         path.touch()
     given.clear()
-    with atomic_files.handing_over(run / "plots"):
+    with atomic_files.chown_new_files(run / "plots"):
         for path in (again, new):
             beside = path.with_suffix(".partial")
             beside.touch()
@@ -398,7 +401,7 @@ def test_a_drive_that_refuses_a_new_owner_keeps_the_run(
     monkeypatch.setenv("SUDO_GID", "567")
     monkeypatch.setattr(os, "lchown", refuse)
     run = write_whole(tmp_path)
-    run_directory.hand_over(tmp_path, run)
+    run_directory.chown_tree_to_sudo_user(tmp_path, run)
     assert run_directory.load(run).manifest["seed"] == 7
 
 

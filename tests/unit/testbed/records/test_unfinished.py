@@ -63,7 +63,7 @@ def test_a_run_that_is_removed_while_another_process_looks_at_it_is_left_out(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     path, is_one = interrupted(tmp_path), unfinished.is_unfinished
-    assert unfinished.newest_first(path.parent) == [path]
+    assert unfinished.list_newest_first(path.parent) == [path]
 
     def seen_and_removed(path: Path) -> bool:
         seen = is_one(path)
@@ -71,18 +71,18 @@ def test_a_run_that_is_removed_while_another_process_looks_at_it_is_left_out(
         return seen
 
     monkeypatch.setattr(unfinished, "is_unfinished", seen_and_removed)
-    assert unfinished.newest_first(path.parent) == []
+    assert unfinished.list_newest_first(path.parent) == []
 
 
 def test_resume_passes_over_a_run_that_its_own_process_completes_meanwhile(tmp_path, monkeypatch):
-    path, newest_first = interrupted(tmp_path), unfinished.newest_first
+    path, newest_first = interrupted(tmp_path), unfinished.list_newest_first
 
     def listed_and_removed(place):
         listed = newest_first(place)
         shutil.rmtree(path)
         return listed
 
-    monkeypatch.setattr(unfinished, "newest_first", listed_and_removed)
+    monkeypatch.setattr(unfinished, "list_newest_first", listed_and_removed)
     with pytest.raises(UsageError, match="nothing is unfinished"):
         simulation.run(loaded(), folder=tmp_path, progress=Progress(), resume=True)
 

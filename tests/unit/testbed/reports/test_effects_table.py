@@ -323,7 +323,7 @@ def test_a_page_has_the_interval_of_each_factor() -> None:
 
 
 def test_a_headline_that_a_caller_gives_is_shown() -> None:
-    assert "<strong>Mine &lt;b&gt;</strong>" in notebook.validation("Mine <b>", [], [], None)
+    assert "<strong>Mine &lt;b&gt;</strong>" in notebook.render_validation("Mine <b>", [], [], None)
     assert _answer.make_answer(grid()).with_headline("Mine.").opening == "Mine."
 
 

@@ -20,7 +20,7 @@ class Clock:
 
 def test_one_multicast_is_followed_until_all_hosts_have_it() -> None:
     clock = Clock()
-    watching = live.LiveProgress(progress.bar(Console(file=io.StringIO())), clock)
+    watching = live.LiveProgress(progress.make_bar(Console(file=io.StringIO())), clock)
     assert "waiting" in watching.picture().plain
     watching.reached(1, 1, 4, -0.3)
     watching.reached(2, 3, 4, 1.0)  # another one, under way at the same time
@@ -41,7 +41,7 @@ def test_one_multicast_is_followed_until_all_hosts_have_it() -> None:
 
 def test_core_load_is_the_packet_rate_since_the_last_sample() -> None:
     clock = Clock()
-    watching = live.LiveProgress(progress.bar(Console(file=io.StringIO())), clock)
+    watching = live.LiveProgress(progress.make_bar(Console(file=io.StringIO())), clock)
     assert watching.wants_core() and not watching.wants_core()
     watching.crossed(1000)
     clock.now_s += 2
@@ -55,7 +55,7 @@ def test_core_load_is_the_packet_rate_since_the_last_sample() -> None:
 
 
 def test_nothing_is_shown_where_standard_error_is_no_terminal(capfd) -> None:
-    with live.shown() as shown:
+    with live.show_live_progress() as shown:
         shown.reached(1, 1, 4, 0.0)
         assert not shown.wants_core()
     assert capfd.readouterr() == ("", "")

@@ -9,7 +9,7 @@ from scipy.spatial.distance import pdist
 
 from testbed import experiment
 from testbed.analysis.queries import loads, networks
-from testbed.experiment.files.networks import of_networkx
+from testbed.experiment.files.networks import make_networkx_builder
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.reports import _map_layout, html
@@ -38,7 +38,7 @@ def run(tmp_path_factory):
 def test_links_are_as_thick_as_their_loads_on_one_scale(run):
     tables = run_directory.load(run)
     panels = network_map.draw([tables])[""].axes
-    rows = loads.links(tables).query("nodes == 32")
+    rows = loads.tabulate_links(tables).query("nodes == 32")
     load = rows.groupby(["cell", "link"])["packets_per_round"].sum().unstack().to_numpy()
     widths = np.array([axes.collections[0].get_linewidths() for axes in panels])
     assert widths == pytest.approx((np.sort(load) * widths.max() / load.max()).clip(0.5))
@@ -58,7 +58,7 @@ def test_a_protocol_without_rounds_is_drawn_with_its_packets_a_run(tmp_path):
 def test_the_player_counts_each_packet_along_its_route(run):
     tables = run_directory.load(run)
     shown = epidemics.of(tables)[0]
-    graph = networks.graph(tables.manifest["experiment"]["cells"][shown.cell])
+    graph = networks.rebuild_graph(tables.manifest["experiment"]["cells"][shown.cell])
     end = tables.deliveries.query(f"run == {shown.run}")["time_ns"].max()
     sends = tables.events.query(f"run == {shown.run} and event == 'send' and time_ns <= {end}")
     paths = map(graph.path, sends["host"], sends["peer"])
@@ -87,7 +87,7 @@ def in_one_city(graph):
     ],
 )
 def test_all_hosts_are_on_the_map_and_apart(shape, hosts):
-    graph = of_networkx(shape)(hosts=hosts) if shape else catalog.build("fat_tree", k=8)
+    graph = make_networkx_builder(shape)(hosts=hosts) if shape else catalog.build("fat_tree", k=8)
     drawn = _map.lay_out(graph, [])
     assert pdist(drawn.hosts).min() > 2 * drawn.radius
     assert all(0 < x < _map_layout.WIDTH and 0 < y < drawn.height for x, y in drawn.hosts)

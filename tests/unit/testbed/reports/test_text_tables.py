@@ -22,7 +22,7 @@ def printed(columns: list[Column], width: int) -> list[str]:
     console = Console(width=width, record=True, quiet=True)
     with console.capture() as capture:
         console.quiet = False
-        console.print(text_tables.table(columns, width))
+        console.print(text_tables.render_tables(columns, width))
     return capture.get().splitlines()
 
 
@@ -47,18 +47,21 @@ def test_a_table_that_is_too_wide_is_split_and_each_part_names_the_rows() -> Non
 
 
 def test_discarded_runs_are_counted() -> None:
-    assert text_tables.repeated({"repeated_cells": 0, "repeated_runs": 0}) == []
-    assert "7 runs were discarded" in text_tables.repeated({"repeated_runs": 7})[0]
-    assert "repeated 2 times" in text_tables.repeated({"repeated_cells": 2})[0]
+    assert text_tables.describe_repeated_runs({"repeated_cells": 0, "repeated_runs": 0}) == []
+    assert "7 runs were discarded" in text_tables.describe_repeated_runs({"repeated_runs": 7})[0]
+    assert "repeated 2 times" in text_tables.describe_repeated_runs({"repeated_cells": 2})[0]
 
 
 def test_a_table_has_the_columns_that_differ() -> None:
     names = Column("protocol", ["clearinghouse (none, mail)", "push"], folds=True)
     loss = Column("loss", ["0.1", "0.1"])
     numbers = [Column(f"metric {n}", ["12.34±0.05", "1"]) for n in range(3)]
-    assert text_tables.common([names, loss, *numbers], 80) == ([names, *numbers], "loss 0.1")
+    assert text_tables.remove_redundant_columns([names, loss, *numbers], 80) == (
+        [names, *numbers],
+        "loss 0.1",
+    )
     one = [Column("protocol", ["push"]), Column("loss", ["0.1"])]
-    assert text_tables.common(one, 80) == (one, "")
+    assert text_tables.remove_redundant_columns(one, 80) == (one, "")
 
 
 def estimate(mean: float, half_width: float) -> dict[str, float | None]:
@@ -75,22 +78,25 @@ def estimate(mean: float, half_width: float) -> dict[str, float | None]:
     ],
 )
 def test_a_mean_has_the_digits_that_its_interval_allows(value, half_width, text) -> None:
-    assert text_tables.mean(estimate(value, half_width)) == text
-    assert text_tables.explained([Column("traffic", [text])]) == ""
+    assert text_tables.format_mean(estimate(value, half_width)) == text
+    assert text_tables.explain_columns([Column("traffic", [text])]) == ""
 
 
 def test_the_means_of_a_column_have_the_same_decimals() -> None:
     means = estimate(4.91, 0.62), estimate(11.23, 2.14), estimate(252.4, 16.2)
     rows = [{"nodes": 8, "runs": 5, "voided": 0, "traffic": each} for each in means]
-    (column,) = (each for each in text_tables.measured(rows) if each.head == "traffic")
+    (column,) = (each for each in text_tables.make_result_columns(rows) if each.head == "traffic")
     assert column.cells == ["4.9±0.6", "11.2±2.1", "252±16"]
 
 
 def test_a_column_that_repeats_another_makes_room_too() -> None:
     names = Column("protocol", ["clearinghouse", "push"], folds=True)
     residue, outdated = (Column(head, ["0.097±0.007", "0"]) for head in ("residue", "outdated"))
-    assert text_tables.common([names, residue, outdated], 40) == ([names, residue, outdated], "")
-    assert text_tables.common([names, residue, outdated], 35) == (
+    assert text_tables.remove_redundant_columns([names, residue, outdated], 40) == (
+        [names, residue, outdated],
+        "",
+    )
+    assert text_tables.remove_redundant_columns([names, residue, outdated], 35) == (
         [names, residue],
         "outdated the same as residue",
     )
@@ -105,10 +111,10 @@ def test_a_terminal_too_narrow_for_the_numbers_still_shows_every_digit() -> None
 
 def test_equal_runs_have_no_interval_though_their_mean_is_rounded() -> None:
     nearly = {"mean": 14.8, "sd": 1e-15, "low": 14.8 - 2e-15, "high": 14.8 + 2e-15}
-    assert text_tables.mean(nearly) == "14.8"
-    assert text_tables.mean(MEAN) == "12.3±0.3"
-    assert text_tables.mean({**MEAN, "low": None, "high": None}) == "12.3"
-    assert text_tables.mean(None) == ""
+    assert text_tables.format_mean(nearly) == "14.8"
+    assert text_tables.format_mean(MEAN) == "12.3±0.3"
+    assert text_tables.format_mean({**MEAN, "low": None, "high": None}) == "12.3"
+    assert text_tables.format_mean(None) == ""
 
 
 def test_a_sweeps_screen_omits_a_column_of_never_and_cuts_no_name(
@@ -134,14 +140,14 @@ def test_a_sweeps_screen_omits_a_column_of_never_and_cuts_no_name(
     ]
     show(Sweep(Path("folder"), "latency", 1, "simulated", 2, 0, rows), [key])
     text = capsys.readouterr().out
-    assert ["never"] * 2 in [column.cells for column in text_tables.of_trials(rows, [key])]
+    assert ["never"] * 2 in [column.cells for column in text_tables.make_sweep_columns(rows, [key])]
     assert "rounds to all" not in text and "inf " not in text and "topology_aware" in text
     assert text.count("12.3±0.3") == 6  # the time to half, the load and the cost
     assert "4 of 5" in text
 
 
 def test_a_column_of_texts_alone_has_its_legend() -> None:
-    assert text_tables.explained([Column("rounds", [">40 in 3/20", "5 of 6 runs"])]) == (
+    assert text_tables.explain_columns([Column("rounds", [">40 in 3/20", "5 of 6 runs"])]) == (
         "> marks a lower bound: runs were stopped at that point; 3/20 stands for 3 of 20 runs; "
         "5 of 6 runs got that far, and the others did not"
     )

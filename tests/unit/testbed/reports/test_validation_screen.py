@@ -90,8 +90,11 @@ def test_computed_times_are_named_before_the_first_one(screen) -> None:
 
 
 def test_a_rule_stands_beside_a_verdict_only_if_it_decided() -> None:
-    assert wording.rule(verdict("C1", "form", verdict=INCONCLUSIVE)) == "see the reason"
-    assert wording.rule(verdict("C1", "form", verdict=INCONCLUSIVE, high=2.6)) == "within 25% of 2"
+    assert wording.describe_margin(verdict("C1", "form", verdict=INCONCLUSIVE)) == "see the reason"
+    assert (
+        wording.describe_margin(verdict("C1", "form", verdict=INCONCLUSIVE, high=2.6))
+        == "within 25% of 2"
+    )
 
 
 def test_a_figure_of_a_model_does_not_stand_for_the_code(screen) -> None:
@@ -154,7 +157,7 @@ def test_a_path_stays_whole(screen) -> None:
 )
 def test_each_decision_rule_has_the_expected_wording(predicted, margin, rule) -> None:
     row = replace(verdict("C1", "form"), predicted=predicted, margin=Interval(*margin))
-    assert wording.rule(row) == rule
+    assert wording.describe_margin(row) == rule
 
 
 def test_the_page_gives_the_rounds_before_the_exponent() -> None:
@@ -208,6 +211,8 @@ def test_a_name_that_is_too_wide_for_its_column_stays_whole(capsys, monkeypatch)
     monkeypatch.setenv("COLUMNS", "50")
     name = "maelstrom:./a/long/path/of/a/node.py"
     numbers = [Column(head, ["1.234±0.005"] * 2) for head in ("one", "two")]
-    Terminal().print(text_tables.table([Column("protocol", ["push", name], True), *numbers], 50))
+    Terminal().print(
+        text_tables.render_tables([Column("protocol", ["push", name], True), *numbers], 50)
+    )
     said = capsys.readouterr().out
     assert re.search(r"\(1\) +1.234", said) and f"(1) {name}" in said

@@ -8,5 +8,5 @@ from testbed.simulator import memory_limit
 
 @pytest.fixture
 def two_workers(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(machine, "processors", lambda: 2)
+    monkeypatch.setattr(machine, "count_processors", lambda: 2)
     monkeypatch.setattr(memory_limit, "free_bytes", lambda: 10**10)

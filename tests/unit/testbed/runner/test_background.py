@@ -16,7 +16,7 @@ from testbed.runner import background
 @pytest.fixture(autouse=True)
 def two_processors(monkeypatch):
     monkeypatch.setattr(background, "allowed", True)
-    monkeypatch.setattr(machine, "processors", lambda: 2)
+    monkeypatch.setattr(machine, "count_processors", lambda: 2)
 
 
 def done(task):

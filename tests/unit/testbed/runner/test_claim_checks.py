@@ -31,7 +31,7 @@ def check(claim, *settings, name="latency", **arguments):
 
 def list_cells(*settings):
     cells = load("latency", settings=settings).manifest()["cells"]
-    return [*map(cell_conditions.from_cell, cells)]
+    return [*map(cell_conditions.parse_conditions, cells)]
 
 
 @pytest.mark.parametrize(
@@ -131,12 +131,14 @@ def test_a_network_with_its_own_size_is_advised_its_parameter(tmp_path):
 def test_a_cell_needs_one_value_of_each_named_setting(text, count):
     axes = "nodes=8,16", "loss_ratio=0,0.5", "level1.loss_ratio=0,0.2"
     cells = list_cells("topology=hierarchy", *axes)
-    assert sum(not _cell_choice.list_unmet(text, cell) for cell in cells) == count
+    assert sum(not _cell_choice.list_unmet_settings(text, cell) for cell in cells) == count
 
 
 @pytest.mark.parametrize(("fan_outs", "second"), [("2,3", [6, 18, 54]), ("2,4", [8, 32, 128])])
 def test_two_parameters_of_the_size_give_a_series_for_each_value_of_one(fan_outs, second):
     axes = "topology.depth=1,2,3", f"topology.fan_out={fan_outs}", "hosts_per_subnet=2"
-    rows = [*map(_settings.as_row, list_cells("protocol=push", "topology=hierarchy", *axes))]
+    rows = [
+        *map(_settings.make_naming_row, list_cells("protocol=push", "topology=hierarchy", *axes))
+    ]
     series = _claimed_laws.split_series(Grid(rows))
     assert [[row["nodes"] for row in own] for _, own in series] == [[4, 8, 16], second]

@@ -36,7 +36,7 @@ def test_ctrl_c_in_a_finalizer_ends_a_command(monkeypatch, tmp_path):
 def test_other_errors_of_finalizers_reach_the_previous_hook(monkeypatch):
     lost = []
     monkeypatch.setattr(sys, "unraisablehook", lost.append)
-    with _lost_interrupts.raise_again():
+    with _lost_interrupts.reraise_lost_interrupts():
         weakref.finalize(set(), int, "no number")
     assert [each.exc_type for each in lost] == [ValueError]
     assert sys.unraisablehook == lost.append

@@ -134,7 +134,9 @@ def test_copies_of_shipped_protocols_have_only_state_that_can_be_seen(tmp_path):
     for name in registry.names():
         copy = shutil.copy(registry.FOLDER / f"{name}.py", tmp_path / f"my_{name}.py")
         registry.load(str(copy))
-        assert _shared_state.snapshot([copy]) == _shared_state.snapshot([copy]) is not None, name
+        assert (
+            _shared_state.take_snapshot([copy]) == _shared_state.take_snapshot([copy]) is not None
+        ), name
 
 
 def test_a_child_writes_past_the_progress_bar(monkeypatch, capfd):

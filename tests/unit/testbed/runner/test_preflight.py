@@ -17,7 +17,7 @@ from testbed.teaching.grading import assignment
 
 pytestmark = pytest.mark.long
 
-RIGHT = assignment.answer(assignment.load("push"))
+RIGHT = assignment.make_model_answer(assignment.load("push"))
 
 
 def latency(folder: Path, old: str, new: str) -> Experiment:

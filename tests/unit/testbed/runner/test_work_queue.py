@@ -71,6 +71,6 @@ def test_a_failure_ends_the_wait_for_any_task(task: _work_queue.Task, words: str
 def test_workers_need_processors_and_memory(
     processors: int, free_gb: int, workers: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(machine, "processors", lambda: processors)
+    monkeypatch.setattr(machine, "count_processors", lambda: processors)
     monkeypatch.setattr(memory_limit, "free_bytes", lambda: free_gb * 10**9)
-    assert _work_queue.workers() == workers
+    assert _work_queue.count_affordable_workers() == workers

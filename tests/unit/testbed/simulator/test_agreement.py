@@ -153,10 +153,10 @@ def test_free_running_times_follow_the_reference(
     chosen: dict[str, Any] = {"fan_out": fan_out, "loss_ratio": loss_ratio}
     drawn = spread(protocol, 300, timing="free", **forever(protocol), **chosen)
     known = sample(NODES, runs=2000, topology_aware=protocol == "topology_aware", **chosen)
-    assert estimates.same_distribution(drawn.rounds_to(NODES), known.rounds_to_all) > LEAST_P
+    assert estimates.compare_distributions(drawn.rounds_to(NODES), known.rounds_to_all) > LEAST_P
     half = known.infected_at[:, NODES // 2 - 1]
-    assert estimates.same_distribution(drawn.rounds_to(NODES // 2), half) > LEAST_P
-    assert estimates.same_distribution(drawn.sends, known.sends) > LEAST_P
+    assert estimates.compare_distributions(drawn.rounds_to(NODES // 2), half) > LEAST_P
+    assert estimates.compare_distributions(drawn.sends, known.sends) > LEAST_P
 
 
 @pytest.mark.parametrize("loss_ratio", [further(0.0), 0.5])
@@ -259,6 +259,6 @@ def test_synchronous_rumors_follow_the_engine_of_rounds(options: dict[str, Any])
     missed = np.isinf(drawn.at).sum(axis=1)
     last = np.where(np.isfinite(drawn.at), drawn.at, 0.0).max(axis=1)
     # Whole numbers again: ratios that are equal may differ in their last bit.
-    assert estimates.same_distribution(missed, np.rint(known.residue * nodes)) > LEAST_P
-    assert estimates.same_distribution(drawn.total, np.rint(known.traffic * nodes)) > LEAST_P
-    assert estimates.same_distribution(last, known.t_last) > LEAST_P
+    assert estimates.compare_distributions(missed, np.rint(known.residue * nodes)) > LEAST_P
+    assert estimates.compare_distributions(drawn.total, np.rint(known.traffic * nodes)) > LEAST_P
+    assert estimates.compare_distributions(last, known.t_last) > LEAST_P

@@ -16,7 +16,7 @@ from testbed.emulator.shell import script_topology
 from testbed.errors import Notice
 from tests.unit.topologies.trees import campus
 from topologies.formats import manifest_json
-from topologies.formats.mininet_topo import read, wiring_of
+from topologies.formats.mininet_topo import extract_wiring, read
 from topologies.formats.wiring import End, Wire, Wiring
 from topologies.formats.wiring_graph import convert
 from topologies.graph import Graph, Impairment
@@ -234,4 +234,6 @@ def test_settings_impair_the_links_to_switches(links: str, settings: Any, lossy:
 
 @pytest.mark.parametrize("settings", [{}, {"level2.delay_ms": 5}, {"links": "h11 delay_ms=5"}])
 def test_a_lan_stays_one_unless_a_setting_needs_its_link(settings: Any) -> None:
-    assert build_script(wiring_of(campus()), **settings).routers == read(campus(), "mine").routers
+    assert (
+        build_script(extract_wiring(campus()), **settings).routers == read(campus(), "mine").routers
+    )

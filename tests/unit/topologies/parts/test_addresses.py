@@ -6,19 +6,27 @@ import pytest
 
 from tests.unit.topologies.trees import forward
 from topologies.graph import Graph, Router
-from topologies.parts.addresses import Block, plan, power_of_two
+from topologies.parts.addresses import Block, assign_prefixes, round_up_to_power_of_two
 from topologies.parts.elements import GraphError
 
 SPACE = IPv4Network("10.0.0.0/28")
 
 
 def test_a_power_of_two_is_not_below_the_number() -> None:
-    assert [power_of_two(n) for n in (0, 1, 2, 3, 4, 5, 1026)] == [0, 1, 2, 4, 4, 8, 2048]
+    assert [round_up_to_power_of_two(n) for n in (0, 1, 2, 3, 4, 5, 1026)] == [
+        0,
+        1,
+        2,
+        4,
+        4,
+        8,
+        2048,
+    ]
 
 
 def test_the_largest_block_comes_first_and_each_at_a_multiple_of_its_size() -> None:
     root = Block(parts=[Block("small", 2), Block("large", 8), Block("middle", 4)])
-    prefixes = plan(root, SPACE, "x")
+    prefixes = assign_prefixes(root, SPACE, "x")
     assert {name: str(prefix) for name, prefix in prefixes.items()} == {
         "large": "10.0.0.0/29",
         "middle": "10.0.0.8/30",
@@ -31,7 +39,7 @@ def test_a_tree_that_nesting_makes_too_large_is_packed_flat() -> None:
     deep = Block(parts=[Block("a", 4), Block(parts=[Block("b", 1), Block("c", 4)])])
     root = Block(parts=[deep, Block("d", 1)])
     assert root.size == 32
-    prefixes = plan(root, SPACE, "x")
+    prefixes = assign_prefixes(root, SPACE, "x")
     assert set(prefixes) == {"a", "b", "c", "d"}
     assert all(prefix.subnet_of(SPACE) for prefix in prefixes.values())
 
@@ -39,7 +47,7 @@ def test_a_tree_that_nesting_makes_too_large_is_packed_flat() -> None:
 def test_a_plan_that_does_not_fit_gives_the_needed_and_available_addresses() -> None:
     root = Block(parts=[Block("a", 16), Block("b", 1)])
     with pytest.raises(GraphError, match=r"hosts: 17 addresses wanted, 10\.0\.0\.0/28 has 16; ask"):
-        plan(root, SPACE, "hosts")
+        assign_prefixes(root, SPACE, "hosts")
 
 
 def test_a_lopsided_tree_still_has_room_and_routes() -> None:

@@ -12,7 +12,7 @@ from testbed.errors import Notice, UsageError
 from tests.unit.topologies.formats.test_mininet_topo import wired
 from topologies import catalog
 from topologies.formats import manifest_json
-from topologies.formats._forwarding_hosts import forwarding_hosts
+from topologies.formats._forwarding_hosts import find_forwarding_hosts
 from topologies.formats.wiring_graph import convert
 from topologies.graph import Edge, Graph, GraphError, Mesh, Router, topology
 
@@ -111,7 +111,7 @@ def test_a_router_that_no_packet_passes_is_not_chosen(links: str) -> None:
 )
 def test_a_forwarding_node_that_joins_nothing_is_a_host(links: str, hosts: set[str]) -> None:
     wiring = wired(links)
-    assert forwarding_hosts(wiring.nodes, (wire.nodes for wire in wiring.wires)) == hosts
+    assert find_forwarding_hosts(wiring.nodes, (wire.nodes for wire in wiring.wires)) == hosts
 
 
 @pytest.mark.parametrize(

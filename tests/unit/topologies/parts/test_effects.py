@@ -54,16 +54,16 @@ def test_a_field_without_effects_or_words_is_refused(field):
 
 def test_a_fast_path_takes_no_refinement_that_it_does_not_name():
     bursts = Impairment(loss_ratio=0.2, burst_packets=4)
-    assert not _effects.only("loss_ratio")(bursts)
-    is_supported = _effects.only(*_effects.LOSS)
+    assert not _effects.make_support_test("loss_ratio")(bursts)
+    is_supported = _effects.make_support_test(*_effects.LOSS)
     assert is_supported(bursts)
     assert not is_supported(Impairment(loss_ratio=0.2, duplicate_ratio=0.1))
 
 
 def test_all_delays_are_in_ms():
-    assert all(name.endswith("_ms") for name in _effects.fields("delays"))
+    assert all(name.endswith("_ms") for name in _effects.list_fields("delays"))
 
 
-@pytest.mark.parametrize("name", sorted({*_effects.fields("delays")} - {"jitter_ms"}))
+@pytest.mark.parametrize("name", sorted({*_effects.list_fields("delays")} - {"jitter_ms"}))
 def test_the_fixed_delay_has_each_delay_but_jitter(name):
-    assert _effects.fixed_delay_ms(Impairment(**{name: 7.0, "jitter_ms": 2.0})) == 7
+    assert _effects.compute_fixed_delay_ms(Impairment(**{name: 7.0, "jitter_ms": 2.0})) == 7

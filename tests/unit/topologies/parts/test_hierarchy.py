@@ -12,7 +12,7 @@ import pytest
 from testbed import experiment
 from testbed.analysis.queries import networks
 from testbed.analysis.theory._network_load import network_load
-from testbed.experiment.files.networks import of_networkx
+from testbed.experiment.files.networks import make_networkx_builder
 from testbed.simulator.events.traffic import Way
 from tests.unit.topologies import hierarchies
 from tests.unit.topologies.formats.test_mininet_topo import wired
@@ -20,7 +20,7 @@ from topologies import catalog
 from topologies.formats import manifest_json
 from topologies.formats.wiring_graph import convert
 from topologies.graph import Edge, Graph, Mesh, Router, Site, topology
-from topologies.parts._core import core_proposal
+from topologies.parts._core import suggest_core
 
 pytestmark = pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
 
@@ -69,7 +69,7 @@ def from_links(links: str, /, **parameters: Any) -> Graph:
     graph = nx.Graph()
     for ends, _, delay_ms in (link.partition(":") for link in links.split()):
         graph.add_edge(*ends.split("-"), delay_ms=float(delay_ms or 1))
-    return of_networkx(graph)(**parameters)
+    return make_networkx_builder(graph)(**parameters)
 
 
 def group_sizes(graph: Graph) -> set[tuple[int, ...]]:
@@ -140,10 +140,10 @@ def test_a_switch_is_the_core_unless_it_is_part_of_a_lan(links: str, core: str) 
 
 
 def test_a_mesh_has_no_core_and_its_busiest_router_is_proposed() -> None:
-    graph = of_networkx(nx.relabel_nodes(nx.krackhardt_kite_graph(), "r{}".format))()
-    mesh = of_networkx(nx.grid_2d_graph(4, 5))()
+    graph = make_networkx_builder(nx.relabel_nodes(nx.krackhardt_kite_graph(), "r{}".format))()
+    mesh = make_networkx_builder(nx.grid_2d_graph(4, 5))()
     assert (mesh.cores, group_sizes(mesh)) == (frozenset(), {(4, 80)})
-    assert "core=r7 " in core_proposal(graph)  # the kite's node of highest betweenness
+    assert "core=r7 " in suggest_core(graph)  # the kite's node of highest betweenness
 
 
 def test_a_few_shared_neighbours_do_not_make_routers_of_a_mesh_one_core() -> None:
@@ -195,7 +195,7 @@ def test_a_named_core_does_not_change_the_link_above_a_router(lower: str, link: 
 def test_each_core_of_a_tree_has_its_branches_as_groups(seed: int) -> None:
     tree = nx.relabel_nodes(nx.random_labeled_tree(9, seed=seed), "r{}".format)
     for core in (router for router in tree if tree.degree[router] > 1):
-        graph = of_networkx(tree)(core=core)
+        graph = make_networkx_builder(tree)(core=core)
         tops = {graph.groups(node)[-2] for node in range(graph.nodes)}
         found = {frozenset(graph.router_of(graph.hosts[n]).name for n in top) for top in tops}
         branches = nx.connected_components(tree.subgraph({*tree} - {core}))
@@ -211,7 +211,7 @@ def test_groups_move_neither_names_nor_the_settings_of_hosts(seed: int) -> None:
 
     network = nx.random_labeled_tree(9, seed=seed)
     network.add_edges_from([(0, 8)] * (seed % 2))
-    build = of_networkx(nx.relabel_nodes(network, "r{}".format))
+    build = make_networkx_builder(nx.relabel_nodes(network, "r{}".format))
     assert places("levels") == places("subnets")
 
 
@@ -257,8 +257,8 @@ def test_only_a_named_core_counts_packets_within_its_subnets(core: str, counted:
 def test_a_stored_cell_keeps_the_core_and_groups_with_which_it_ran(name: str) -> None:
     loaded = experiment.load("latency", settings=[f"topology={name}", "nodes=48"])
     cell = loaded.manifest()["cells"][0]
-    assert networks.graph(cell) == catalog.build(name, hosts=48)
+    assert networks.rebuild_graph(cell) == catalog.build(name, hosts=48)
     del cell["parameters"]["grouping"]
-    stored = networks.graph(cell)
+    stored = networks.rebuild_graph(cell)
     assert {len(sizes) for sizes in group_sizes(stored)} == {2}
     assert bool(stored.cores) == (name == "fat_tree")

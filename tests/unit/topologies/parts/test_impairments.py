@@ -10,7 +10,7 @@ import pytest
 from topologies import hierarchy, two_subnets
 from topologies.graph import of_links
 from topologies.parts.errors import GraphError
-from topologies.parts.impairments import PERFECT, Impairment, of_tclink, parse
+from topologies.parts.impairments import PERFECT, Impairment, convert_tclink_options, parse
 
 
 @pytest.mark.parametrize(
@@ -118,16 +118,16 @@ def test_a_whole_number_may_be_written_with_a_point() -> None:
 
 
 def test_options_of_tclink_are_converted() -> None:
-    assert of_tclink({"bw": 10, "delay": "5ms", "jitter": "200us", "loss": 2}) == Impairment(
-        rate_mbit=10, delay_ms=5, jitter_ms=0.2, loss_ratio=0.02
-    )
-    assert of_tclink({"delay": "0.5s", "max_queue_size": 9, "use_htb": True}) == Impairment(
-        delay_ms=500, queue_packets=9
-    )
-    assert of_tclink({"bw": None, "delay": 2500, "loss": "1%"}) == Impairment(
+    assert convert_tclink_options(
+        {"bw": 10, "delay": "5ms", "jitter": "200us", "loss": 2}
+    ) == Impairment(rate_mbit=10, delay_ms=5, jitter_ms=0.2, loss_ratio=0.02)
+    assert convert_tclink_options(
+        {"delay": "0.5s", "max_queue_size": 9, "use_htb": True}
+    ) == Impairment(delay_ms=500, queue_packets=9)
+    assert convert_tclink_options({"bw": None, "delay": 2500, "loss": "1%"}) == Impairment(
         delay_ms=2.5, loss_ratio=0.01
     )
-    assert of_tclink({}) == PERFECT
+    assert convert_tclink_options({}) == PERFECT
 
 
 @pytest.mark.parametrize("options", [{"delay": "5 parsecs"}, {"bw": "5ms"}, {"loss": -1}])
@@ -135,4 +135,4 @@ def test_an_option_of_tclink_that_makes_no_sense_is_refused(options: dict[str, A
     with pytest.raises(
         GraphError, match=f"{next(iter(options))} = .*: give a number from 0; units"
     ):
-        of_tclink(options)
+        convert_tclink_options(options)

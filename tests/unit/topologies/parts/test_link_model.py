@@ -12,7 +12,7 @@ import pytest
 from scipy import stats
 
 from topologies.parts.impairments import Distribution, Impairment
-from topologies.parts.link_model import FULL, LinkModel, quantile, share_below
+from topologies.parts.link_model import FULL, LinkModel, compute_normal_cdf, quantile
 
 PACKETS = 40_000
 LEAST_P = 1e-4
@@ -87,7 +87,7 @@ def test_the_quantiles_are_those_of_the_distributions() -> None:
     assert quantile("normal", 0.975) == pytest.approx(1.95996, abs=1e-4)
     assert quantile("pareto", 0.5) == pytest.approx(-0.277, abs=1e-3)
     assert [quantile(each, 1.0) for each in ("pareto", "normal")] == pytest.approx([4, 4])
-    assert share_below(1.96) == pytest.approx(0.975, abs=1e-4)
+    assert compute_normal_cdf(1.96) == pytest.approx(0.975, abs=1e-4)
 
 
 def test_a_share_of_the_packets_skips_the_delay() -> None:

@@ -6,7 +6,7 @@ from itertools import combinations
 import pytest
 
 from testbed import experiment
-from testbed.experiment.faults.weather import Weather, ports
+from testbed.experiment.faults.weather import Weather, map_port_impairments
 from topologies import catalog
 from topologies.graph import PERFECT, Edge, Impairment, Mesh, Router, Site, topology
 
@@ -44,12 +44,12 @@ def load(tmp_path, monkeypatch):
             sites = [Site(name, receive=own, send=own) for name in "ab"]
             return Mesh([*map(Router, "ab")], [Edge("a", "b", own)], sites, root="a")
 
-        monkeypatch.setattr(catalog, "builder", lambda _: build)
+        monkeypatch.setattr(catalog, "find_builder", lambda _: build)
         (tmp_path / "x.toml").write_text(f"[run]\nround_s = 1.0\n{fault}")
         with warnings.catch_warnings(record=True, action="always") as notices:
             settings.insert(0, "topology=./mine.py")
             (cell,) = experiment.load(str(tmp_path / "x.toml"), settings=settings).cells
-        now = ports(cell.graph())
+        now = map_port_impairments(cell.graph())
         for each in cell.faults:
             now |= Weather(cell.graph(), each.profile).take(0)
         return now, "\n".join(str(each.message).replace("`", "") for each in notices)

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from testbed.experiment.files.networks import of_networkx
+from testbed.experiment.files.networks import make_networkx_builder
 from tests.unit.topologies import families
 
 pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
@@ -22,7 +22,9 @@ def find_other_cores(family: str, seeds: Iterable[int] = range(8)) -> list[str]:
     lines = []
     for seed in seeds:
         network, with_hosts, core = families.generate(family, seed)
-        graph = of_networkx(network)(weights="*=0" + "".join(f",{name}=1" for name in with_hosts))
+        graph = make_networkx_builder(network)(
+            weights="*=0" + "".join(f",{name}=1" for name in with_hosts)
+        )
         assert not graph.left_out
         if graph.cores != core:
             lines.append(f"{family}: {seed}: {' '.join(sorted(graph.cores)) or 'none'}")

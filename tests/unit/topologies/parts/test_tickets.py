@@ -11,9 +11,9 @@ COUNT = 20_000
 
 
 def tickets(sender: int) -> list[int]:
-    made = [_tickets.first_ticket(1, sender, 0)]
+    made = [_tickets.make_first_ticket(1, sender, 0)]
     while len(made) < COUNT:
-        made.append(_tickets.next_ticket(made[-1]))
+        made.append(_tickets.advance_ticket(made[-1]))
     return made
 
 

@@ -77,7 +77,7 @@ def shipped(name: str) -> list[Conditions]:
     """The cells of an experiment at its smallest size."""
     cells = json.loads(json.dumps(experiment.load(name).manifest()))["cells"]
     fewest = min(cell["nodes"] for cell in cells)
-    return [cell_conditions.from_cell(cell) for cell in cells if cell["nodes"] == fewest]
+    return [cell_conditions.parse_conditions(cell) for cell in cells if cell["nodes"] == fewest]
 
 
 def applies(claim: Claim, cell: Conditions) -> bool:
@@ -215,7 +215,7 @@ def test_a_fan_out_that_covers_the_smallest_group_refutes_no_growth(tmp_path: Pa
 
 
 def test_the_sides_of_a_partition_are_read_as_tuples() -> None:
-    cell = cell_conditions.from_cell({"faults": [{"kind": "partition", "sets": [[0, 1]]}]})
+    cell = cell_conditions.parse_conditions({"faults": [{"kind": "partition", "sets": [[0, 1]]}]})
     assert cell.faults[0].sets == ((0, 1),)
 
 
@@ -238,9 +238,12 @@ def test_runs_that_differ_in_a_setting_of_the_run_are_not_pooled(tmp_path: Path)
         return testbed.simulate("latency", protocols="push", **small, **more).tables
 
     usual, slow, longer = runs(), runs(check_ms=2000), runs(round_s=2)
-    arms = selection.dissemination([usual, slow, longer], "push")
+    arms = selection.select_dissemination_arms([usual, slow, longer], "push")
     assert [(arm.conditions["check_ms"], arm.runs) for arm in arms] == [(0, 4), (2000, 2)]
-    assert len(selection.dissemination([slow, runs(check_ms=2000, round_s=2)], "push")) == 2
+    assert (
+        len(selection.select_dissemination_arms([slow, runs(check_ms=2000, round_s=2)], "push"))
+        == 2
+    )
 
 
 def small_runs(name: str, folder: Path, *settings: str) -> RunTables:

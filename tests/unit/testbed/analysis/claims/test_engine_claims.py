@@ -174,7 +174,7 @@ def test_arithmetic_is_a_note_and_bounds_stay_bounds(right: ModelSampler) -> Non
     assert "within 25.00%" in row.notes[0] and row.parts == 1
     assert row.predicted == row.margin
     (row,) = (r for r in claims.judge(["C19"], [], None, right) if r.part == "transmissions")
-    assert wording.number(Verdict.of_row(row.row()).predicted) == "at most 1"
+    assert wording.format_number(Verdict.of_row(row.row()).predicted) == "at most 1"
 
 
 @pytest.mark.parametrize("name", ["C5", "C6", "C17"])

@@ -108,7 +108,7 @@ def test_c5_states_the_loss_that_the_kernel_counted(tmp_path: Path) -> None:
     assert found[packet_loss.TIME].notes[-1] == "the kernel dropped 48.0% of 400 packets"
     assert found[packet_loss.MESSAGES].skipped
     (row,) = verdict.decide([replace(found[packet_loss.RELIABILITY], p_support=0.0)], {})
-    line = wording.summary(row, packet_loss.CLAIM.parts[row.part])
+    line = wording.summarize_part(row, packet_loss.CLAIM.parts[row.part])
     assert line.startswith("48.0% of the packets lost: ")
 
 

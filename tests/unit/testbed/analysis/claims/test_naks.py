@@ -16,7 +16,7 @@ import pytest
 
 from testbed import experiment
 from testbed.analysis import claims
-from testbed.analysis.claims.nak_storm import relieved
+from testbed.analysis.claims.nak_storm import predict_backoff_ratio
 from testbed.analysis.theory import srm_star
 from testbed.analysis.verdicts import srm_arms
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, REFUTED, SUPPORTED, VERIFIED, Verdict
@@ -150,7 +150,7 @@ def lossy(share: Callable[[int], float], **columns: Any) -> RunTables:
 
 
 def provoked(nodes: int) -> float:
-    return srm_star.provoked(nodes, 0.1)
+    return srm_star.request_probability(nodes, 0.1)
 
 
 @pytest.mark.parametrize(
@@ -232,7 +232,7 @@ def test_a_switch_without_its_effect_refutes_the_part(part: str, tables: list[Ru
 
 
 def test_the_backoff_formula_matches_a_worked_example() -> None:
-    assert relieved(16) == pytest.approx(0.047, abs=5e-4)
+    assert predict_backoff_ratio(16) == pytest.approx(0.047, abs=5e-4)
 
 
 def test_a_voided_run_is_not_judged() -> None:
@@ -248,6 +248,6 @@ def test_the_experiment_simulated_loses_and_backs_off_as_the_claim_says(tmp_path
     path = simulation.simulate(loaded, seed=1, folder=tmp_path, progress=Progress())
     tables = run_directory.load(path)
     assert tables.manifest["timelines"]
-    arms = srm_arms.lost_by_all([tables])
+    arms = srm_arms.select_shared_loss_arms([tables])
     assert [len(arm.healthy) for arm in arms] == [16, 16]
     assert judged("C16", tables)["backoff: runs"].verdict == VERIFIED

@@ -102,7 +102,7 @@ def test_a_cut_network_gets_the_name_of_its_dead_link(tmp_path):
 )
 def test_only_a_limit_that_runs_come_near_prevents_a_verdict(tmp_path, access, remedy):
     settings = "protocol=push", "nodes=8", "rounds=20", f"access={access}"
-    (cell,) = cell_conditions.of(simulated(tmp_path, "core_load", *settings)).values()
+    (cell,) = cell_conditions.read_conditions(simulated(tmp_path, "core_load", *settings)).values()
     assert assume.hold(assume.SATURATED, [cell]) == (remedy is None)
     assert remedy is None or assume.SPARE_CAPACITY.remedy(cell) == remedy
 
@@ -111,7 +111,7 @@ def test_the_use_of_a_link_is_that_of_its_sends(tmp_path):
     settings = "protocol=push", "nodes=8", "rounds=20", "round_s=0.5", "access_up=rate_mbit=0.1"
     tables = simulated(tmp_path, "core_load", *settings)
     frame_bytes = tables.events.query("event == 'send'")["bytes"].max() + 42
-    (cell,) = cell_conditions.of(tables).values()
+    (cell,) = cell_conditions.read_conditions(tables).values()
     assert cell.link_use.transmission_ms == pytest.approx(8 * frame_bytes / 100)
     assert cell.link_use.busy_ratio == pytest.approx(2 * 8 * frame_bytes / 100 / 500)
 
@@ -165,5 +165,5 @@ def test_a_remedy_names_the_option_of_a_script_for_mininet(tmp_path):
         "            self.addLink(switches[n % 2], self.addHost(f'h{n + 1}'))\n"
     )
     settings = "protocol=push", "nodes=4", "rounds=20", f"topology={tmp_path / 'slow.py'}"
-    (cell,) = cell_conditions.of(simulated(tmp_path, "core_load", *settings)).values()
+    (cell,) = cell_conditions.read_conditions(simulated(tmp_path, "core_load", *settings)).values()
     assert assume.SPARE_CAPACITY.remedy(cell) == "remove bw from the links of slow"

@@ -34,7 +34,7 @@ def shipped() -> tuple[dict[str, Any], ...]:
 
 @cache
 def law(rounds: int, **changes: Any) -> np.ndarray[Any, Any]:
-    return pbcast.delivered(32, rounds, **{**LOSS, **changes})
+    return pbcast.delivery_distribution(32, rounds, **{**LOSS, **changes})
 
 
 def ran(

@@ -98,7 +98,7 @@ RIGHT: dict[str, tuple[Callable[[], list[Finding]], int]] = {
     "C2": (lambda: push_reliability.assess(free(0.0, sizes=SIZES)), 2),
     "C2 synchronous": (lambda: [push_reliability.assess_synchronous(in_step("push"))], 1),
     "C3": (lambda: [push_load.assess(push_load.WITHIN, counted(1.0), 1.0)], 1),
-    "C3 enough": (lambda: [push_load.assess_enough(busiest(lambda rows: 1.0))], 1),
+    "C3 enough": (lambda: [push_load.assess_busiest_host_growth(busiest(lambda rows: 1.0))], 1),
     "C8": (lambda: first_half.assess("push", in_step("push")), 4),
     "C8 push-pull": (lambda: first_half.assess("push_pull", in_step("push_pull")), 3),
     "C9": (lambda: [pull_recurrence.assess(in_step("pull"))], 1),
@@ -129,7 +129,9 @@ WRONG: dict[str, Callable[[], list[Finding]]] = {
         push_reliability.assess_synchronous(in_step("push", loss_ratio=0.3))
     ],
     "C3 within c ln n rounds": lambda: [push_load.assess(push_load.WITHIN, counted(1.1), 1.0)],
-    "C3 enough": lambda: [push_load.assess_enough(busiest(lambda rows: rows["nodes"]))],
+    "C3 enough": lambda: [
+        push_load.assess_busiest_host_growth(busiest(lambda rows: rows["nodes"]))
+    ],
     "C8 no faster": lambda: first_half.assess(
         "pull", stretched("rounds_to_half", lambda rows: rows["nodes"] ** 0.0, in_step("pull"))
     ),

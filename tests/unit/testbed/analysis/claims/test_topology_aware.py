@@ -210,7 +210,7 @@ def test_packets_that_are_lost_before_the_core_are_not_its_load(tmp_path: Path) 
     tables = run_directory.load(
         simulation.simulate(loaded, seed=1, folder=tmp_path, progress=Progress())
     )
-    (row,) = cell_summary.rows(tables)
+    (row,) = cell_summary.summarize_cells(tables)
     counted, sent = (row[f"core_{kind}_per_round"]["mean"] for kind in ("packets", "crossings"))
     assert counted < 0.7 * sent
     assert judged(tables)["load: while spreading"].measured == pytest.approx(counted, rel=0.15)
@@ -225,7 +225,7 @@ def test_runs_shorter_than_a_round_have_the_load_of_the_table(tmp_path: Path) ->
         simulation.simulate(loaded, seed=1, folder=tmp_path, progress=Progress())
     )
     assert metrics.per_run(tables)["rounds_to_all"].min() < 1
-    (row,) = cell_summary.rows(tables)
+    (row,) = cell_summary.summarize_cells(tables)
     counted = row["core_packets_per_round"]["mean"]
     assert judged(tables)["load: while spreading"].measured == pytest.approx(counted)
 

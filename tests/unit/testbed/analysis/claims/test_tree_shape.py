@@ -52,7 +52,7 @@ def test_the_tree_supports_c14_whether_it_is_mended_or_not(tables: RunTables) ->
 
 
 def test_below_the_first_child_half_are_cut_off_until_three_heartbeats(tables: RunTables) -> None:
-    runs = tables.runs.merge(cut_off_nodes.trees(tables), on="run")
+    runs = tables.runs.merge(cut_off_nodes.tabulate_tree_cuts(tables), on="run")
     assert (runs["cut"] == runs["nodes"] / 2 - 1).all() and (runs["below"] == runs["cut"]).all()
     mends = runs["options"].str.contains('"ack"')
     # 0.9 s from the third multicast on, 0.15 s before the kill, and 20 to 60 ms that it took.
@@ -87,11 +87,11 @@ def test_one_node_more_or_less_that_is_cut_off_refutes_the_failure(
 ) -> None:
     """One below the dead node hears all the same, or one that is not below hears nothing."""
     run = tables.runs[tables.runs["options"].str.contains('"none"')].iloc[0]
-    at_ns, victims = cut_off_nodes.kills(tables)[run["run"]]
-    sent = streams.multicasts(tables)
+    at_ns, victims = cut_off_nodes.find_first_kills(tables)[run["run"]]
+    sent = streams.tabulate_multicasts(tables)
     sent = sent[(sent["run"] == run["run"]) & (sent["sent_ns"] > at_ns)]
     origin, nodes = int(sent["origin"].iloc[0]), int(run["nodes"])
-    orphans = cut_off_nodes.below_victims(nodes, 2, origin, victims)
+    orphans = cut_off_nodes.find_nodes_below_victims(nodes, 2, origin, victims)
     others = set(range(nodes)) - orphans - {*victims, origin}
     came = tables.deliveries
     if below:
@@ -121,7 +121,9 @@ def test_two_sizes_are_not_judged(tables: RunTables) -> None:
 
 def test_a_repair_that_comes_before_anything_is_sent_is_not_judged(tables: RunTables) -> None:
     asks = tables.events[tables.events["type"] == 0x27].groupby("run").head(1)
-    early = asks.assign(time_ns=[cut_off_nodes.kills(tables)[run][0] + 1 for run in asks["run"]])
+    early = asks.assign(
+        time_ns=[cut_off_nodes.find_first_kills(tables)[run][0] + 1 for run in asks["run"]]
+    )
     found = dataclasses.replace(tables, events=pd.concat([tables.events, early]))
     assert verdicts(found)[CUT_RUNS] == {SUPPORTED, INCONCLUSIVE}
 

@@ -104,7 +104,10 @@ def test_hosts_alone_are_not_judged() -> None:
 def test_the_g_test_errs_as_seldom_as_it_says() -> None:
     """Of 400 pairs of samples of one distribution, 5% or fewer fall below 0.05."""
     rng = np.random.default_rng(1)
-    p = [twins.same(rng.gamma(20, size=60), rng.gamma(20, size=180)) for _ in range(400)]
+    p = [
+        twins.compare_stretched_distributions(rng.gamma(20, size=60), rng.gamma(20, size=180))
+        for _ in range(400)
+    ]
     assert np.mean(np.array(p) < 0.05) <= 0.05
 
 

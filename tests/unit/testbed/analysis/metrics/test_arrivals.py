@@ -33,7 +33,7 @@ def summary(folder: Path, *settings: str, more: str = "") -> list[dict[str, Any]
     (folder / "mine.toml").write_text(FILE + more)
     loaded = experiment.load(str(folder / "mine.toml"), settings=settings)
     path = simulation.simulate(loaded, folder=folder, progress=Progress(), seed=1)
-    return cell_summary.rows(run_directory.load(path))
+    return cell_summary.summarize_cells(run_directory.load(path))
 
 
 @pytest.mark.parametrize("kind", [[], ["kind=stream", "messages=3", "interval_s=1"]])
@@ -41,8 +41,8 @@ def test_half_of_the_hosts_are_100_ms_farther(tmp_path: Path, kind: list[str]) -
     (row,) = rows = summary(tmp_path, "protocol=centralized", "core_delay_ms=50", *kind)
     found = [row[f"seconds_to_{name}"]["mean"] for name in ("p50", "p95", "p99", "arrival")]
     assert found == pytest.approx([0.01, 0.11, 0.11, (19 * 0.01 + 20 * 0.11) / 40])
-    assert "all 40 hosts in a mean of 110 ms" in headline.of(rows)
-    table = {column.head: column.cells for column in text_tables.of_cells(rows)}
+    assert "all 40 hosts in a mean of 110 ms" in headline.make_headline(rows)
+    table = {column.head: column.cells for column in text_tables.make_summary_columns(rows)}
     times = {"ms to 50%": ["10"], "ms to 95%": ["110"], "ms to all": ["110"]}
     times = {"mean ms to last": ["110"], "max ms to last": ["110"]} if kind else times
     assert {head: cells for head, cells in table.items() if "ms" in head} == times
@@ -67,5 +67,5 @@ def test_a_percentile_that_is_never_reached_is_not_a_number(tmp_path: Path) -> N
 
 def test_gossip_in_rounds_is_still_reported_in_rounds(tmp_path: Path) -> None:
     rows = summary(tmp_path, "protocol=push,pull,push_pull", "timing=free,sync")
-    assert not any(map(cell_summary.at_once, rows))
-    assert " rounds" in headline.of(rows)
+    assert not any(map(cell_summary.forwards_on_receipt, rows))
+    assert " rounds" in headline.make_headline(rows)

@@ -40,7 +40,7 @@ def test_a_converted_metric_needs_a_head_with_its_unit():
 def test_the_list_has_the_metrics_of_private_files_without_their_display(tmp_path, monkeypatch):
     (tmp_path / "_mine.py").write_text('@metric(unit="hops", words=WORDS)\ndef far(t): "Far."')
     monkeypatch.setitem(plugin_index.FOLDERS, "metrics", tmp_path)
-    (listed,) = plugin_index.entries("metrics")
+    (listed,) = plugin_index.list_entries("metrics")
     assert listed == {"name": "far", "about": "Far", "of": "run", "unit": "hops"}
 
 

@@ -33,7 +33,7 @@ def delayed(tables, delays, transit_s: float = 0.1):
     """The tables if each multicast takes these delays between the nodes."""
     events = tables.events[tables.events["event"].isin(["multicast", "deliver"])]
     events = events.assign(time_ns=1e9 * delays[events.origin, events.host])
-    timed = events[:1].assign(event="note", value=transit_s, **notes.fields(TRANSIT))
+    timed = events[:1].assign(event="note", value=transit_s, **notes.encode_name(TRANSIT))
     return replace(tables, events=pd.concat([events, timed], ignore_index=True))
 
 

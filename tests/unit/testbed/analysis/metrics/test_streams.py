@@ -94,14 +94,16 @@ def test_control_may_be_counted_until_the_last_multicast_only() -> None:
     ack = made.events[made.events["type"] == synthetic.RUMOUR + 1].head(1)
     late = [ack.assign(time_ns=at) for at in (1_000, 2_000)]
     tables = dataclasses.replace(made, events=pd.concat([made.events, *late], ignore_index=True))
-    while_sending = streams.per_message(tables, "send", data=False, sending=True)
+    while_sending = streams.count_per_multicast(tables, "send", data=False, sending=True)
     assert while_sending.to_list() == [(3 + 3) / 2]
-    assert streams.per_message(tables, "send", data=False).to_list() == [(3 + 3 + 3 + 2) / 3]
+    assert streams.count_per_multicast(tables, "send", data=False).to_list() == [
+        (3 + 3 + 3 + 2) / 3
+    ]
 
 
 def test_per_message_counts_while_sending_are_nan_for_a_single_multicast() -> None:
     alone = synthetic.stream(nodes=4, messages=1)
-    assert streams.per_message(alone, "send", data=False, sending=True).isna().all()
+    assert streams.count_per_multicast(alone, "send", data=False, sending=True).isna().all()
 
 
 @pytest.mark.parametrize(("name", "value"), [("data", 8 / 4), ("control", 2 / 4)])
@@ -119,13 +121,13 @@ def test_packets_per_message_are_nan_for_an_idle_batch(tables: RunTables) -> Non
 
 
 def test_packets_by_type_are_there_for_a_table(tables: RunTables) -> None:
-    found = streams.core_packets(tables).set_index("type")
+    found = streams.tabulate_core_packets(tables).set_index("type")
     assert found["packets"].to_dict() == {DATA: 8, ACK: 2}
     assert found["per_multicast"].to_dict() == {DATA: 8 / 4, ACK: 2 / 4}
 
 
 def test_single_multicasts_and_streams_have_separate_metrics(tables: RunTables) -> None:
-    stream, single = cell_summary.rows(tables)
+    stream, single = cell_summary.summarize_cells(tables)
     of_streams = {"delivery_ratio", "atomicity", "control_per_message", "core_data_per_message"}
     of_one = {"residue", "reach", "rounds_to_half", "rounds_to_all", "core_packets_per_round"}
     assert of_streams <= stream.keys() and not of_one & stream.keys()

@@ -37,14 +37,14 @@ def counted(idle, tails, sizes=(8,), **columns) -> RunTables:
 
 
 def test_the_tail_is_in_the_cost_but_not_in_the_rate() -> None:
-    (row,) = cell_summary.rows(counted([5] * 5, [52] * 3))
+    (row,) = cell_summary.summarize_cells(counted([5] * 5, [52] * 3))
     assert (row[LOAD]["mean"], row[LOAD]["n"], row["cost_until"]) == (40, 3, "")
     assert row["core_packets_per_round"]["mean"] == 8
 
 
 def test_the_interval_has_the_error_of_the_idle_rate() -> None:
     """Four rounds, each with the error sqrt(1/5); Student's t is 2.776 for five steps."""
-    (row,) = cell_summary.rows(counted([4, 6, 5, 4, 6], [52] * 3))
+    (row,) = cell_summary.summarize_cells(counted([4, 6, 5, 4, 6], [52] * 3))
     assert row[LOAD]["high"] == pytest.approx(40 + 2.776 * 4 / 5**0.5, abs=0.01)
 
 
@@ -72,16 +72,16 @@ def test_idle_traffic_leaves_its_interval_as_rarely_as_the_level_says() -> None:
 def test_a_load_that_is_not_measurable_has_a_remedy_and_no_number(idle, tails, columns, remedy):
     tables = counted(idle, tails, **columns)
     assert metrics.per_batch(tables)[LOAD].isna().all()
-    rows = cell_summary.rows(tables)
+    rows = cell_summary.summarize_cells(tables)
     assert "not measurable" in with_remarks(rows) and remedy in with_remarks(rows)
-    assert ["not measurable"] in [column.cells for column in text_tables.of_cells(rows)]
+    assert ["not measurable"] in [column.cells for column in text_tables.make_summary_columns(rows)]
 
 
 def test_compare_says_once_for_each_side_that_a_load_is_not_measurable() -> None:
     groups = (differences.Group(name, counted([100] * 5, [386] * 3)) for name in "AB")
     found = differences.compare(*groups, ["rounds_to_all", LOAD])
     assert found.headline.count("not measurable") == 2
-    assert "not measurable" not in " ".join(text_tables.not_compared(found))
+    assert "not measurable" not in " ".join(text_tables.list_comparison_notes(found))
 
 
 @pytest.mark.long
@@ -102,7 +102,7 @@ def test_each_network_has_its_own_idle_rate() -> None:
 @pytest.mark.parametrize("is_whole", [True, False])
 def test_only_whole_counts_show_how_the_load_grows(is_whole: bool) -> None:
     tables = counted([0] * 5, [0] * 5, (4, 8, 16, 32, 64), quiet_ns=10**9 if is_whole else -1)
-    text = with_remarks(cell_summary.rows(tables))
+    text = with_remarks(cell_summary.summarize_cells(tables))
     assert ("4 to 64 packets a multicast (like N)" in text) == is_whole == ("cut short" not in text)
     (growth,) = (each for each in claims.of_programs([tables]) if each.claim == "C11")
     assert growth.measured.value == pytest.approx(1) if is_whole else "cut" in growth.blocks[0]
@@ -111,7 +111,7 @@ def test_only_whole_counts_show_how_the_load_grows(is_whole: bool) -> None:
 def test_the_headline_of_core_load_is_about_the_load() -> None:
     tables = counted([0] * 5, [0] * 3, (8, 16))
     tables.manifest.setdefault("experiment", {})["name"] = "core_load"
-    assert headline.of(cell_summary.rows(tables)).startswith(
+    assert headline.make_headline(cell_summary.summarize_cells(tables)).startswith(
         "Mine from 8 to 16 hosts: the core's load went from 8 to 16 packets a multicast (no test)"
     )
 
@@ -139,5 +139,5 @@ def test_core_load_keeps_the_users_settings() -> None:
 def test_period_s_is_advised_only_if_it_is_not_set(period_s) -> None:
     tables = counted([100] * 5, [386] * 3)
     manifest = {**tables.manifest, "programs": {"mine": {"period_s": period_s}}}
-    text = with_remarks(cell_summary.rows(replace(tables, manifest=manifest)))
+    text = with_remarks(cell_summary.summarize_cells(replace(tables, manifest=manifest)))
     assert "settle_s" in text and ("set period_s" in text) == (period_s is None)

@@ -29,8 +29,8 @@ def test_rows_are_counted_and_summed_by_run(tables):
 
 
 def test_a_row_gets_the_value_of_its_run(tables):
-    nodes = by_run.of_run(tables, "nodes")
-    found = by_run.by_row(nodes, tables.events["run"])
+    nodes = by_run.get_run_column(tables, "nodes")
+    found = by_run.look_up_runs(nodes, tables.events["run"])
     np.testing.assert_array_equal(found, tables.events["run"].map(nodes))
     assert np.isnan(found).any()
 

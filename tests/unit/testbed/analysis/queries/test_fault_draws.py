@@ -70,7 +70,7 @@ def test_clusters_with_equal_runs_are_single_trials(successes: int) -> None:
 
 
 def test_table_and_compare_have_the_scatter_of_draws(four_draws: RunTables) -> None:
-    (row,) = cell_summary.rows(four_draws)
+    (row,) = cell_summary.summarize_cells(four_draws)
     for name, table in (("rounds_to_all", metrics.per_run), (LOAD, metrics.per_batch)):
         means = table(four_draws)[name].to_numpy().reshape(4, 6).mean(axis=1)
         student = scipy.stats.ttest_1samp(means, 0).confidence_interval()
@@ -83,7 +83,7 @@ def test_table_and_compare_have_the_scatter_of_draws(four_draws: RunTables) -> N
 
 
 def test_the_binomial_interval_counts_draws(four_draws: RunTables) -> None:
-    (row,) = cell_summary.rows(four_draws)
+    (row,) = cell_summary.summarize_cells(four_draws)
     assert row["reached_all"]["low"] == pytest.approx(0.025 ** (1 / 4))
     assert row["residue"]["high"] == pytest.approx(1 - 0.025 ** (1 / 4))
 

@@ -77,7 +77,7 @@ def test_a_detector_without_a_report_has_no_false_conviction(declared, expected)
 def test_one_report_in_any_run_shows_that_a_protocol_reports() -> None:
     tables = synthetic.members([(0.5, 0, FAILED, 1)])
     tables = replace(tables, runs=pd.concat([tables.runs, tables.runs.assign(run=2)]))
-    assert membership.false_convictions(tables).tolist() == [1, 0]
+    assert membership.count_false_convictions(tables).tolist() == [1, 0]
 
 
 def with_steps(said, *steps: tuple[float, str, int]) -> dict[str, float]:
@@ -178,7 +178,7 @@ def test_delivery_counts_the_nodes_that_the_source_could_reach() -> None:
 def test_of_two_notes_in_one_instant_the_later_one_holds(notes, until_s) -> None:
     tables = synthetic.members([(3.0, 0, name, 1) for name in notes])
     tables.runs["stop_ns"] = tables.runs["start_ns"] + 10 * 10**9
-    assert membership.beliefs(tables, 1) == [(0, 1, 3, until_s)]
+    assert membership.list_beliefs(tables, 1) == [(0, 1, 3, until_s)]
 
 
 def test_a_node_believes_another_dead_until_it_is_back_or_itself_dies() -> None:
@@ -186,9 +186,11 @@ def test_a_node_believes_another_dead_until_it_is_back_or_itself_dies() -> None:
     said = [(0.5, 3, FAILED, 1), (3.0, 0, FAILED, 3), (4.0, 0, FAILED, 3), (8.5, 0, JOINED, 3)]
     tables = synthetic.members([*said, (9.0, 1, FAILED, 2)], back_s=8.0)
     tables.runs["stop_ns"] = tables.runs["start_ns"] + 10 * 10**9
-    believed = sorted(membership.beliefs(tables, 1))
+    believed = sorted(membership.list_beliefs(tables, 1))
     assert believed == [(0, 3, 3.0, 8.5), (1, 2, 9.0, 10.0), (3, 1, 0.5, 1.0)]
-    assert sorted(membership.absences(tables, 1)) == [(host, 3, 1.0, 8.0) for host in range(3)]
+    assert sorted(membership.list_unreachable_intervals(tables, 1)) == [
+        (host, 3, 1.0, 8.0) for host in range(3)
+    ]
 
 
 @pytest.mark.parametrize(("back_s", "running_s"), [(math.inf, 3 * 20), (8.0, 4 * 20 - 7)])

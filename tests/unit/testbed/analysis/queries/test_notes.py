@@ -22,7 +22,7 @@ def test_a_note_of_a_trace_is_found_by_its_name_with_host_and_value() -> None:
     recorder = Recorder(run=1)
     for name, value in NOTED:
         recorder.flat.extend((5, 2, NOTE, -1, 0, note(name, value)))
-    events = collector.frame(*recorder.finish(), pd.Series([0], index=[1]))
+    events = collector.make_events(*recorder.finish(), pd.Series([0], index=[1]))
     found = notes.named(events, AGE_AT_LOSS)
     assert found[["run", "host", "value"]].to_numpy().tolist() == [[1, 2, 4.0], [1, 2, 7.0]]
 

@@ -47,7 +47,7 @@ def simulate(tmp_path: Path) -> Simulate:
 
 
 def row_of(tables: RunTables) -> dict[str, Any]:
-    (row,) = cell_summary.rows(tables)
+    (row,) = cell_summary.summarize_cells(tables)
     return row
 
 
@@ -68,7 +68,7 @@ def fault(text: str) -> str:
 def test_every_host_is_counted_once(
     simulate: Simulate, run: str, text: str, hosts: list[int]
 ) -> None:
-    found = outcomes.by_run(simulate(run, FOREVER + fault(f"{text}\nat_s = 0")))
+    found = outcomes.tabulate_outcomes(simulate(run, FOREVER + fault(f"{text}\nat_s = 0")))
     assert found[HOSTS].to_numpy().tolist() == [hosts] * 4
     assert set(found["ended"]) == {outcomes.COMPLETE}
     assert set(found["paused"]) == {5 * ("pause" in text)}
@@ -77,13 +77,13 @@ def test_every_host_is_counted_once(
 def test_a_thin_run_has_the_same_record(simulate: Simulate) -> None:
     rest = fault('kind = "partition"\nsets = ["s1"]\nat_s = 0')
     pd.testing.assert_frame_equal(
-        *(outcomes.by_run(simulate(rest=rest, thin=thin)) for thin in (False, True))
+        *(outcomes.tabulate_outcomes(simulate(rest=rest, thin=thin)) for thin in (False, True))
     )
 
 
 @pytest.mark.parametrize("run", ["", STREAM], ids=["single", "stream"])
 def test_only_a_default_horizon_grows(simulate: Simulate, run: str) -> None:
-    grown = outcomes.by_run(simulate(run, FOREVER, "loss_ratio = 0.95"))
+    grown = outcomes.tabulate_outcomes(simulate(run, FOREVER, "loss_ratio = 0.95"))
     assert set(grown["ended"]) == {outcomes.COMPLETE} and grown["rounds"].max() > 40
     row = row_of(simulate(f"{run}horizon_rounds = 9", FOREVER, "loss_ratio = 0.95"))
     assert (row["stopped_runs"], row["stopped_after_rounds"]) == (4, 9)
@@ -97,16 +97,16 @@ def test_the_horizon_is_not_blamed_if_hosts_had_long_stopped_sending(simulate: S
     pause = fault('kind = "pause"\nnodes = 1\nat_s = 0\nfor_rounds = 100')
     stalled = row_of(simulate("horizon_rounds = 30", once + pause, "loss_ratio = 0.5"))
     assert stalled["stopped_runs"] and 15 <= stalled["stalled_rounds"] <= 30
-    assert "no host sent another payload in the last" in headline.of([stalled])
+    assert "no host sent another payload in the last" in headline.make_headline([stalled])
     spreading = row_of(simulate("horizon_rounds = 30", FOREVER + pause, "loss_ratio = 0.99"))
     assert spreading["stalled_rounds"] is None
-    assert "ended at horizon_rounds" in headline.of([spreading])
+    assert "ended at horizon_rounds" in headline.make_headline([spreading])
 
 
 def test_the_horizon_is_blamed_while_payloads_wait_for_their_check(simulate: Simulate) -> None:
     once = '[protocol.default]\nretention = "infect_and_die"\n'
     waiting = row_of(simulate("horizon_rounds = 20\nround_s = 0.1\ncheck_ms = 5000", once))
-    assert "the runs ended at horizon_rounds" in headline.of([waiting])
+    assert "the runs ended at horizon_rounds" in headline.make_headline([waiting])
 
 
 def test_latency_grows_unless_a_horizon_is_given() -> None:
@@ -116,7 +116,7 @@ def test_latency_grows_unless_a_horizon_is_given() -> None:
 
 def test_a_rumor_that_died_out_is_not_censored_or_watched_longer(simulate: Simulate) -> None:
     once = '[protocol.push]\nretention = "infect_and_die"'
-    found = outcomes.by_run(simulate(rest=once, grid="loss_ratio = 0.7"))
+    found = outcomes.tabulate_outcomes(simulate(rest=once, grid="loss_ratio = 0.7"))
     assert set(found["ended"]) == {outcomes.DIED_OUT} and set(found["rounds"]) == {40}
 
 
@@ -135,14 +135,14 @@ def test_a_run_shorter_than_a_round_has_no_rate_and_misses_its_fault(simulate: S
     assert row["runs_before_fault"] == 4 and row["hosts_dead"]["mean"] == 0
     assert not [name for name in row if name.endswith("_per_round")]
     assert row["busiest_link_packets_per_multicast"]["mean"] >= 8  # the other subnet's hosts
-    assert loads.links(tables)["packets_per_round"].isna().all()
+    assert loads.tabulate_links(tables)["packets_per_round"].isna().all()
 
 
 @pytest.mark.parametrize("timing", ["free", "sync"])
 def test_silent_rounds_are_no_part_of_a_saturated_load(simulate: Simulate, timing: str) -> None:
     """Every host sends 2 packets a round while it gossips, and each crosses a subnet's router."""
     tables = simulate('kind = "saturated"\nsources = "all"', grid=f'timing = "{timing}"')
-    load_of = loads.routers(tables).set_index("router")["packets_per_round"]
+    load_of = loads.tabulate_routers(tables).set_index("router")["packets_per_round"]
     assert load_of["r1"] + load_of["r2"] - load_of["r0"] == pytest.approx(32)
     assert row_of(tables)["core_packets_per_round"]["mean"] == pytest.approx(load_of["r0"])
 
@@ -151,7 +151,9 @@ def test_silent_rounds_are_no_part_of_a_saturated_load(simulate: Simulate, timin
 def test_no_link_carries_more_than_its_rate(simulate: Simulate, where: str) -> None:
     rest = f'{FOREVER}[topology.default]\n{where} = "rate_mbit=1"'
     tables = simulate("payload_bytes = 20000\nround_s = 0.1\nhorizon_rounds = 20", rest)
-    links = loads.access_links(tables) if where == "access" else loads.links(tables)
+    links = (
+        loads.tabulate_access_links(tables) if where == "access" else loads.tabulate_links(tables)
+    )
     assert 0.3 < links["bytes_per_round"].max() / 12_500 <= 1
     assert links["backlog_bytes"].max() > 0
     if where == "access":
@@ -190,7 +192,7 @@ def test_a_delivery_that_nobody_sent_voids_the_run(simulate: Simulate, tmp_path:
 """
     tables = simulate(grid=protocol(tmp_path, renames))
     assert tables.runs["voided"].all() and "nobody sent" in tables.runs["reasons"].iloc[0]
-    assert set(outcomes.by_run(tables)["reached"]) == {1}
+    assert set(outcomes.tabulate_outcomes(tables)["reached"]) == {1}
 
 
 @pytest.mark.parametrize(
@@ -216,7 +218,7 @@ def test_each_part_of_a_saturated_cell_has_its_own_window(tmp_path) -> None:
         events=pd.concat([one.events, one.events.assign(run=2)], ignore_index=True),
         batches=pd.concat([one.batches, later], ignore_index=True),
     )
-    assert outcomes.by_run(both)["window_rounds"].tolist() == pytest.approx([20, 20])
+    assert outcomes.tabulate_outcomes(both)["window_rounds"].tolist() == pytest.approx([20, 20])
 
 
 def test_the_pause_of_a_timer_does_not_end_the_window(tmp_path: Path) -> None:

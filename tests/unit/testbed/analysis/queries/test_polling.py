@@ -26,7 +26,7 @@ def polled(tables: RunTables, ask_s: float, **manifest: object) -> RunTables:
 
 def test_a_run_has_its_longest_wait_and_one_without_notes_has_ask_s() -> None:
     noted = [
-        {"event": "note", "run": run, "value": wait_s, **notes.fields("delivered_wait_s")}
+        {"event": "note", "run": run, "value": wait_s, **notes.encode_name("delivered_wait_s")}
         for run, wait_s in ((1, 0.0), (2, 0.0), (2, 0.6), (2, 0.4))
     ]
     tables = replace(polled(synthetic.program((8,), 3), 0.5), events=pd.DataFrame(noted))
@@ -76,7 +76,9 @@ def test_a_bound_is_decided_only_if_the_wait_does_not_matter(least, most, ask_s,
     experiment = {**tables.manifest.get("experiment", {}), "expect": expect}
     tables = polled(tables, ask_s, experiment=experiment)
     assert [each.verdict for each in bounds.judge(tables)] == [verdict]
-    assert cell_summary.rows(tables)[0]["late_by_polling"]["seconds_to_all"] == pytest.approx(ask_s)
+    assert cell_summary.summarize_cells(tables)[0]["late_by_polling"][
+        "seconds_to_all"
+    ] == pytest.approx(ask_s)
 
 
 @pytest.mark.long

@@ -38,7 +38,7 @@ def test_metrics_of_replicas(
 
 def test_the_share_of_wrong_replicas_over_time() -> None:
     times = np.array([0.0, 125.0, 235.0, 260.0, 302.0])
-    found = replica_agreement.curve(replicated(*BACK), 1, times, NEW)
+    found = replica_agreement.compute_wrong_share_curve(replicated(*BACK), 1, times, NEW)
     assert list(found) == [0.0, 0.5, 0.5, 0.0, 0.75]
 
 

@@ -6,14 +6,14 @@ import numpy as np
 import pytest
 
 from testbed.analysis import metrics
-from testbed.analysis.queries.srm_losses import losses, most_within
+from testbed.analysis.queries.srm_losses import count_most_within, tabulate_losses
 from tests import synthetic
 
 TWO = ((3, (2.0, 2.5, 3.5), 1), (1, (2.1,), 2))
 
 
 def test_the_table_has_a_row_only_for_each_lost_message() -> None:
-    found = losses(synthetic.recovery([TWO]))
+    found = tabulate_losses(synthetic.recovery([TWO]))
     assert found["sequence"].tolist() == [2, 3]
     assert found["missed"].tolist() == [3, 1]
     assert found["requests"].tolist() == [3, 1]
@@ -27,22 +27,22 @@ def test_requests_after_a_backoff_are_not_among_the_first() -> None:
     events = tables.events
     third = (events["type"] == 0x32) & (events["host"] == 3)
     events.loc[third, "round"] = 1
-    found = losses(tables)
+    found = tabulate_losses(tables)
     assert found["requests"].tolist() == [2, 1]
 
 
 def test_requests_of_later_windows_are_counted_by_themselves() -> None:
-    found = losses(synthetic.recovery([((3, (2.0, 13.9, 14.1, 20.0), 1),)]))
+    found = tabulate_losses(synthetic.recovery([((3, (2.0, 13.9, 14.1, 20.0), 1),)]))
     assert found["late"].tolist() == [2]
 
 
 def test_other_protocols_have_no_losses() -> None:
-    assert losses(synthetic.latency((8,), 2)).empty
+    assert tabulate_losses(synthetic.latency((8,), 2)).empty
 
 
 @pytest.mark.parametrize(("stretch", "most"), [(0, 1), (4, 1), (5, 2), (15, 3), (100, 4)])
 def test_the_peak_is_the_most_in_any_stretch(stretch: float, most: int) -> None:
-    assert most_within(np.array([0, 30, 40, 45]), stretch) == most
+    assert count_most_within(np.array([0, 30, 40, 45]), stretch) == most
 
 
 @pytest.mark.parametrize(

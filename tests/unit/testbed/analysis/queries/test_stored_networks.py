@@ -8,7 +8,7 @@ import pytest
 
 from testbed import experiment
 from testbed.analysis.queries import networks
-from testbed.analysis.queries.cell_conditions import from_cell
+from testbed.analysis.queries.cell_conditions import parse_conditions
 
 pytestmark = pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
 
@@ -34,7 +34,7 @@ def test_under_the_first_rule_a_later_loss_replaces_loss_ratio(
 ) -> None:
     cell = stored(*settings, first_rule=True)
     assert networks.path_loss(cell) == pytest.approx(loss)
-    assert from_cell(cell).path_loss == pytest.approx(loss)
+    assert parse_conditions(cell).path_loss == pytest.approx(loss)
 
 
 @pytest.mark.parametrize(
@@ -53,12 +53,16 @@ def test_under_the_second_rule_only_the_loss_of_access_is_added(
 
 
 def test_today_both_losses_act() -> None:
-    assert from_cell(stored("access=loss_ratio=0.1")).uniform_loss == pytest.approx(1 - 0.81 * 0.5)
+    assert parse_conditions(stored("access=loss_ratio=0.1")).uniform_loss == pytest.approx(
+        1 - 0.81 * 0.5
+    )
 
 
 @pytest.mark.parametrize(("access", "pooled"), [("loss_ratio=0.1", False), ("delay_ms=5", True)])
 def test_old_and_new_runs_are_pooled_only_on_the_same_network(access: str, pooled: bool) -> None:
-    old, new = (from_cell(stored(f"access={access}", first_rule=first)) for first in (True, False))
+    old, new = (
+        parse_conditions(stored(f"access={access}", first_rule=first)) for first in (True, False)
+    )
     assert (old == new) == pooled
 
 
@@ -69,4 +73,4 @@ def test_an_old_run_with_lossy_weather_opens_and_is_not_pooled(tmp_path) -> None
         '[[faults]]\nkind = "weather"\nat_round = 0\nprofile = "w.csv"'
     )
     cell = experiment.load(str(tmp_path / "x.toml")).manifest()["cells"][0]
-    assert from_cell(cell | {"impairment_rule": 1}) != from_cell(cell)
+    assert parse_conditions(cell | {"impairment_rule": 1}) != parse_conditions(cell)

@@ -9,7 +9,7 @@ from typing import Any
 import pandas as pd
 import pytest
 
-from testbed.analysis.queries.target_choice import fits_of
+from testbed.analysis.queries.target_choice import fit_protocol
 from testbed.records.tables import RunTables
 
 pytestmark = pytest.mark.long
@@ -54,7 +54,7 @@ def fitted(table: pd.DataFrame, nodes: int) -> pd.Series[float]:
     cell = {"index": 0, "topology": "two_subnets", "nodes": nodes, "parameters": {}}
     none = pd.DataFrame()
     tables = RunTables({"experiment": {"cells": [cell]}}, {}, runs, table, *[none] * 4)
-    return fits_of(tables, "mine", "uniform").set_index("table")["p"]
+    return fit_protocol(tables, "mine", "uniform").set_index("table")["p"]
 
 
 @pytest.mark.parametrize("answers", [False, True])

@@ -9,7 +9,7 @@ import pytest
 
 from testbed.analysis import claims
 from testbed.analysis.stats import estimates
-from testbed.analysis.stats.alpha_spending import EARLY, portion, spending
+from testbed.analysis.stats.alpha_spending import EARLY, allocate_error_rate, count_new_runs
 from testbed.analysis.verdicts.verdict import ALPHA
 
 LOOKS = (0.3, 0.6, 1.0)
@@ -28,7 +28,7 @@ def errs(levels: Sequence[float], *, runs: int = 60, trials: int = 4000, seed: i
 
 
 def test_looks_that_spend_err_no_more_than_one_test_would() -> None:
-    rate = errs(spending(LOOKS, ALPHA))
+    rate = errs(allocate_error_rate(LOOKS, ALPHA))
     assert rate <= ALPHA + 3 * (ALPHA * (1 - ALPHA) / 4000) ** 0.5
     assert rate > ALPHA / 2, "Bonferroni's bound gives away less than half of the error rate"
 
@@ -40,7 +40,7 @@ def test_looks_at_the_full_level_err_twice_as_often() -> None:
 
 @pytest.mark.parametrize("looks", [LOOKS, (1.0,), (0.5, 1.0), (0.2, 0.4, 0.6, 0.8, 1.0)])
 def test_the_looks_spend_all_of_alpha_and_more_later(looks: tuple[float, ...]) -> None:
-    levels = spending(looks, 0.05)
+    levels = allocate_error_rate(looks, 0.05)
     assert sum(levels) == pytest.approx(0.05)
     assert levels == sorted(levels)
 
@@ -48,19 +48,21 @@ def test_the_looks_spend_all_of_alpha_and_more_later(looks: tuple[float, ...]) -
 @pytest.mark.parametrize("looks", [(), (0.5,), (0.5, 0.5, 1.0), (0.6, 0.3, 1.0), (0.0, 1.0)])
 def test_looks_that_do_not_rise_to_one_are_refused(looks: tuple[float, ...]) -> None:
     with pytest.raises(ValueError, match="rising shares"):
-        spending(looks, 0.05)
+        allocate_error_rate(looks, 0.05)
 
 
 @pytest.mark.parametrize("total", [1, 7, 100, 1499])
 def test_the_portions_add_up(total: int) -> None:
-    parts = [portion(total, LOOKS, place) for place in range(3)]
+    parts = [count_new_runs(total, LOOKS, place) for place in range(3)]
     assert sum(parts) == max(total, 3) and min(parts) >= 1
 
 
 def test_alpha_spending_matches_worked_examples() -> None:
-    assert spending([1 / 3, 2 / 3, 1], 0.05) == pytest.approx([0.0019, 0.0130, 0.0352], abs=6e-5)
-    assert spending([1 / 2, 1], 0.05, EARLY) == pytest.approx([0.0397, 0.0103], abs=6e-5)
-    assert portion(100, [0.25, 0.5, 1.0], 2) == 50
+    assert allocate_error_rate([1 / 3, 2 / 3, 1], 0.05) == pytest.approx(
+        [0.0019, 0.0130, 0.0352], abs=6e-5
+    )
+    assert allocate_error_rate([1 / 2, 1], 0.05, EARLY) == pytest.approx([0.0397, 0.0103], abs=6e-5)
+    assert count_new_runs(100, [0.25, 0.5, 1.0], 2) == 50
 
 
 def test_the_claims_of_a_family_are_looked_at_together() -> None:

@@ -162,19 +162,22 @@ def test_welchs_degrees_of_freedom_for_two_equal_arms() -> None:
 
 
 def test_a_rate_pools_the_stretches() -> None:
-    found = estimates.rate([100, 300], [10, 30])
+    found = estimates.estimate_rate([100, 300], [10, 30])
     assert found.value == 10.0
     assert found.se == pytest.approx(math.sqrt(400) / 40)
 
 
 def test_scattered_stretches_widen_the_interval_and_steady_ones_do_not_narrow_it() -> None:
     steady, wild = [100] * 10, [60, 140] * 5
-    assert estimates.rate(steady, [1] * 10).se == pytest.approx(math.sqrt(1000) / 10)
-    assert estimates.rate(wild, [1] * 10).se > 3 * estimates.rate(steady, [1] * 10).se
+    assert estimates.estimate_rate(steady, [1] * 10).se == pytest.approx(math.sqrt(1000) / 10)
+    assert (
+        estimates.estimate_rate(wild, [1] * 10).se
+        > 3 * estimates.estimate_rate(steady, [1] * 10).se
+    )
 
 
 def test_no_packets_at_all_still_have_an_error() -> None:
-    assert estimates.rate([0, 0], [10, 10]).p_below(1.0) < 0.05
+    assert estimates.estimate_rate([0, 0], [10, 10]).p_below(1.0) < 0.05
 
 
 def test_holm_steps_down_over_the_registered_family() -> None:
@@ -225,7 +228,7 @@ def test_g_test_finds_a_shifted_distribution() -> None:
 
 
 def test_pooling_keeps_the_totals_and_the_minimum_expected_count() -> None:
-    seen, wanted = estimates.pool(
+    seen, wanted = estimates.pool_small_cells(
         np.array([1.0, 0, 7, 2, 1]), np.array([0.5, 1.5, 6.0, 2.0, 1.0]), least=5
     )
     assert (seen.sum(), wanted.sum()) == (11.0, 11.0)
@@ -236,24 +239,25 @@ def test_pooling_keeps_the_totals_and_the_minimum_expected_count() -> None:
 def test_two_samples_of_one_distribution_differ_as_often_as_the_level() -> None:
     rng = np.random.default_rng(5)
     draws = (
-        estimates.same_distribution(rng.gamma(5, 1, 80), rng.gamma(5, 1, 80)) for _ in range(1500)
+        estimates.compare_distributions(rng.gamma(5, 1, 80), rng.gamma(5, 1, 80))
+        for _ in range(1500)
     )
     assert 0.03 < np.mean([p <= 0.05 for p in draws]) < 0.085
 
 
 def test_a_shift_of_half_a_standard_deviation_is_seen() -> None:
     rng = np.random.default_rng(6)
-    assert estimates.same_distribution(rng.normal(0, 1, 300), rng.normal(0.5, 1, 300)) < 0.001
+    assert estimates.compare_distributions(rng.normal(0, 1, 300), rng.normal(0.5, 1, 300)) < 0.001
 
 
 def test_infinite_times_count_as_the_largest() -> None:
     whole, broken = np.arange(100.0), np.where(np.arange(100) < 60, np.arange(100.0), math.inf)
-    assert estimates.same_distribution(whole, whole) > 0.9
-    assert estimates.same_distribution(whole, broken) < 0.01
+    assert estimates.compare_distributions(whole, whole) > 0.9
+    assert estimates.compare_distributions(whole, broken) < 0.01
 
 
 def test_runs_for_a_half_width_match_the_docstring() -> None:
-    assert estimates.runs_for(1.33, 0.25) == 109
+    assert estimates.count_runs_for_precision(1.33, 0.25) == 109
 
 
 def test_one_size_has_no_exponent() -> None:

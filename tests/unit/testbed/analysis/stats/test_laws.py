@@ -104,13 +104,13 @@ def test_the_line_ignores_the_largest_size():
 @pytest.mark.parametrize(("values", "law"), [((229, 588, 1284), ""), ((31, 63, 127), "O(N)")])
 def test_a_table_does_not_call_n_log_n_linear(values, law):
     means = make_means(dict(zip((32, 64, 128), values, strict=True)).get, (32, 64, 128), 0.01)
-    assert _laws.name_for_table(means, is_claimed=False) == law
+    assert _laws.choose_law_for_table(means, is_claimed=False) == law
 
 
 def test_a_table_names_no_law_beside_an_open_verdict():
     means = make_means(log, (8, 16, 32, 64, 128), 0.01)
-    assert _laws.name_for_table(means, is_claimed=False) == "O(log N)"
-    assert _laws.name_for_table(means, is_claimed=True) == ""
+    assert _laws.choose_law_for_table(means, is_claimed=False) == "O(log N)"
+    assert _laws.choose_law_for_table(means, is_claimed=True) == ""
 
 
 @pytest.mark.long

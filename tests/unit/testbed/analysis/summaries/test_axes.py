@@ -42,7 +42,7 @@ def test_a_large_grid_holds_the_other_settings_and_counts_the_further_lines() ->
         for nodes in (4, 8, 16)
         for b in (1, 2, 4)
     ]
-    assert headline.of(rows) == (
+    assert headline.make_headline(rows) == (
         "Push from fan_out = 1 to 4, with 16 hosts: the time to reach all hosts fell from 16 to 4 "
         "rounds (0.25 times). Push from 4 to 16 hosts, with fan_out = 2: the time to reach all "
         "hosts rose from 2 to 8 rounds (like N). The report page has 4 more comparisons."
@@ -56,8 +56,9 @@ def test_a_large_grid_hides_no_effect_in_the_other_direction() -> None:
         for nodes in (4, 8, 16)
         for b in (1, 2, 4)
     ]
-    assert "from fan_out = 1 to 4, with 4 hosts: the time to reach all hosts rose" in headline.of(
-        rows
+    assert (
+        "from fan_out = 1 to 4, with 4 hosts: the time to reach all hosts rose"
+        in headline.make_headline(rows)
     )
 
 
@@ -74,7 +75,7 @@ def test_each_measure_is_in_the_answer() -> None:
         row("biased", rounds_to_all=time, traffic=time, core_packets_per_round=load) | {"p": p}
         for p, time, load in ((0.01, 7, 0.4), (0.3, 4, 10))
     ]
-    assert headline.of(rows, swept=["p"]) == (
+    assert headline.make_headline(rows, swept=["p"]) == (
         "Biased from p = 0.01 to 0.3: the time to reach all hosts fell from 7 to 4 rounds "
         "(0.57 times), the core's load rose from 0.4 to 10 packets a round (25 times), and the "
         "cost fell from 7 to 4 messages a host (0.57 times)."
@@ -179,7 +180,9 @@ def test_a_setting_that_is_no_number_is_compared_for_each_protocol() -> None:
 
 def test_a_fault_goes_from_the_fewest_to_the_most_dead_hosts(tmp_path) -> None:
     fault = FAULT.format("kill", "at_s = 0\nnodes = [0.5, 0.125, 0.25]")
-    said = headline.of(simulated(tmp_path, SMALL.format('protocol = ["pull", "srm"]', fault)))
+    said = headline.make_headline(
+        simulated(tmp_path, SMALL.format('protocol = ["pull", "srm"]', fault))
+    )
     assert said.startswith("Pull from kill nodes = 0.125 to 0.5: the time to reach all live hosts ")
     assert "srm from kill nodes = 0.125 to 0.5: " in said
     assert "Of the 16 hosts, 2 to 8 were dead at the end." in said
@@ -189,10 +192,10 @@ def test_the_cell_with_the_most_deaths_is_named() -> None:
     rows = [
         row("push", 3, hosts_dead=dead)
         | {"faults": f"kill {dead}"}
-        | {"residue": cell_summary.describe([0, 0, dead / 12]), "dead": dead}
+        | {"residue": cell_summary.summarize_values([0, 0, dead / 12]), "dead": dead}
         for dead in (1, 6)
     ]
-    said = headline.of(rows, swept=["dead"])
+    said = headline.make_headline(rows, swept=["dead"])
     assert "With dead = 6" in said
 
 
@@ -209,7 +212,7 @@ def test_the_headline_describes_a_middle_that_differs_from_the_ends(
     times: tuple, words: str
 ) -> None:
     rows = [row("push", 9, 0.2, rounds_to_all=x) | {"fan_out": b} for b, x in enumerate(times, 1)]
-    assert headline.of(rows).endswith(words)
+    assert headline.make_headline(rows).endswith(words)
 
 
 @pytest.mark.parametrize(("half", "verb"), [(0.05, "like log N"), (9, "unclear")])
@@ -234,12 +237,12 @@ def test_all_sizes_together_decide_on_the_change(times: tuple, half: float, chan
     ]
     (line,) = _answer.make_answer(rows).tables[0].lines
     assert line.between_ends.factor(0) == change
-    assert change != "flat" or headline.of(rows).endswith("from 4 to 4.2 rounds (flat).")
+    assert change != "flat" or headline.make_headline(rows).endswith("from 4 to 4.2 rounds (flat).")
 
 
 def test_a_clear_but_tiny_change_has_its_ratio() -> None:
     rows = [row("push", rounds_to_all=x) | {"nodes": n} for n, x in ((4, 6), (12, 6.2))]
-    assert headline.of(rows).endswith("from 6 to 6.2 rounds (1.03 times).")
+    assert headline.make_headline(rows).endswith("from 6 to 6.2 rounds (1.03 times).")
 
 
 @pytest.mark.parametrize(
@@ -248,14 +251,14 @@ def test_a_clear_but_tiny_change_has_its_ratio() -> None:
 )
 def test_a_trend_that_only_just_fails_the_test_is_not_denied(half: float, verb: str) -> None:
     rows = [row("push", 5, half, rounds_to_all=x) | {"nodes": x} for x in (3, 6)]
-    assert f"from 3 to 6 rounds {verb}" in headline.of(rows)
+    assert f"from 3 to 6 rounds {verb}" in headline.make_headline(rows)
 
 
 def test_cells_that_a_fault_struck_unequally_say_why_they_are_not_compared() -> None:
     rows = [row("push", rounds_to_all=4 / b) | {"fan_out": b} for b in (1, 2, 4)]
-    assert "comparable" not in headline.of(rows)
+    assert "comparable" not in headline.make_headline(rows)
     rows[2]["late_faults"] = {"after_delivery": {"slow": 5}}
-    assert "struck unequally, so the cells are not comparable." in headline.of(rows)
+    assert "struck unequally, so the cells are not comparable." in headline.make_headline(rows)
 
 
 def test_fewer_but_longer_rounds_are_never_called_faster() -> None:
@@ -267,7 +270,7 @@ def test_fewer_but_longer_rounds_are_never_called_faster() -> None:
     ]
     assert (
         "from round_s = 0.1 to 2: the time to reach all hosts fell from 6 to 4 rounds"
-        in headline.of(rows)
+        in headline.make_headline(rows)
     )
 
 
@@ -278,9 +281,9 @@ def test_a_cost_that_was_cut_short_is_not_the_cheapest() -> None:
         | {"cost_until": "until the runs ended", "bounds": kept}
         for name, x in (("a", 4), ("b", 9))
     ]
-    assert "cheapest that keeps residue at most 0 is a" in headline.of(rows)
+    assert "cheapest that keeps residue at most 0 is a" in headline.make_headline(rows)
     rows[0]["runs_cut_short"] = 5
-    assert "cheapest" not in headline.of(rows)
+    assert "cheapest" not in headline.make_headline(rows)
 
 
 def test_a_stream_without_a_living_host_is_no_saturated_run() -> None:

@@ -30,7 +30,7 @@ def cell(**parameters: Any) -> dict[str, Any]:
 )
 def test_losses_of_links_are_losses_between_hosts(parameters: dict[str, Any], shown: str) -> None:
     row = {"loss_ratio": 0.0, "path_loss": cell_summary.path_loss(cell(**parameters))}
-    assert text_tables.loss(row) == shown
+    assert text_tables.format_loss(row) == shown
 
 
 def test_a_stored_network_has_its_own_losses() -> None:

@@ -7,7 +7,7 @@ import pytest
 from testbed.analysis.summaries._claim_text import describe_claim, word_claim
 from testbed.errors import Notice, UsageError
 from testbed.experiment import _typed_bounds, expectations
-from testbed.experiment._bound import format_typed, to_fields
+from testbed.experiment._bound import format_expect_argument, to_fields
 from tests.unit.testbed.reports.test_outcome import verdict
 
 RUNS = ", in 95% of the runs"
@@ -133,7 +133,7 @@ def word(text, **scope):
 def test_a_claim_is_worded_in_full_and_can_be_typed_again(text, words):
     assert word(text) == words
     [bound] = _typed_bounds.parse(text)
-    assert word(format_typed(bound)) == words
+    assert word(format_expect_argument(bound)) == words
 
 
 @pytest.mark.parametrize(("text", "error"), ERRORS.items())

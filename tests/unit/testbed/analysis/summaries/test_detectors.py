@@ -29,7 +29,7 @@ def test_a_detector_is_measured_without_a_multicast(tmp_path) -> None:
     outcome = simulated(tmp_path, "nodes=4,6", "loss_ratio=0,0.5", "duration_s=20")
     assert "wim from 0% to 50% loss, with 6 hosts: the time to detect a " in outcome.headline
     assert "multicast" not in outcome.headline
-    assert [column.head for column in text_tables.measured(outcome.summary)[1:]] == [
+    assert [column.head for column in text_tables.make_result_columns(outcome.summary)[1:]] == [
         *("seconds to first notice", "seconds to last notice", "noticed"),
         *("true convictions", "false convictions"),
         *("false per host-hour", "B/s sent a host", "B/s at core"),
@@ -47,7 +47,9 @@ def test_false_convictions_are_shown_beside_a_stream_without_a_death(tmp_path) -
     (file := tmp_path / "calm.toml").write_text('[run]\nkind = "stream"\nduration_s = 10')
     outcome = simulated(tmp_path, "protocol=swim", "nodes=6", "loss_ratio=0.5", name=str(file))
     assert "false convictions a run" in " ".join([outcome.headline, *outcome.remarks])
-    assert "false per host-hour" in [each.head for each in text_tables.measured(outcome.summary)]
+    assert "false per host-hour" in [
+        each.head for each in text_tables.make_result_columns(outcome.summary)
+    ]
 
 
 def test_a_duration_is_the_same_for_all_periods_or_is_refused() -> None:
@@ -117,7 +119,7 @@ def test_a_comparison_names_the_time_to_convict_a_paused_host(kill, rivals, word
         if kill:
             metrics |= {"noticed": 1, "seconds_to_last_notice": seconds + 1}
         rows.append(summary_row(name, **metrics) | {"only_detects": True})
-    assert re.search(words, headline.of(rows))
+    assert re.search(words, headline.make_headline(rows))
 
 
 def test_figures_have_the_order_of_the_setting() -> None:
@@ -126,7 +128,7 @@ def test_figures_have_the_order_of_the_setting() -> None:
         | {"nodes": nodes, "only_detects": True}
         for nodes, rate in ((10, 12), (9, 152))
     ]
-    assert headline.of(rows) == (
+    assert headline.make_headline(rows) == (
         "Swim from 9 to 10 hosts: the time to detect a failure rose from 4.5 to 5 seconds "
         "(1.1 times), and the rate of mistakes fell from 152 to 12 false convictions per "
         "host-hour (0.079 times)."
@@ -139,5 +141,5 @@ def test_mistakes_stand_beside_the_cost_of_avoiding_them() -> None:
         | {"helpers": helpers, "only_detects": True, "messages": 0}
         for helpers, mistakes, cost in ((0, 98, 188), (3, 16, 419))
     ]
-    said = headline.of(rows, swept=["helpers"])
+    said = headline.make_headline(rows, swept=["helpers"])
     assert "mistakes fell from 98 to 16 " in said and "cost rose from 188 to 419 " in said

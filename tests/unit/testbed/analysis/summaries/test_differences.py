@@ -97,8 +97,8 @@ def test_table_and_headline_have_the_same_units_and_each_interval_its_level(tmp_
         )
         for name in ("false", "true")
     )
-    found = text_tables.compared(one, other)
-    table = {column.head: column.cells for column in text_tables.of_differences(found)}
+    found = text_tables.compare_groups(one, other)
+    table = {column.head: column.cells for column in text_tables.make_comparison_columns(found)}
     assert "traffic" not in table["metric"] and "ms to all" in table["metric"]
     place = table["metric"].index("ms to all")
     assert f"{table['B'][place]} against {table['A'][place]} ms" in found.headline
@@ -112,7 +112,9 @@ def simulated(folder: Path, **settings: Any) -> RunTables:
 
 
 def of_protocols(tables: RunTables) -> differences.Comparison:
-    return text_tables.compared(*(Group(name, tables, name) for name in ("push", "topology_aware")))
+    return text_tables.compare_groups(
+        *(Group(name, tables, name) for name in ("push", "topology_aware"))
+    )
 
 
 @pytest.mark.parametrize("router", ["core", "busiest"])
@@ -147,8 +149,8 @@ def test_one_count_for_all_runs_is_shown_without_a_test(tmp_path: Path) -> None:
     *_, core, link = comparison.rows
     assert core.verdict == differences.LOWER
     assert link.first > link.second and link.verdict == differences.OPEN
-    assert text_tables.of_differences(comparison)[-1].cells[-1] == "no test"
-    assert "one count for all runs" in text_tables.not_compared(comparison)[0]
+    assert text_tables.make_comparison_columns(comparison)[-1].cells[-1] == "no test"
+    assert "one count for all runs" in text_tables.list_comparison_notes(comparison)[0]
 
 
 def test_the_headline_speaks_of_each_network(tmp_path: Path) -> None:

@@ -75,12 +75,12 @@ def simulate(folder: Path, text: str = "", **settings: Any) -> Result:
 
 
 def table(rows: Any) -> dict[str, list[str]]:
-    return {each.head: [*each.cells] for each in text_tables.of_cells(rows)}
+    return {each.head: [*each.cells] for each in text_tables.make_summary_columns(rows)}
 
 
 def compared(tables: RunTables, *metrics: str) -> Any:
     one, other = (Group(name, tables, name) for name in tables.runs["protocol"].unique())
-    return text_tables.compared(one, other, metrics)
+    return text_tables.compare_groups(one, other, metrics)
 
 
 @pytest.mark.short
@@ -92,7 +92,7 @@ def test_push_costs_its_fan_out_times_its_rounds(tmp_path: Path) -> None:
     older = replace(
         result.tables, runs=result.tables.runs.drop(columns=["quiet_ns", "until_quiet"])
     )
-    assert "traffic*" in table(cell_summary.rows(older))
+    assert "traffic*" in table(cell_summary.summarize_cells(older))
 
 
 @pytest.mark.parametrize(
@@ -103,7 +103,9 @@ def test_a_partial_cost_says_so_everywhere(linger: int, words: str, tmp_path: Pa
     result = simulate(tmp_path, BOUND, retention="forever", linger_rounds=linger)
     assert f"with a cost counted {words}." in result.headline
     assert f"messages a host {words}, and " in result.headline
-    assert f"counted {words}" in text_tables.explained(text_tables.of_cells(result.summary))
+    assert f"counted {words}" in text_tables.explain_columns(
+        text_tables.make_summary_columns(result.summary)
+    )
     assert (
         labels.describe_axis("traffic", _general.cells_of([result.tables]))[0] == f"traffic {words}"
     )
@@ -113,7 +115,9 @@ def test_messages_sent_while_a_run_is_stopped_count_until_the_runs_ended(tmp_pat
     tables = simulate(tmp_path, BOUND, retention="forever").tables
     events = tables.events
     late = events[events["event"] == "send"].head(1).assign(time_ns=events["time_ns"].max() + 1)
-    (row,) = cell_summary.rows(replace(tables, events=pd.concat([events, late], ignore_index=True)))
+    (row,) = cell_summary.summarize_cells(
+        replace(tables, events=pd.concat([events, late], ignore_index=True))
+    )
     assert row["traffic"]["mean"] > row["traffic_to_last"]["mean"]
     assert row["cost_until"] == "until the runs ended" and row["ends_at_last_delivery"]
 
@@ -127,14 +131,14 @@ def test_a_total_is_not_ranked_against_a_partial_cost(tmp_path: Path) -> None:
     assert total == "12" and partial.endswith("*")
     assert "core load per round" in table(result.summary)
     untraced = [row | {"crossings_are_core_load": False} for row in result.summary]
-    legend = text_tables.explained(text_tables.of_cells(untraced))
-    said = headline.of(untraced)
+    legend = text_tables.explain_columns(text_tables.make_summary_columns(untraced))
+    said = headline.make_headline(untraced)
     assert re.search(r"load was [\d.]+ against [\d.]+ packets a round \(not comparable\)", said)
     assert "the count ended after push had stopped sending, but before pull had." in said
     assert f"per round is the mean {UNTIL}, or until the end of a protocol that stops" in legend
     found = compared(result.tables, "traffic", "traffic_to_last")
     assert [row.tested for row in found.rows] == [False, True]
-    assert f"(pull only {UNTIL})" in text_tables.not_compared(found)[0]
+    assert f"(pull only {UNTIL})" in text_tables.list_comparison_notes(found)[0]
     stream = simulate(tmp_path, protocols=["push", "pull", "centralized"], kind="stream")
     costs = stream.effects.query("name == 'pull' and measure != 'time'")
     assert costs["text"].str.fullmatch(r">[\d.]+ vs [\d.]+, not comparable").tolist() == [True] * 2
@@ -209,14 +213,16 @@ def test_rounds_that_we_chose_decide_no_comparison(tmp_path: Path) -> None:
     assert compared(given.tables, "seconds_to_all").rows[0].verdict == "higher"
 
     push, other = given.summary
-    assert " ms" not in headline.of([push, {**other, "timing": None}])  # beside a program
+    assert " ms" not in headline.make_headline(
+        [push, {**other, "timing": None}]
+    )  # beside a program
 
     auto = replace(given.tables)
     for cell in auto.manifest["experiment"]["cells"]:
         cell["run"]["round_s"] = None
     found = compared(auto, "seconds_to_all")
     assert not found.rows[0].tested and " ms" not in found.headline
-    assert warning in text_tables.not_compared(found)[0]
+    assert warning in text_tables.list_comparison_notes(found)[0]
     cells = _general.cells_of([auto])
     assert labels.describe_axis("seconds_to_all", cells)[0].endswith("at unequal rounds")
     assert warning in labels.describe_conditions(
@@ -241,7 +247,9 @@ def test_auto_takes_the_period_of_a_program(
 def test_push_that_stops_does_not_load_the_core_more_than_endless_push(tmp_path: Path) -> None:
     results = [simulate(tmp_path, retention=each) for each in ("rounds", "forever")]
     groups = Group("A", results[0].tables), Group("B", results[1].tables)
-    loads = [r for r in text_tables.compared(*groups, ()).rows if r.metric.endswith("per_round")]
+    loads = [
+        r for r in text_tables.compare_groups(*groups, ()).rows if r.metric.endswith("per_round")
+    ]
     assert [(r.metric, r.difference) for r in loads if r.tested] == [(_loads.CROSSINGS, 0)]
     cells = _general.cells_of([result.tables for result in results])
     assert layout._choose_headline_metrics([cell.row for cell in cells])[0][-1] == _loads.CROSSINGS
@@ -267,20 +275,26 @@ def test_coverage_differs_if_far_fewer_runs_reach_all(
     """Beside 12 of 12 runs, Fisher's two-sided p is 0.037 for 7, and 0.093 for 8."""
     whole, short = simulate(tmp_path, fan_out=[4, 3], repeats=12).summary
     missed = [0] * complete + [1] * (11 - complete) + [15]
-    short["hosts_missed"] = cell_summary.describe(missed)
-    short["residue"] = cell_summary.describe(hosts / 16 for hosts in missed)
+    short["hosts_missed"] = cell_summary.summarize_values(missed)
+    short["residue"] = cell_summary.summarize_values(hosts / 16 for hosts in missed)
     short["runs_reaching_all"] = complete
-    assert ("% to 100% (unclear)" in headline.of([whole, short])) == is_chance
+    assert ("% to 100% (unclear)" in headline.make_headline([whole, short])) == is_chance
 
 
 def test_similar_counts_do_not_hide_unequal_bytes(tmp_path: Path) -> None:
     rows = simulate(tmp_path, protocols=["plumtree", "hyparview"], kind="stream").summary
     for row, packets, size in zip(rows, (38, 46), (1400, 4300), strict=True):
-        row["core_packets_per_multicast"] |= cell_summary.describe([packets - 20, packets + 20] * 3)
-        row["sent_bytes"] |= cell_summary.describe([size - 20, size + 20] * 3)
-    assert re.search(r"4.3 against 1.4 kB a host and multicast .*\(3.1 times\)", headline.of(rows))
+        row["core_packets_per_multicast"] |= cell_summary.summarize_values(
+            [packets - 20, packets + 20] * 3
+        )
+        row["sent_bytes"] |= cell_summary.summarize_values([size - 20, size + 20] * 3)
+    assert re.search(
+        r"4.3 against 1.4 kB a host and multicast .*\(3.1 times\)", headline.make_headline(rows)
+    )
     rows[1]["sent_bytes"] = rows[0]["sent_bytes"]
-    assert re.search(r"1.4 against 1.4 kB a host and multicast [^(]*\(alike\)", headline.of(rows))
+    assert re.search(
+        r"1.4 against 1.4 kB a host and multicast [^(]*\(alike\)", headline.make_headline(rows)
+    )
 
 
 @pytest.mark.short
@@ -310,7 +324,7 @@ def test_a_cost_for_a_host_says_that_dead_hosts_count(tmp_path: Path) -> None:
     kill = '[[faults]]\nkind = "kill"\nat_round = 0\nnodes = 0.5'
     for faults, traffic in ((kill, "9"), ("", "18")):
         rows = simulate(tmp_path, faults, nodes=16, fan_out=3, repeats=2).summary
-        legend = text_tables.explained(text_tables.measured(rows))
+        legend = text_tables.explain_columns(text_tables.make_result_columns(rows))
         assert table(rows)["traffic"] == [traffic]
         assert ("also the dead ones" in legend) == bool(faults)
 

@@ -125,7 +125,7 @@ def core(tables: RunTables) -> str:
 def death(tables: RunTables) -> str:
     """One member is killed after 20 s; the node that most members report then is the dead one."""
     said = notes.named(tables.events, membership.FAILED)
-    for each in membership.away(tables):
+    for each in membership.list_absences(tables):
         if each.how == "pause":  # it sleeps while the others notice the death, so it is no witness
             said = said[(said["run"] != each.run) | (said["host"] != each.node)]
     waits = []
@@ -180,7 +180,7 @@ def entries(rows: list[dict], swept: Sequence[str] = ()) -> dict[str, list[str]]
 
 
 def table(rows: list[dict]) -> dict[str, list[str]]:
-    return {column.head: list(column.cells) for column in text_tables.of_cells(rows)}
+    return {column.head: list(column.cells) for column in text_tables.make_summary_columns(rows)}
 
 
 def test_a_dominated_protocol_is_not_among_the_best() -> None:
@@ -200,7 +200,9 @@ def test_runs_that_do_not_decide_say_how_many_more_would() -> None:
     def said(runs: int) -> str:
         means = {"push": 1.3, "pull": 1.2}
         half = student.ppf(0.975, runs - 1) * 0.22 / np.sqrt(runs)
-        return headline.of([row(name, runs, half, rounds_to_all=x) for name, x in means.items()])
+        return headline.make_headline(
+            [row(name, runs, half, rounds_to_all=x) for name, x in means.items()]
+        )
 
     few = said(10)
     assert few.startswith(f"Pull against push: {TIME} was 1.2 against 1.3 rounds (unclear). ")
@@ -225,8 +227,8 @@ def test_equal_protocols_seldom_have_a_winner(rivals: int, runs: int) -> None:
         rows = [
             row(f"p{n}", runs)
             | {
-                "rounds_to_all": cell_summary.describe(rng.integers(4, 6, runs)),
-                "traffic": cell_summary.describe(rng.normal(5, 1, runs)),
+                "rounds_to_all": cell_summary.summarize_values(rng.integers(4, 6, runs)),
+                "traffic": cell_summary.summarize_values(rng.normal(5, 1, runs)),
             }
             for n in range(rivals)
         ]
@@ -242,7 +244,7 @@ def test_the_only_setting_that_reaches_everybody_is_not_the_cheapest() -> None:
         | {"fan_out": b}
         for b, residue in ((12, 0), (1, 0.75), (5, 0.125))
     ]
-    assert headline.of(rows) == (
+    assert headline.make_headline(rows) == (
         "With fan_out = 1, push reached 2 of 8 hosts. "
         "Runs with fan_out = 5 fell short too (coverage 87.5%). "
         f"Push from fan_out = 1 to 12: {TIME} went from n/a to 1 rounds (hosts missed), "
@@ -260,13 +262,13 @@ def test_a_stream_that_missed_hosts_keeps_its_time_and_load() -> None:
     ]
     time, load, *_ = entries(rows)["tree from 4 to 16 hosts"]
     assert (time, load) == ("2 to 6, no test", "13 to 90 to 28, no test")
-    assert headline.of(rows).endswith("; times leave out missing deliveries.")
+    assert headline.make_headline(rows).endswith("; times leave out missing deliveries.")
 
 
 def test_nearly_all_is_not_rounded_to_all() -> None:
-    assert "reached 7.999 of 8 hosts" in headline.of([row("push", residue=1e-4)])
+    assert "reached 7.999 of 8 hosts" in headline.make_headline([row("push", residue=1e-4)])
     stream = row("push", delivery_ratio=0.99996)
-    assert "delivered 99.996% of" in headline.of([stream])
+    assert "delivered 99.996% of" in headline.make_headline([stream])
     assert table([stream])["delivery ratio"] == ["0.99996"]
 
 
@@ -275,13 +277,17 @@ def test_a_network_with_lossy_links_is_never_without_loss() -> None:
         row("push", rounds_to_all=3 + loss) | {"loss_ratio": loss, "path_loss": ends}
         for loss, ends in ((0, [0, 0.1]), (0.3, [0.3, 0.37]))
     ]
-    assert headline.of(rows).startswith("Push from 0% to 30% added loss: ")
-    assert headline.of(rows[:1]).startswith("On lossy links (0% to 10% between hosts), ")
-    assert headline.of(rows[1:]).startswith("At 30% added loss (30% to 37% between hosts), ")
+    assert headline.make_headline(rows).startswith("Push from 0% to 30% added loss: ")
+    assert headline.make_headline(rows[:1]).startswith("On lossy links (0% to 10% between hosts), ")
+    assert headline.make_headline(rows[1:]).startswith(
+        "At 30% added loss (30% to 37% between hosts), "
+    )
 
 
 def test_two_runs_do_not_say_how_many_more_would_decide() -> None:
-    said = headline.of([row(n, 2, 40, rounds_to_all=x) for n, x in (("push", 1), ("pull", 8))])
+    said = headline.make_headline(
+        [row(n, 2, 40, rounds_to_all=x) for n, x in (("push", 1), ("pull", 8))]
+    )
     assert said.endswith(f". 2 {FEW_RUNS}")
 
 
@@ -298,25 +304,31 @@ def test_rivals_that_a_fault_missed_alike_are_compared() -> None:
 )
 def test_a_timing_that_keeps_hosts_from_asking_is_named(timing, payloads, is_cause) -> None:
     rows = [row("pull", residue=7 / 8, traffic=9, updates=payloads) | {"timing": timing}]
-    assert is_cause == (f"sent no payload, and with timing = {timing}" in headline.of(rows))
+    assert is_cause == (
+        f"sent no payload, and with timing = {timing}" in headline.make_headline(rows)
+    )
 
 
 def test_programs_are_compared_by_the_packets_that_a_multicast_adds() -> None:
     fast = row("fast", seconds_to_all=1, added_core_packets=20, core_packets_per_round=20)
     slow = row("slow", seconds_to_all=8, added_core_packets=40, core_packets_per_round=5)
-    said = headline.of([each | {"timing": None} for each in (slow, fast)])
+    said = headline.make_headline([each | {"timing": None} for each in (slow, fast)])
     assert said.endswith("the core's load was 20 against 40 packets a multicast (0.5 times).")
 
 
 def test_cells_without_common_conditions_are_not_ranked() -> None:
     rows = [row(name, rounds_to_all=n) | {"nodes": 8 * n} for n, name in enumerate("abc", 1)]
-    assert headline.of(rows) == "A, b and c ran with 8 to 24 hosts, and reached all hosts."
+    assert (
+        headline.make_headline(rows) == "A, b and c ran with 8 to 24 hosts, and reached all hosts."
+    )
 
 
 def test_a_cell_whose_runs_are_all_void_is_not_said_to_have_reached_all_hosts() -> None:
     rows = [row(name, rounds_to_all=n) | {"nodes": 8 * n} for n, name in enumerate("abcd", 1)]
     rows[-1]["voided"] = rows[-1]["runs"]
-    assert headline.of(rows).startswith("A, b, c and d ran with 8 to 32 hosts. No run of d")
+    assert headline.make_headline(rows).startswith(
+        "A, b, c and d ran with 8 to 32 hosts. No run of d"
+    )
 
 
 def test_a_tie_hides_no_loser() -> None:
@@ -329,7 +341,7 @@ def test_a_tie_hides_no_loser() -> None:
 
 
 def test_equal_rivals_are_alike_and_an_acronym_keeps_its_case() -> None:
-    assert headline.of([row(name, rounds_to_all=2) for name in ("tree", "srm")]) == (
+    assert headline.make_headline([row(name, rounds_to_all=2) for name in ("tree", "srm")]) == (
         f"srm against tree: {TIME} was 2 against 2 rounds (alike)."
     )
 
@@ -337,7 +349,9 @@ def test_equal_rivals_are_alike_and_an_acronym_keeps_its_case() -> None:
 @pytest.mark.parametrize(("other", "is_noise"), [([0.9, 0.95, 1], True), ([0.1, 0.15, 0.2], False)])
 def test_noise_in_delivery_ratios_is_named(other: list[float], is_noise: bool) -> None:
     ratios = {"push": [0.85, 0.9, 1], "pull": other}
-    rows = [row(n, 3) | {"delivery_ratio": cell_summary.describe(x)} for n, x in ratios.items()]
+    rows = [
+        row(n, 3) | {"delivery_ratio": cell_summary.summarize_values(x)} for n, x in ratios.items()
+    ]
     assert entries(rows)["pull against push"][-1].endswith("unclear" if is_noise else "lower")
 
 
@@ -345,37 +359,41 @@ def test_noise_within_one_of_several_series_names_its_protocol() -> None:
     times = {("push", 8): 2, ("push", 64): 9, ("pull", 8): 3, ("pull", 64): 3.1}
     rows = [
         row(name, 3)
-        | {"nodes": nodes, "rounds_to_all": cell_summary.describe([mean - 1, mean, mean + 1])}
+        | {
+            "nodes": nodes,
+            "rounds_to_all": cell_summary.summarize_values([mean - 1, mean, mean + 1]),
+        }
         for (name, nodes), mean in times.items()
     ]
     assert entries(rows)["push from 8 to 64 hosts"] == ["2 to 9, 4.5 times"]
     assert entries(rows)["pull from 8 to 64 hosts"] == ["3 to 3.1, unclear"]
-    assert headline.of(rows).endswith(f". 3 {FEW_RUNS}")
+    assert headline.make_headline(rows).endswith(f". 3 {FEW_RUNS}")
 
 
 def test_a_protocol_wins_by_the_partition_of_its_rival_only_if_that_is_named() -> None:
     push, pull = row("push", rounds_to_all=16), row("pull", rounds_to_all=3)
     parted = {"faults": "partition [s1] at_round 0; heal at_round 15"}
     assert entries([push | parted, pull | parted]) == {"pull against push": ["3 vs 16, 0.19 times"]}
-    assert headline.of([push | parted, pull]).startswith(
+    assert headline.make_headline([push | parted, pull]).startswith(
         f"Pull (no faults) against push ({parted['faults']}): "
     )
 
 
 def test_single_runs_show_no_trend() -> None:
     rows = [
-        row(name, runs) | {"nodes": nodes, "rounds_to_all": cell_summary.describe([time] * runs)}
+        row(name, runs)
+        | {"nodes": nodes, "rounds_to_all": cell_summary.summarize_values([time] * runs)}
         for name, runs in (("pull", 9), ("push", 1))
         for nodes, time in ((8, 2), (64, 4))
     ]
     assert entries(rows)["pull from 8 to 64 hosts"] == ["2 to 4, 2 times"]
     assert entries(rows)["push from 8 to 64 hosts"] == ["2 to 4, no test"]
-    assert headline.of(rows[2:]).endswith("Each figure is from one run.")
+    assert headline.make_headline(rows[2:]).endswith("Each figure is from one run.")
 
 
 def test_rivals_that_met_different_faults_are_not_compared() -> None:
     spared = row("tree", rounds_to_all=1) | {"late_faults": {"after_end": {"loss": 5}}}
-    assert headline.of([spared, row("push", residue=0.5)]) == (
+    assert headline.make_headline([spared, row("push", residue=0.5)]) == (
         "Push reached 4 of 8 hosts. "
         f"Push against tree: {TIME} was n/a against 1 rounds (hosts missed), "
         "and the share of hosts reached was 50% against 100% (not comparable). "
@@ -386,7 +404,7 @@ def test_rivals_that_met_different_faults_are_not_compared() -> None:
 
 def test_one_late_fault_takes_only_the_test_away() -> None:
     spared = row("tree", rounds_to_all=1) | {"late_faults": {"partly": {"loss": 1}}}
-    assert headline.of([spared, row("push", rounds_to_all=3)]) == (
+    assert headline.make_headline([spared, row("push", rounds_to_all=3)]) == (
         f"Push against tree: {TIME} was 3 against 1 rounds (no test). "
         "1 of 5 runs of tree met only some occurrences of the fault loss."
     )
@@ -395,25 +413,27 @@ def test_one_late_fault_takes_only_the_test_away() -> None:
 def test_the_rival_that_missed_the_most_hosts_comes_first() -> None:
     residues = {"tree": 0, "push": 0.25, "pull": 0.5}
     rows = [row(name, 1, residue=x) | {"path_loss": [0, 0.1]} for name, x in residues.items()]
-    assert headline.of(rows).startswith(
+    assert headline.make_headline(rows).startswith(
         "On lossy links (0% to 10% between hosts), pull reached 4 of 8 hosts. "
         "Push fell short too (coverage 75%). "
     )
     assert entries(rows)["pull against tree, on lossy links (0% to 10% between hosts)"] == [
         "50% vs 100%, no test"
     ]
-    assert headline.of(rows).endswith("Each figure is from one run.")
+    assert headline.make_headline(rows).endswith("Each figure is from one run.")
 
 
 def test_a_source_without_receivers_has_no_time() -> None:
     rows = [row("push", rounds_to_all=0, hosts_cut_off=7)]
-    assert headline.of(rows).startswith("Push ran with 8 hosts, but faults left no receiver")
+    assert headline.make_headline(rows).startswith(
+        "Push ran with 8 hosts, but faults left no receiver"
+    )
     assert "rounds to all" not in table(rows)
 
 
 def test_an_idle_core_is_the_answer_of_a_saturated_run() -> None:
     rows = [row("push", core_packets_per_round=0) | {"sources": "all"}]
-    assert headline.of(rows) == (
+    assert headline.make_headline(rows) == (
         "Push ran with 8 hosts, and sent no packets through the core router. "
         "These runs test the load, not delivery: all hosts began with the multicast."
     )
@@ -422,12 +442,13 @@ def test_an_idle_core_is_the_answer_of_a_saturated_run() -> None:
 def test_a_protocol_without_load_is_named_beside_one_with_load() -> None:
     loads = {"push": 9, "srm": 0}
     rows = [row(name, core_packets_per_round=n) | {"sources": "all"} for name, n in loads.items()]
-    assert headline.of(rows).endswith(". srm sent no packets through the core router.")
+    assert headline.make_headline(rows).endswith(". srm sent no packets through the core router.")
 
 
 def test_unclear_pairs_of_variants_do_not_hide_the_rivals() -> None:
     rows = [
-        row(name) | {"settings": {"timing": timing}, "rounds_to_all": cell_summary.describe(times)}
+        row(name)
+        | {"settings": {"timing": timing}, "rounds_to_all": cell_summary.summarize_values(times)}
         for name, times in (("tree", [1, 2, 3, 2, 1]), ("pull", [31, 52, 43, 32, 41]))
         for timing in ("free", "poisson")
     ]
@@ -438,7 +459,7 @@ def test_unclear_pairs_of_variants_do_not_hide_the_rivals() -> None:
 def test_missed_hosts_come_first_if_few_runs_have_the_share_in_question(topic: str) -> None:
     rare = {topic: {"mean": 0, "n": 1}, "runs_with_reports_due": 1}
     rows = [row("swim", residue=0.5, hosts_missed=3, hosts_dead=2) | rare]
-    assert headline.of(rows).startswith("Swim reached 3 of 8 hosts (2 dead, 3 missed)")
+    assert headline.make_headline(rows).startswith("Swim reached 3 of 8 hosts (2 dead, 3 missed)")
 
 
 def test_a_fault_that_came_too_late_has_no_trend() -> None:
@@ -455,7 +476,9 @@ def test_a_fault_that_came_too_late_has_no_trend() -> None:
 
 def test_hosts_that_were_cut_off_do_not_seem_to_be_missed() -> None:
     rows = [row("push", residue=0.25, hosts_missed=1, hosts_dead=1, hosts_cut_off=3)]
-    assert headline.of(rows).startswith("Push reached 3 of 8 hosts (1 dead, 3 cut off, 1 missed)")
+    assert headline.make_headline(rows).startswith(
+        "Push reached 3 of 8 hosts (1 dead, 3 cut off, 1 missed)"
+    )
 
 
 def test_the_cell_that_missed_hosts_is_not_taken_for_the_one_that_broke_a_bound() -> None:
@@ -463,27 +486,28 @@ def test_the_cell_that_missed_hosts_is_not_taken_for_the_one_that_broke_a_bound(
         return {"bounds": [{"bound": "b", "metric": "traffic", "hosts": 1, "verdict": verdict}]}
 
     rows = [row("pull", residue=0.5) | bounds("inconclusive"), row("push") | bounds("refuted")]
-    assert headline.of(rows).startswith("Push broke the bound b. Pull reached 4 of 8")
+    assert headline.make_headline(rows).startswith("Push broke the bound b. Pull reached 4 of 8")
 
 
 def test_dead_hosts_do_not_seem_to_be_of_the_largest_size_alone() -> None:
     rows = [row("push", rounds_to_all=n, hosts_dead=n / 2) | {"nodes": n} for n in (6, 16)]
-    assert "Of the 6 to 16 hosts, 3 to 8 were dead at the end." in headline.of(rows)
+    assert "Of the 6 to 16 hosts, 3 to 8 were dead at the end." in headline.make_headline(rows)
 
 
 def test_replicas_that_agree_on_outdated_data_do_not_seem_to_disagree() -> None:
     agreed, apart = (row("bayou", outdated=1, rounds_to_agreement=each) for each in (5, None))
-    assert "on 0% of the replicas, although the replicas of each run agreed" in headline.of(
-        [agreed]
+    assert (
+        "on 0% of the replicas, although the replicas of each run agreed"
+        in headline.make_headline([agreed])
     )
-    assert "agreed" not in headline.of([apart])
+    assert "agreed" not in headline.make_headline([apart])
 
 
 def test_protocols_behind_a_failed_core_do_not_seem_idle(tmp_path: Path) -> None:
     fault = FAULT.format("link_down", 'link = "r0-r1"\nat_s = 0')
     grid = 'protocol = ["push", "pull"]\ntopology = "hierarchy"'
     run = f'kind = "saturated"\nsources = "all"\n{fault}'
-    said = headline.of(simulated(tmp_path, SMALL.format(grid, run)))
+    said = headline.make_headline(simulated(tmp_path, SMALL.format(grid, run)))
     assert re.search(
         r"load was 0 against 0 .+'s load was [1-9].+ No packet crossed the core;", said
     )
@@ -492,13 +516,15 @@ def test_protocols_behind_a_failed_core_do_not_seem_idle(tmp_path: Path) -> None
 def test_a_bound_on_reach_is_told_from_the_coverage_of_live_hosts() -> None:
     bound = {"bound": "reach at least 1", "metric": "reach", "hosts": None, "verdict": "refuted"}
     for dead in (0, 2):
-        said = headline.of([row("push", hosts_dead=dead) | {"bounds": [bound]}])
+        said = headline.make_headline([row("push", hosts_dead=dead) | {"bounds": [bound]}])
         assert ("The bound on reach also counts the hosts" in said) == bool(dead)
 
 
 def test_false_convictions_are_of_the_protocol_that_made_them() -> None:
     rows = [row("push", rounds_to_all=3), row("swim", rounds_to_all=3, false_convictions=20)]
-    assert "The hosts of swim made a mean of 20 false convictions a run." in headline.of(rows)
+    assert "The hosts of swim made a mean of 20 false convictions a run." in headline.make_headline(
+        rows
+    )
 
 
 def test_each_broken_bound_is_named_with_its_cells_although_no_host_was_missed() -> None:
@@ -510,44 +536,53 @@ def test_each_broken_bound_is_named_with_its_cells_although_no_host_was_missed()
         row("pull") | bounds(b="refuted", c="refuted"),
         row("push") | bounds(b="supported", c="refuted"),
     ]
-    assert headline.of(rows).startswith("Pull broke the bound b. Pull and push broke the bound c. ")
+    assert headline.make_headline(rows).startswith(
+        "Pull broke the bound b. Pull and push broke the bound c. "
+    )
 
 
 def test_cells_without_a_receiver_are_counted_beside_one_that_missed_hosts() -> None:
     rows = [row("pull", residue=0.125), row("push", hosts_cut_off=7)]
-    assert "The answer leaves out push: faults left no receiver." in headline.of(rows)
+    assert "The answer leaves out push: faults left no receiver." in headline.make_headline(rows)
 
 
 def test_a_dead_source_is_named_beside_missed_hosts() -> None:
     rows = [row("push", residue=0.5, hosts_missed=3, hosts_dead=2) | {"runs_with_failed_source": 5}]
-    assert "(2 dead, 3 missed). A source was dead at the end of 5 of 5 runs." in headline.of(rows)
+    assert (
+        "(2 dead, 3 missed). A source was dead at the end of 5 of 5 runs."
+        in headline.make_headline(rows)
+    )
 
 
 def test_a_dead_source_is_named_beside_long_names() -> None:
     rows = [row(letter * 70, residue=0.5, died_out=1) for letter in "ab"]
     rows[0]["runs_with_failed_source"] = 5
-    assert "A source was dead at the end of 5 of " in headline.of(rows)
+    assert "A source was dead at the end of 5 of " in headline.make_headline(rows)
 
 
 def test_a_cell_that_missed_its_only_receiver_fell_short() -> None:
     rows = [row("push", residue=0.5, hosts_missed=0.5, hosts_dead=7)]
-    assert headline.of(rows).startswith("Push reached 0.5 of 8 hosts (7 dead, 0.5 missed)")
+    assert headline.make_headline(rows).startswith(
+        "Push reached 0.5 of 8 hosts (7 dead, 0.5 missed)"
+    )
 
 
 def test_a_few_stopped_runs_do_not_explain_replicas_that_are_outdated_in_all() -> None:
     rows = [row("bayou", outdated=1) | {"stopped_runs": 2, "stopped_after_rounds": 9}]
-    assert headline.of(rows).count("the right data on 0% of the replicas. 2 of 5 runs") == 1
+    assert (
+        headline.make_headline(rows).count("the right data on 0% of the replicas. 2 of 5 runs") == 1
+    )
 
 
 def test_hosts_that_were_cut_off_explain_a_stream_that_fell_short() -> None:
     rows = [row("tree", delivery_ratio=5 / 7, hosts_cut_off=2)]
-    assert headline.of(rows).partition(". ")[0].endswith(": 2 hosts were cut off")
+    assert headline.make_headline(rows).partition(". ")[0].endswith(": 2 hosts were cut off")
 
 
 def test_a_peak_names_the_setting_that_is_paired_with_its_size() -> None:
     rows = [
         row("tree", 1)
-        | {"nodes": nodes, "rounds_to_all": cell_summary.describe([time])}
+        | {"nodes": nodes, "rounds_to_all": cell_summary.summarize_values([time])}
         | {"settings": {"check_ms": check_ms}}
         for nodes, check_ms, time in ((4, 0, 1), (6, 300, 9), (12, 8, 2))
     ]
@@ -558,33 +593,38 @@ def test_a_peak_names_the_setting_that_is_paired_with_its_size() -> None:
 
 def test_the_worst_cell_never_seems_the_only_one_that_failed() -> None:
     rows = [row("a", residue=0.75, died_out=1), row("b", residue=0.5, died_out=1)]
-    assert "B fell short too (coverage 50%)." in headline.of(rows)
+    assert "B fell short too (coverage 50%)." in headline.make_headline(rows)
 
 
 @pytest.mark.parametrize(
     "fields", [{"misled": {"mean": 1, "n": 1}}, {"stopped_runs": 5, "stopped_after_rounds": 1}]
 )
 def test_unfinished_replicas_get_no_share(fields: dict) -> None:
-    assert headline.of([row("bayou", outdated=0) | fields]).startswith("Bayou ran with 8 hosts.")
+    assert headline.make_headline([row("bayou", outdated=0) | fields]).startswith(
+        "Bayou ran with 8 hosts."
+    )
 
 
 def test_a_detector_is_not_blamed_for_outages_that_it_may_ignore() -> None:
-    assert headline.of([row("swim", noticed=0)]) == "Swim ran with 8 hosts."
+    assert headline.make_headline([row("swim", noticed=0)]) == "Swim ran with 8 hosts."
 
 
 def test_only_given_rounds_are_compared_in_seconds() -> None:
     push = row("push", rounds_to_all=2, seconds_to_all=4) | {"round_s": 2, "given_round_s": 2}
     pull = row("pull", rounds_to_all=4, seconds_to_all=2) | {"round_s": 0.5, "given_round_s": None}
-    assert "4 against 2 rounds (2 times). Rounds differ (2 s for push, 0.5 s for" in headline.of(
-        [push, pull]
+    assert (
+        "4 against 2 rounds (2 times). Rounds differ (2 s for push, 0.5 s for"
+        in headline.make_headline([push, pull])
     )
     given = pull | {"given_round_s": 0.5}
-    assert " was 2,000 against 4,000 ms (0.5 times)." in headline.of([push, given])
+    assert " was 2,000 against 4,000 ms (0.5 times)." in headline.make_headline([push, given])
 
 
 def test_a_cell_without_a_healthy_run_is_named() -> None:
     rows = [row("push", rounds_to_all=3), row("pull") | {"voided": 5}]
-    assert headline.of(rows).endswith("in a mean of 3 rounds. No run of pull can be judged.")
+    assert headline.make_headline(rows).endswith(
+        "in a mean of 3 rounds. No run of pull can be judged."
+    )
 
 
 def simulated(folder: Path, text: str) -> list[dict]:
@@ -611,7 +651,7 @@ def test_the_headline_says_all_that_were_up_if_some_hosts_are_down(
     tmp_path: Path, fault: str, state: str, count: int
 ) -> None:
     rows = simulated(tmp_path, SMALL.format("", fault))
-    said = headline.of(rows)
+    said = headline.make_headline(rows)
     assert said.startswith(f"Push reached {16 - count} of 16 hosts (all that were up")
     assert said.endswith(f"Of the 16 hosts, {count} were {state} at the end.")
     assert table(rows)[f"hosts {state}"] == [str(count)]
@@ -620,7 +660,7 @@ def test_the_headline_says_all_that_were_up_if_some_hosts_are_down(
 
 def test_a_stopped_run_took_more_than_the_horizon(tmp_path: Path) -> None:
     rows = simulated(tmp_path, SMALL.format("loss_ratio = [0, 0.95]", FOR_TEN_ROUNDS))
-    first = headline.of(rows).split(". ")[0]
+    first = headline.make_headline(rows).split(". ")[0]
     assert first.startswith("At 95% loss, push reached ") and "message" not in first
     assert first.endswith(": the runs ended at horizon_rounds, after 10 rounds")
     assert table(rows)["rounds to all"][1] == ">10"
@@ -629,12 +669,16 @@ def test_a_stopped_run_took_more_than_the_horizon(tmp_path: Path) -> None:
 def test_a_dead_source_sends_no_multicast(tmp_path: Path) -> None:
     fault = FAULT.format("kill", 'nodes = "source"\nat_s = 0')
     rows = simulated(tmp_path, SMALL.format("", f'kind = "stream"\nmessages = 3\n{fault}'))
-    assert headline.of(rows) == "No multicast was sent. The experiment has the fault kill."
+    assert (
+        headline.make_headline(rows) == "No multicast was sent. The experiment has the fault kill."
+    )
 
 
 def test_runs_that_end_before_their_fault_say_so(tmp_path: Path) -> None:
     fault = FAULT.format("kill", "nodes = 8\nat_round = 1")
-    said = headline.of(simulated(tmp_path, SMALL.format('protocol = "gossipsub"', fault)))
+    said = headline.make_headline(
+        simulated(tmp_path, SMALL.format('protocol = "gossipsub"', fault))
+    )
     assert (
         "reached all 16 hosts" in said
         and "3 of 3 runs ended before the fault kill took effect" in said
@@ -653,13 +697,13 @@ def test_a_loss_that_did_not_last_is_called_initial(field: str, is_live: bool, s
     weather = Fault("weather", at_s=1.0, profile=(Row(0.0, "access_down", ((field, 0.0),)),))
     cell = Conditions(loss_ratio=1.0, faults=(weather,))
     stated = {"loss_ratio": 1.0, "loss_is_initial": cell._replaces_loss(is_live=is_live)}
-    assert headline.of([row("push", rounds_to_all=3) | stated]).startswith(start)
+    assert headline.make_headline([row("push", rounds_to_all=3) | stated]).startswith(start)
 
 
 def test_links_are_not_called_lossy_if_a_weather_may_clear_them() -> None:
     lossy = row("push", rounds_to_all=3) | {"path_loss": [0.3, 0.3]}
-    assert "lossy links" in headline.of([lossy])
-    assert "lossy links" not in headline.of([lossy | {"fault_kinds": ["weather"]}])
+    assert "lossy links" in headline.make_headline([lossy])
+    assert "lossy links" not in headline.make_headline([lossy | {"fault_kinds": ["weather"]}])
 
 
 @pytest.mark.parametrize("horizon", [40, 80])
@@ -671,8 +715,8 @@ def test_a_rumor_that_nobody_spreads_has_died_out_although_hosts_still_call(
         f'horizon_rounds = {horizon}\n[protocol.rumor]\nk_counter = 1\ndirection = "{direction}"'
     )
     rows = simulated(tmp_path, SMALL.format('protocol = "rumor"\nloss_ratio = 0.2', options))
-    assert ": the multicast stopped spreading and missed hosts" in headline.of(rows)
-    assert "horizon" not in headline.of(rows)
+    assert ": the multicast stopped spreading and missed hosts" in headline.make_headline(rows)
+    assert "horizon" not in headline.make_headline(rows)
     assert not table(rows)["rounds to all"][0].startswith(">")
 
 
@@ -699,7 +743,7 @@ def test_runs_that_ended_too_early_are_the_cause_of_missing_reports() -> None:
     assert (
         "gave 10% of the failure reports that were due: "
         "the runs ended too early, with reports outstanding; raise duration_s."
-    ) in headline.of(rows).partition(". ")[0] + "."
+    ) in headline.make_headline(rows).partition(". ")[0] + "."
 
 
 def test_a_program_without_rounds_is_stopped_after_seconds() -> None:
@@ -708,5 +752,5 @@ def test_a_program_without_rounds_is_stopped_after_seconds() -> None:
         row("mine", residue=0.5, seconds_to_all=None) | stopped | {"round_s": 1.0},
         row("push", seconds_to_all=0.3) | {"round_s": 0.1},
     ]
-    assert "the runs ended at horizon_rounds, after 20 s. " in headline.of(rows)
-    assert "A round of push lasts 0.1 s." in headline.of(rows)
+    assert "the runs ended at horizon_rounds, after 20 s. " in headline.make_headline(rows)
+    assert "A round of push lasts 0.1 s." in headline.make_headline(rows)

@@ -9,7 +9,12 @@ from testbed.reports import text_tables
 
 
 def summarise(metric, values, **fields):
-    row = {"nodes": 64, "runs": len(values), "voided": 0, metric: cell_summary.describe(values)}
+    row = {
+        "nodes": 64,
+        "runs": len(values),
+        "voided": 0,
+        metric: cell_summary.summarize_values(values),
+    }
     row["protocol"] = "push"
     fitted = _intervals.fit_interval(metric, row | fields, np.array(values, float), 0.95)
     return row | {metric: fitted}
@@ -31,7 +36,7 @@ def summarise(metric, values, **fields):
     ],
 )
 def test_the_table_has_an_interval_that_is_possible(metric, values, text):
-    column = text_tables.of_figure(figures.figure(metric), [summarise(metric, values)])
+    column = text_tables.make_metric_column(figures.figure(metric), [summarise(metric, values)])
     assert column.cells == [text]
 
 

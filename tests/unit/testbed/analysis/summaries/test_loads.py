@@ -52,12 +52,12 @@ def simulate(folder: Path, experiment: str = "latency", **settings: Any) -> test
 def test_traces_are_the_load_only_if_the_core_counted_them(tmp_path: Path) -> None:
     (tmp_path / "two.toml").write_text('[grid]\nprotocol = ["push", "pull"]\nnodes = 8')
     tables = simulate(tmp_path, str(tmp_path / "two.toml"), repeats=3).tables
-    assert _loads.core(cell_summary.rows(tables)).metric == _loads.CROSSINGS
+    assert _loads.choose_core_load(cell_summary.summarize_cells(tables)).metric == _loads.CROSSINGS
     # The errors of two runs cancel in the sum of their cell.
     batches = tables.batches.copy()
     batches.loc[batches.index[:2], "core_packets"] += [3, -3]
-    rows = cell_summary.rows(replace(tables, batches=batches))
-    assert _loads.core(rows).metric == "core_packets_per_round"
+    rows = cell_summary.summarize_cells(replace(tables, batches=batches))
+    assert _loads.choose_core_load(rows).metric == "core_packets_per_round"
 
 
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
@@ -70,12 +70,15 @@ def test_a_router_that_carries_more_than_the_chosen_core_is_named(
     Path("whole.toml").write_text(CUT.partition("[[faults]]")[0])
     whole, cut = (simulate(tmp_path, f"./{name}.toml") for name in ("whole", "cut"))
     assert [load.head for load in _loads.choose_loads(whole.summary)] == ["core load"]
-    assert not _loads.notes(whole.summary)
+    assert not _loads.explain_busiest_router(whole.summary)
     busiest = cut.routers.loc[cut.routers["packets"].idxmax()]
     _, load = _loads.choose_loads(cut.summary)
     assert load.head == f"load of {busiest['label']}" != "load of hub0"
     assert load.mean(cut.summary[0]).value == pytest.approx(busiest["packets_per_round"])
-    assert f"in doubt: {busiest['label']} carried more" in _loads.notes(cut.summary)[0]
+    assert (
+        f"in doubt: {busiest['label']} carried more"
+        in _loads.explain_busiest_router(cut.summary)[0]
+    )
 
 
 TWO_TRIANGLES = "d1,d2 c,d3 c,d4 d3,d4 d3,a5 d3,a6 d4,a7 d4,a8"
@@ -103,7 +106,7 @@ def test_a_busier_router_or_ring_is_named_unless_the_branches_are_equal(
     settings = {"topology": str(tree), "weights": weights, "nodes": nodes, "rounds": 60}
     rows = simulate(tmp_path, "core_load", protocol="push", **settings).summary
     assert {*map(_loads.get_busier_router, rows)} == {rival}
-    assert ("in doubt" in "".join(_loads.notes(rows))) == bool(rival)
+    assert ("in doubt" in "".join(_loads.explain_busiest_router(rows))) == bool(rival)
 
 
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
@@ -111,7 +114,7 @@ def test_a_protocol_that_spares_the_core_does_not_put_it_in_doubt(tmp_path: Path
     """Six floors send 12 packets a round through their building. Only 6 cross the hub."""
     (campus := tmp_path / "campus.py").write_text(CAMPUS)
     rows = simulate(tmp_path, "core_load", topology=str(campus), rounds=20).summary
-    (note,) = _loads.notes(rows)
+    (note,) = _loads.explain_busiest_router(rows)
     assert note.startswith("topology_aware spares the chosen core: b")
     assert len(_loads.choose_loads(rows)) == 2
 
@@ -124,11 +127,14 @@ def test_without_a_core_the_load_is_between_the_groups(tmp_path: Path) -> None:
         "between_groups_packets_per_round",
         "busiest_router_packets_per_round",
     ]
-    assert "between the top-level groups; the busiest router is r" in _loads.notes(rows)[0]
+    assert (
+        "between the top-level groups; the busiest router is r"
+        in _loads.explain_busiest_router(rows)[0]
+    )
 
 
 def test_a_router_that_forwards_nothing_is_not_the_busiest(tmp_path: Path) -> None:
     (town := tmp_path / "town.csv").write_text("rtt_ms,town\ntown,2\n")
     settings = {"protocol": "push", "topology": str(town), "lan": "switched", "nodes": 6}
     rows = simulate(tmp_path, **settings, repeats=3).summary
-    assert _loads.choose_busiest_load(rows) is None and not _loads.notes(rows)
+    assert _loads.choose_busiest_load(rows) is None and not _loads.explain_busiest_router(rows)

@@ -6,7 +6,7 @@ from matplotlib.text import Text
 import testbed
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.summaries import _long_values
-from testbed.analysis.verdicts.conditions import worded_parameters
+from testbed.analysis.verdicts.conditions import format_parameters
 from testbed.reports.plots import network_map, overview
 
 LINKS = "r0-r1 loss_ratio={},delay_ms=5; r0-r2 loss_ratio={}"
@@ -31,7 +31,7 @@ def test_the_varying_part_of_a_long_value_gives_the_name_and_the_axis(other, nam
 
 
 def test_a_verdict_and_its_chart_have_the_whole_text():
-    assert worded_parameters({"links": LINKS}) == {"links": f"links {LINKS}"}
+    assert format_parameters({"links": LINKS}) == {"links": f"links {LINKS}"}
 
 
 @pytest.mark.long

@@ -9,7 +9,7 @@ import pytest
 
 import testbed
 from testbed.analysis.summaries import network_line
-from testbed.experiment._path_ranges import DELAY_MS, LOSS_RATIO, RATE_MBIT, over_paths
+from testbed.experiment._path_ranges import DELAY_MS, LOSS_RATIO, RATE_MBIT, compute_path_range
 from tests import meshes
 from topologies import catalog, fat_tree, hierarchy, ring
 from topologies.formats import manifest_json
@@ -51,7 +51,7 @@ def test_the_ranges_are_those_of_all_pairs(graph):
             LOSS_RATIO: [1 - math.prod(1 - link.loss_ratio for link in path) for path in paths],
             RATE_MBIT: [min(link.rate_mbit or math.inf for link in path) for path in paths],
         }.items():
-            assert over_paths(graph, quantity) == pytest.approx((min(values), max(values)))
+            assert compute_path_range(graph, quantity) == pytest.approx((min(values), max(values)))
 
 
 def test_a_result_has_one_line_for_all_its_cells(tmp_path, monkeypatch):
@@ -74,7 +74,9 @@ def test_a_result_has_one_line_for_all_its_cells(tmp_path, monkeypatch):
 )
 def test_losses_that_add_up_are_given_per_path_and_per_link(loss_ratio, parameters, said):
     cell = {"topology": "hierarchy", "nodes": 16, "impairment_rule": _rule_version.LATEST}
-    line = network_line.of_cells([cell | {"loss_ratio": loss_ratio, "parameters": parameters}])[0]
+    line = network_line.describe_cell_networks(
+        [cell | {"loss_ratio": loss_ratio, "parameters": parameters}]
+    )[0]
     assert line.short.endswith(f"; {said}, no delay")
 
 
@@ -107,13 +109,18 @@ LEVELS = "groups: 2 at the top level, 4 subnets"
 def test_one_line_names_the_core_and_the_groups(topology, parameters, said):
     cell = {"topology": topology, "parameters": parameters, "loss_ratio": 0.0}
     cell["impairment_rule"] = _rule_version.LATEST
-    assert network_line.of_cells([{**cell, "nodes": 16}, {**cell, "nodes": 32}])[1:] == said
+    assert (
+        network_line.describe_cell_networks([{**cell, "nodes": 16}, {**cell, "nodes": 32}])[1:]
+        == said
+    )
 
 
 def test_each_core_of_a_network_is_named():
     texts = (manifest_json.to_text(catalog.build("star", core=core)) for core in ("r0", "r1"))
     cell = {"topology": "mine", "nodes": 16, "loss_ratio": 0.0, "parameters": {}}
-    assert network_line.of_cells([{**cell, "network": text} for text in texts])[1:] == [
+    assert network_line.describe_cell_networks([{**cell, "network": text} for text in texts])[
+        1:
+    ] == [
         "mine: core router r0; groups: the 4 subnets",
         "mine: core router r1, with the packets within the core's subnets (without them: --set "
         "lan=switched); groups: the 4 subnets",
@@ -123,7 +130,9 @@ def test_each_core_of_a_network_is_named():
 def reentry_lines(graph, *core):
     chosen = replace(graph, core_routers=core, chosen_core=frozenset(core))
     cell = {"topology": "mine", "nodes": graph.nodes, "loss_ratio": 0.0, "parameters": {}}
-    return network_line.of_cells([{**cell, "network": manifest_json.to_text(chosen)}])[2:]
+    return network_line.describe_cell_networks(
+        [{**cell, "network": manifest_json.to_text(chosen)}]
+    )[2:]
 
 
 @pytest.mark.parametrize(

@@ -26,7 +26,7 @@ def simulate(folder: Path, **settings):
 def test_a_field_of_a_level_is_a_number_in_table_frame_and_plot(tmp_path: Path) -> None:
     losses = [0, 0.00001, 0.5]
     result, tables = simulate(tmp_path, level1={"loss_ratio": losses}, level2="loss_ratio=0.1")
-    rows = cell_summary.rows(tables)
+    rows = cell_summary.summarize_cells(tables)
     assert [own["level1 loss_ratio"] for own in _settings.find_varied(rows)] == losses
     assert [*result.cells["level1.loss_ratio"]] == losses
     assert rows[2]["path_loss"][1] == pytest.approx(1 - (0.5 * 0.9) ** 2)
@@ -40,7 +40,7 @@ def test_cells_without_a_level_or_branches_are_told_from_those_with_them(tmp_pat
     expected = {(level, tree) for level in ("", "delay_ms=1") for tree in ("2x2", "2x3")}
     drawn = cells.make_comparable(cells.cells_of([tables]))
     for settings in (
-        _settings.find_varied(cell_summary.rows(tables)),
+        _settings.find_varied(cell_summary.summarize_cells(tables)),
         [cell.settings for cell in drawn],
     ):
         assert {(own["level2"], own["branches"]) for own in settings} == expected

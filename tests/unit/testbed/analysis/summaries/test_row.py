@@ -43,7 +43,7 @@ def test_a_later_field_never_replaces_a_swept_key(name: str) -> None:
 @pytest.mark.parametrize("name", LATER)
 def test_a_later_field_never_takes_the_column_of_an_option(name: str) -> None:
     row = {"protocol": "mine", "nodes": 8, "options": {name: 2}, "parameters": {}, name: {}}
-    assert frames.cells([row])[name].tolist() == [2]
+    assert frames.make_cells_frame([row])[name].tolist() == [2]
 
 
 @pytest.mark.long
@@ -57,7 +57,7 @@ def test_a_sweep_over_the_names_of_fields_keeps_its_values_and_its_claim(tmp_pat
     stored = testbed.load(found.folder)
     assert len(found.verdicts) == len(stored.verdicts) == 2
     assert "in doubt" not in " ".join([found.headline, *found.remarks])
-    assert "laws = 1" in headline.of(found.rows, swept=found.keys)
+    assert "laws = 1" in headline.make_headline(found.rows, swept=found.keys)
     for table in pd.DataFrame(found.rows), pd.read_csv(found.folder / "trials.csv"), stored.cells:
         assert table["laws"].tolist() == [1] * 5 + [2] * 5
         assert set(table["slow_timer"]) == {3}

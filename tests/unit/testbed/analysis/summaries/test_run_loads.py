@@ -48,7 +48,7 @@ def test_a_run_has_the_packets_that_its_hosts_sent_to_the_other_subnet(
 def test_a_void_run_takes_only_itself_away(result: testbed.Result) -> None:
     runs = result.tables.runs.assign(voided=result.tables.runs["run"] == 1)
     batches = mark_void_batches(result.tables.batches, runs)
-    (row,) = cell_summary.rows(replace(result.tables, runs=runs, batches=batches))
+    (row,) = cell_summary.summarize_cells(replace(result.tables, runs=runs, batches=batches))
     assert row[LOAD]["n"] == row["busiest_link_packets_per_round"]["n"] == 29
     assert row[LOAD]["mean"] == pytest.approx(result.runs[LOAD][1:].mean())
 
@@ -66,7 +66,7 @@ def test_runs_that_were_counted_together_have_only_the_load_of_their_cell(
     shared = result.tables.batches[:1].assign(runs=30, rounds=2.0, core_packets=300)
     tables = replace(result.tables, batches=shared)
     assert _tabulate_runs_with_loads(tables)[LOAD].isna().all()
-    assert cell_summary.rows(tables)[0][LOAD]["mean"] == 5
+    assert cell_summary.summarize_cells(tables)[0][LOAD]["mean"] == 5
 
 
 @pytest.mark.long

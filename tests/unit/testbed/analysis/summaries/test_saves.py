@@ -46,7 +46,7 @@ def as_script(tables: RunTables, *cells: dict[str, Any], runs_before=(0, REPEATS
 
 
 def test_saves_that_differ_in_one_row_get_a_line(simulated: RunTables) -> None:
-    (line,) = _saves.describe(as_script(simulated, {}, runs_before=(0, REPEATS, REPEATS)))
+    (line,) = _saves.describe_saves(as_script(simulated, {}, runs_before=(0, REPEATS, REPEATS)))
     assert line.startswith("saves 1 and 3 differ clearly in rounds to all, but share one row; ")
     assert 'label="idle"' in line
 
@@ -54,12 +54,12 @@ def test_saves_that_differ_in_one_row_get_a_line(simulated: RunTables) -> None:
 def test_saves_that_are_alike_get_no_line(simulated: RunTables) -> None:
     halves = range(0, 2 * REPEATS, REPEATS // 2)
     tables = as_script(simulated, {"label": "a"}, {"label": "b"}, runs_before=halves)
-    assert not [*_saves.describe(tables), *_saves.describe(simulated)]
+    assert not [*_saves.describe_saves(tables), *_saves.describe_saves(simulated)]
 
 
 def test_the_only_label_gets_a_line(simulated: RunTables) -> None:
     tables = as_script(simulated, {"label": "idle"}, runs_before=[0])
-    assert [*_saves.describe(tables)] == ["label:   idle"]
+    assert [*_saves.describe_saves(tables)] == ["label:   idle"]
 
 
 @pytest.mark.parametrize("names", [("idle", "congested"), ("[a],b", "#123456"), (0, 2.5)])
@@ -67,10 +67,10 @@ def test_a_label_works_in_comparisons_claims_and_plot_axes(simulated: RunTables,
     tables = as_script(simulated, *({"label": name} for name in names))
     one, other = (_groups.choose_group(tables, f"label={name}") for name in names)
     (row,) = differences.compare(one, other, ["rounds_to_all"]).rows
-    means = [each["rounds_to_all"]["mean"] for each in cell_summary.rows(simulated)]
+    means = [each["rounds_to_all"]["mean"] for each in cell_summary.summarize_cells(simulated)]
     assert row.tested
     assert [row.first, row.second] == pytest.approx(means)
-    one_arm, other_arm = selection.dissemination([tables], "push")
+    one_arm, other_arm = selection.select_dissemination_arms([tables], "push")
     assert not one_arm.matches(other_arm)
     cells = plot_cells.make_comparable(plot_cells.cells_of([tables]))
     assert layout.choose_layout(cells, View()).x == ("label",)
@@ -82,14 +82,16 @@ def test_a_users_label_gets_a_prefix_only_beside_that_of_a_save(simulated: RunTa
     assert Conditions(options={"label": 1}).settings["label"] == 1
     settings = Conditions(options={"label": 1}, parameters={"label": 2}, label="idle").settings
     assert [settings[f"{owner}label"] for owner in ("", "protocol.", "topology.")] == ["idle", 1, 2]
-    rows = cell_summary.rows(as_script(simulated, {"label": "idle"}))
-    cells = frames.cells([{**row, "options": {"label": 1}} for row in rows])
+    rows = cell_summary.summarize_cells(as_script(simulated, {"label": "idle"}))
+    cells = frames.make_cells_frame([{**row, "options": {"label": 1}} for row in rows])
     assert cells[["label", "protocol.label"]].to_numpy().tolist() == [["idle", 1]]
 
 
 def test_rows_that_differ_in_the_killed_host_have_its_name() -> None:
     faults = (Fault("kill", at_round=0, nodes=(node,)) for node in (6, 7))
-    rows = [_settings.as_row(Conditions(nodes=8, faults=(f,), is_live=True)) for f in faults]
+    rows = [
+        _settings.make_naming_row(Conditions(nodes=8, faults=(f,), is_live=True)) for f in faults
+    ]
     assert _settings.name_rows(_settings.find_varied(rows)) == [
         "push (h7 killed)",
         "push (h8 killed)",

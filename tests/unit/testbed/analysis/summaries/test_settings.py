@@ -28,18 +28,18 @@ def test_an_option_that_two_protocols_set_differently_is_stated_once(tmp_path: P
         tmp_path, grid + 'protocol.push = { retention = "forever", replacement = false }'
     )
     assert table(rows)["protocol"] == ["push", "pull"]
-    assert _settings.fixed_line(rows) == "settings: fan_out = 2 for push, 1 for pull"
+    assert _settings.format_fixed_settings(rows) == "settings: fan_out = 2 for push, 1 for pull"
 
 
 def as_rows(*cells: Conditions) -> list:
-    return [_settings.as_row(cell) for cell in cells]
+    return [_settings.make_naming_row(cell) for cell in cells]
 
 
 def test_an_option_that_one_protocol_varies_is_in_all_names() -> None:
     cells = [("push", 1), ("push", 2), ("pull", 1)]
     rows = as_rows(*(Conditions(protocol, {"fan_out": b}) for protocol, b in cells))
     assert cell_summary.names(rows) == [f"{protocol} (fan_out = {b})" for protocol, b in cells]
-    assert _settings.fixed_line(rows) == ""
+    assert _settings.format_fixed_settings(rows) == ""
 
 
 def test_the_round_and_horizon_that_a_program_got_are_in_no_name() -> None:
@@ -49,7 +49,10 @@ def test_the_round_and_horizon_that_a_program_got_are_in_no_name() -> None:
         )
 
     rows = as_rows(Conditions("srm", run=RunSettings(horizon_rounds=40)), flood(20))
-    assert (cell_summary.names(rows), _settings.fixed_line(rows)) == (["srm", "flood"], "")
+    assert (cell_summary.names(rows), _settings.format_fixed_settings(rows)) == (
+        ["srm", "flood"],
+        "",
+    )
     varied = cell_summary.names(as_rows(flood(20), flood(30)))
     assert varied == ["flood (horizon_rounds = 20)", "flood (horizon_rounds = 30)"]
 
@@ -60,13 +63,13 @@ def test_parameters_implied_by_the_topology_are_left_out_of_row_names() -> None:
         Conditions(topology="ring", parameters={"subnets": 6}),
     )
     assert cell_summary.names(rows) == ["push (star)", "push (ring)"]
-    assert _settings.fixed_line(rows) == "settings: subnets = 4 for star, 6 for ring"
+    assert _settings.format_fixed_settings(rows) == "settings: subnets = 4 for star, 6 for ring"
 
 
 def test_hosts_that_stop_after_one_round_are_always_stated() -> None:
     rows = as_rows(Conditions(options={"retention": "infect_and_die"}))
     assert cell_summary.names(rows) == ["push"]
-    assert _settings.fixed_line(rows) == "settings: retention = infect_and_die for push"
+    assert _settings.format_fixed_settings(rows) == "settings: retention = infect_and_die for push"
 
 
 def test_an_option_that_only_one_protocol_has_is_not_named() -> None:
@@ -102,18 +105,20 @@ def test_a_row_is_named_by_the_settings_that_differ(
 def test_a_list_that_is_paired_with_the_sizes_is_shown(tmp_path: Path) -> None:
     run = "run = { repeats = 3, check_ms = [0, 400] }"
     rows = simulated(tmp_path, f'grid = {{ protocol = "pull", nodes = [4, 8] }}\n{run}')
-    assert headline.of(rows).startswith("Pull from 4 to 8 hosts and from check_ms = 0 to 400: ")
+    assert headline.make_headline(rows).startswith(
+        "Pull from 4 to 8 hosts and from check_ms = 0 to 400: "
+    )
     assert table(rows)["check_ms"] == ["0", "400"]
-    legend = text_tables.explained(text_tables.of_cells(rows))
+    legend = text_tables.explain_columns(text_tables.make_summary_columns(rows))
     assert "check_ms is paired with the number of hosts" in legend
-    assert list(frames.cells(rows)["check_ms"]) == [0, 400]
+    assert list(frames.make_cells_frame(rows)["check_ms"]) == [0, 400]
 
 
 def test_a_round_for_each_size_is_shown_also_without_delays(tmp_path: Path) -> None:
     run = "run = { repeats = 3, round_s = [0.1, 1] }"
     rows = simulated(tmp_path, f'grid = {{ protocol = "push", nodes = [4, 8] }}\n{run}')
     assert table(rows)["round_s"] == ["0.1", "1"]
-    legend = text_tables.explained(text_tables.of_cells(rows))
+    legend = text_tables.explain_columns(text_tables.make_summary_columns(rows))
     assert "round_s is paired with the number of hosts" in legend
 
 

@@ -35,7 +35,9 @@ def named(*tables: RunTables, **more: Any) -> list[list[str]]:
         pd.DataFrame(each.manifest["experiment"]["cells"]).rename(columns={"index": "cell"})
         for each in tables
     ]
-    return [list(each["variant"]) for each in variant_names.named(tables, frames, **more)]
+    return [
+        list(each["variant"]) for each in variant_names.add_variant_column(tables, frames, **more)
+    ]
 
 
 def names_of(*cells: dict[str, Any], **more: Any) -> list[str]:
@@ -138,11 +140,15 @@ def test_two_values_of_a_relevant_setting_give_two_arms_and_two_variants(
             for value in (info.default, other)
             for edges in [value if info.name == "overlay" else ""]
         ]
-        counted.append(any(cell_conditions.of(each)[0].counts(info.name) for each in tables))
+        counted.append(
+            any(cell_conditions.read_conditions(each)[0].counts(info.name) for each in tables)
+        )
         frames = [each.runs[each.runs["cell"] == 0] for each in tables]
-        variants = {each["variant"].iloc[0] for each in variant_names.named(tables, frames)}
+        variants = {
+            each["variant"].iloc[0] for each in variant_names.add_variant_column(tables, frames)
+        }
         rows = [*map(selection.arm_rows, frames, tables, (0, 1))]
-        arms = selection.arms(rows, frames[0]["protocol"].iloc[0])
+        arms = selection.group_into_arms(rows, frames[0]["protocol"].iloc[0])
         assert len(variants) == len(arms) == 1 + counted[-1]
     assert any(counted)
 

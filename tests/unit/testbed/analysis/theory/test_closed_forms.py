@@ -155,8 +155,8 @@ def test_a_critical_or_subcritical_rumour_dies_out() -> None:
 @pytest.mark.parametrize("k", [1, 2, 3])
 def test_feedback_residue_is_where_the_infective_fraction_comes_back_to_zero(k: int) -> None:
     residue = rumor.feedback_coin_residue(k)
-    assert rumor.infective(residue, k) == pytest.approx(0.0, abs=1e-12)
-    assert rumor.infective(residue * 1.01, k) > 0.0
+    assert rumor.infective_fraction(residue, k) == pytest.approx(0.0, abs=1e-12)
+    assert rumor.infective_fraction(residue * 1.01, k) > 0.0
 
 
 def test_feedback_residue_is_the_end_of_the_differential_equations() -> None:
@@ -181,13 +181,13 @@ def test_expected_requests_match_a_grid_over_all_timers(receivers: int, c2: floa
         late = steps / c2
         total += sum(t < (second if t == first else first) + late for t in timers)
     assert total / steps**receivers == pytest.approx(
-        srm_star.requests(receivers + 1, c2), rel=2 / steps
+        srm_star.expected_requests(receivers + 1, c2), rel=2 / steps
     )
 
 
 def test_short_timers_suppress_nothing() -> None:
-    assert srm_star.requests(10, 1.0) == 9
-    assert srm_star.requests(10, 0.5) == 9
+    assert srm_star.expected_requests(10, 1.0) == 9
+    assert srm_star.expected_requests(10, 0.5) == 9
 
 
 @pytest.mark.parametrize(
@@ -200,14 +200,14 @@ def test_short_timers_suppress_nothing() -> None:
         lambda: branching.infect_and_die_extinction(0),
         lambda: branching.crash_extinction(2, 1.1),
         lambda: rumor.feedback_coin_residue(0),
-        lambda: rumor.infective(0.0, 1),
+        lambda: rumor.infective_fraction(0.0, 1),
         lambda: rumor.residue_of_traffic(-1),
         lambda: rumor.residue_of_limited_traffic(-1),
         lambda: rumor.push_counter_residue(1, 1),
-        lambda: demers_1987.rows(4),
-        lambda: srm_star.requests(1, 2),
-        lambda: srm_star.requests(5, 0),
-        lambda: srm_star.provoked(1, 0.1),
+        lambda: demers_1987.get_table_rows(4),
+        lambda: srm_star.expected_requests(1, 2),
+        lambda: srm_star.expected_requests(5, 0),
+        lambda: srm_star.request_probability(1, 0.1),
     ],
 )
 def test_arguments_outside_the_domain_are_refused(call: object) -> None:

@@ -27,10 +27,12 @@ def test_a_tree_that_is_filled_level_by_level_agrees(nodes: int, arity: int) -> 
         level, hops = filled, hops + 1
     assert k_ary_tree.depth(nodes, arity) == hops
     assert k_ary_tree.most_children(nodes, arity) == max(map(len, children.values()), default=0)
-    assert k_ary_tree.depth(nodes, arity) <= k_ary_tree.bound(nodes, arity) <= hops + 1
+    assert k_ary_tree.depth(nodes, arity) <= k_ary_tree.depth_bound(nodes, arity) <= hops + 1
     for node in range(nodes):
-        assert set(k_ary_tree.below(nodes, arity, node)) == below(children, node) - {node}
-        assert k_ary_tree.cut_off(nodes, arity, node) == len(below(children, node))
+        assert set(k_ary_tree.list_descendants(nodes, arity, node)) == below(children, node) - {
+            node
+        }
+        assert k_ary_tree.count_cut_off(nodes, arity, node) == len(below(children, node))
 
 
 @pytest.mark.parametrize(
@@ -38,4 +40,4 @@ def test_a_tree_that_is_filled_level_by_level_agrees(nodes: int, arity: int) -> 
 )
 def test_invalid_tree_parameters_are_refused(nodes: int, arity: int, failed: int) -> None:
     with pytest.raises(ValueError):
-        k_ary_tree.cut_off(nodes, arity, failed)
+        k_ary_tree.count_cut_off(nodes, arity, failed)

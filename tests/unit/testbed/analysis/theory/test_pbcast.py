@@ -11,7 +11,7 @@ from scipy.stats import chisquare
 
 from agents.api import Message, NodeId
 from agents.protocols.pbcast import Pbcast, PbcastData
-from testbed.analysis.theory.pbcast import delivered, first_phase
+from testbed.analysis.theory.pbcast import delivery_distribution, first_phase_distribution
 from tests.groups import Group
 
 
@@ -52,12 +52,12 @@ def every_outcome(nodes: int, rounds: int, loss_ratio: float, shared: float) -> 
 def test_the_distribution_matches_exhaustive_enumeration(
     nodes: int, rounds: int, loss_ratio: float, shared: float
 ) -> None:
-    exact = delivered(nodes, rounds, loss_ratio=loss_ratio, shared_loss_ratio=shared)
+    exact = delivery_distribution(nodes, rounds, loss_ratio=loss_ratio, shared_loss_ratio=shared)
     np.testing.assert_allclose(exact, every_outcome(nodes, rounds, loss_ratio, shared), atol=1e-12)
 
 
 def test_the_first_phase_is_a_distribution() -> None:
-    have = first_phase(50, loss_ratio=0.05, shared_loss_ratio=0.1)
+    have = first_phase_distribution(50, loss_ratio=0.05, shared_loss_ratio=0.1)
     assert have.sum() == pytest.approx(1.0) and have[0] == 0.0
     assert have[1] == pytest.approx(0.1)
 
@@ -65,18 +65,18 @@ def test_the_first_phase_is_a_distribution() -> None:
 def test_loss_next_to_the_sender_is_met_by_all_datagrams_and_by_a_first_copy_once() -> None:
     """Two nodes: the copy arrives, or digest, solicitation and retransmission all do."""
     arrives = 0.8 * 0.7
-    (_, alone, both) = delivered(2, 1, loss_ratio=0.2, send_loss_ratio=0.3)
+    (_, alone, both) = delivery_distribution(2, 1, loss_ratio=0.2, send_loss_ratio=0.3)
     assert both == pytest.approx(arrives + (1 - arrives) * arrives**3)
     assert alone + both == pytest.approx(1.0)
-    three = first_phase(3, 0.2, 0.3)
+    three = first_phase_distribution(3, 0.2, 0.3)
     np.testing.assert_allclose(
-        delivered(3, 0, loss_ratio=0.2, send_loss_ratio=0.3), three, atol=1e-12
+        delivery_distribution(3, 0, loss_ratio=0.2, send_loss_ratio=0.3), three, atol=1e-12
     )
 
 
 def test_almost_all_or_almost_none_get_it() -> None:
     """Bimodal: with the first copy lost now and then, few runs end in between."""
-    ends = delivered(50, 5, loss_ratio=0.05, shared_loss_ratio=0.3)
+    ends = delivery_distribution(50, 5, loss_ratio=0.05, shared_loss_ratio=0.3)
     assert ends[:36].sum() > 0.29 and ends[48:].sum() > 0.69
     assert ends[36:48].sum() < 0.01
 
@@ -112,7 +112,9 @@ def test_the_protocol_delivers_as_the_exact_distribution_says() -> None:
     counts = np.bincount(
         [run(seed, nodes, rounds, loss_ratio, shared) for seed in range(RUNS)], minlength=nodes + 1
     )
-    expected = RUNS * delivered(nodes, rounds, loss_ratio=loss_ratio, shared_loss_ratio=shared)
+    expected = RUNS * delivery_distribution(
+        nodes, rounds, loss_ratio=loss_ratio, shared_loss_ratio=shared
+    )
     often = expected >= 5
     observed = [*counts[often], counts[~often].sum()]
     wanted = [*expected[often], expected[~often].sum()]

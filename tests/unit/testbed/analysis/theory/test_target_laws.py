@@ -3,7 +3,11 @@
 import numpy as np
 import pytest
 
-from testbed.analysis.theory.target_laws import chances, equal_pairs, fits
+from testbed.analysis.theory.target_laws import (
+    fit_draw_tables,
+    fit_equal_pairs,
+    target_probabilities,
+)
 
 pytestmark = pytest.mark.long
 
@@ -14,19 +18,19 @@ GROUPS = [[range(8), range(NODES)]] * 8 + [[range(8, NODES), range(NODES)]] * 8
 def drawn(law, wrong=None):
     """Draws of all nodes in turn; `wrong` makes another one of a sender, its target and number."""
     rng = np.random.default_rng(1)
-    matrix = np.array([chances(law, me, GROUPS[me]) for me in range(NODES)])
+    matrix = np.array([target_probabilities(law, me, GROUPS[me]) for me in range(NODES)])
     senders = np.repeat(np.arange(NODES), DRAWS // NODES)
     targets = np.array([rng.choice(NODES, p=matrix[me]) for me in senders])
     if wrong:
         numbers = range(DRAWS)
         targets = np.array([wrong(*each) for each in zip(senders, targets, numbers, strict=True)])
     following = np.flatnonzero(senders[1:] == senders[:-1]) + 1
-    return fits(matrix.__getitem__, senders, targets, following)
+    return fit_draw_tables(matrix.__getitem__, senders, targets, following)
 
 
 def test_nested_target_probabilities_match_a_worked_example():
     expected = [0, 1 / 4, 1 / 4, 1 / 4, *[1 / 16] * 4]
-    assert chances("nested", 0, [range(4), range(8)]) == pytest.approx(expected)
+    assert target_probabilities("nested", 0, [range(4), range(8)]) == pytest.approx(expected)
 
 
 @pytest.mark.parametrize("law", ["uniform", "nested"])
@@ -55,6 +59,6 @@ def test_equal_pairs_are_as_many_as_chance_makes():
     rng = np.random.default_rng(1)
     groups, values = np.repeat(np.arange(200), 20), rng.integers(0, 50, 4000)
     choices = np.full(4000, 50.0)
-    assert equal_pairs(groups, values, choices).p > 0.01
-    assert equal_pairs(groups, values // 2, choices).p < 1e-6  # twice as many
-    assert equal_pairs(groups, np.arange(4000) % 20, choices).p < 1e-6  # none at all
+    assert fit_equal_pairs(groups, values, choices).p > 0.01
+    assert fit_equal_pairs(groups, values // 2, choices).p < 1e-6  # twice as many
+    assert fit_equal_pairs(groups, np.arange(4000) % 20, choices).p < 1e-6  # none at all

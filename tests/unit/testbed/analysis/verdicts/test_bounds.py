@@ -113,7 +113,7 @@ def test_runs_needed_gives_the_total_that_would_decide_a_bound(
 
 def test_the_last_line_counts_the_bounds() -> None:
     rows = [*verdicts(60, residue={"most": 0}, rounds_to_all={"most": 1}).values()]
-    assert wording.sum_up(rows) == "1 of 2 bounds is kept, 1 is broken."
+    assert wording.summarize_claims(rows) == "1 of 2 bounds is kept, 1 is broken."
 
 
 @pytest.mark.long
@@ -127,7 +127,7 @@ def test_the_answer_names_the_cheapest_cell_that_keeps_a_bound_on_most_hosts(tmp
     )
     result = testbed.simulate(path, seed=1, results=tmp_path, plots=False, progress=False)
     assert "The cheapest that keeps all bounds is push (fan_out = 3), with" in result.headline
-    heads = [column.head for column in text_tables.of_cells(result.summary)]
+    heads = [column.head for column in text_tables.make_summary_columns(result.summary)]
     assert heads[-3:] == ["ms to 95%", "core Mbit/s", "peak Mbit/s sent"]
     for row in result.summary:
         assert row["seconds_to_reach"] == row["seconds_to_p95"] != row["seconds_to_all"]

@@ -67,7 +67,7 @@ def test_a_small_subnet_waits_long_for_a_datagram(hosts: tuple[int, ...], wait: 
 
 
 def arm_with_times(times: dict[int, list[float]]) -> Arm:
-    return model_samples.arm(model_samples.conditions(), times)
+    return model_samples.make_arm(model_samples.make_conditions(), times)
 
 
 @pytest.mark.parametrize(("missed", "verdict"), [(20, "refuted"), (1, "inconclusive")])
@@ -81,13 +81,13 @@ def test_runs_that_surely_miss_hosts_refute_a_ratio_of_times(missed: int, verdic
 
 def test_the_reason_blames_no_exponent_that_keeps_its_bound() -> None:
     arm = arm_with_times({2**k: [k - 0.01, k + 0.01] * 5 for k in range(4, 9)})
-    row = judged(**rules.log_growth(arm).report(0.25), margin=Interval(-math.inf, 0.4))
+    row = judged(**rules.assess_log_growth(arm).report(0.25), margin=Interval(-math.inf, 0.4))
     assert row.verdict == "inconclusive" and row.high < 0.4
     assert row.reasons[0].startswith("not shown to be 95% reliable: 50 of 50 runs")
 
 
 def test_more_runs_are_no_remedy_for_a_time_of_zero() -> None:
-    grown = rules.log_growth(arm_with_times({2**k: [0.0] * 30 for k in range(4, 9)}))
+    grown = rules.assess_log_growth(arm_with_times({2**k: [0.0] * 30 for k in range(4, 9)}))
     row = judged(**grown.report(0.25), length={"repeats": 30})
     assert row.remedy.endswith("give the links a delay") and not row.needs
 
@@ -95,4 +95,6 @@ def test_more_runs_are_no_remedy_for_a_time_of_zero() -> None:
 def test_a_count_of_runs_that_reached_half_of_the_nodes_says_so() -> None:
     arm = arm_with_times({128: [math.inf] * 10})
     arm = replace(arm, rows=arm.rows.assign(rounds_to_half=math.inf))
-    assert rules.log_growth(arm, "rounds_to_half").refutation.endswith("reached half of the nodes")
+    assert rules.assess_log_growth(arm, "rounds_to_half").refutation.endswith(
+        "reached half of the nodes"
+    )

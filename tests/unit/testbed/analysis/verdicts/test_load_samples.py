@@ -12,7 +12,7 @@ from testbed import cli
 from testbed.analysis import claims
 from testbed.analysis.queries import _independent_runs, _load_trend
 from testbed.analysis.verdicts import bounds
-from testbed.analysis.verdicts.selection import saturated
+from testbed.analysis.verdicts.selection import select_saturated_arms
 from testbed.analysis.verdicts.verdict import VERIFIED
 from testbed.experiment import _protocol_traits, _saturation
 from testbed.records import provenance
@@ -98,7 +98,7 @@ def test_a_stored_verdict_on_divided_runs_is_shown_as_open(tmp_path, monkeypatch
     text = OWN.format(5).replace('"./repairing.py"', '["./repairing.py", "topology_aware"]')
     with monkeypatch.context() as older:
         older.setattr(_saturation, "is_steady", lambda cell: True)
-        older.setattr(_independent_runs, "is_divided_too_far", lambda *_: False)
+        older.setattr(_independent_runs, "has_outdated_short_runs", lambda *_: False)
         older.setattr(provenance, "code_hash", lambda *_: "older")
         stored = simulate(tmp_path, text, repeats=10)
     assert [row.verdict for row in stored.verdicts] == [VERIFIED, VERIFIED]
@@ -124,7 +124,7 @@ def test_claims_and_table_have_one_load_if_hosts_fall_silent(tmp_path: Path) -> 
         f'[grid]\nnodes = 16\n[protocol.push]\nretention = "counter"\nk_counter = 10\n{SATURATED}'
     )
     result = simulate(tmp_path, text, repeats=3)
-    (arm,) = saturated([result.tables], "push")
+    (arm,) = select_saturated_arms([result.tables], "push")
     assert arm.core_load().value == pytest.approx(result.summary[0][LOAD]["mean"])
     assert arm.core_load().value == pytest.approx(2 * 16 * 8 / 15, rel=0.2)
 

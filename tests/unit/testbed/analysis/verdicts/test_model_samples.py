@@ -6,7 +6,12 @@ import json
 
 import numpy as np
 
-from testbed.analysis.verdicts.model_samples import PER_NODE, ModelSampler, arm, conditions
+from testbed.analysis.verdicts.model_samples import (
+    PER_NODE,
+    ModelSampler,
+    make_arm,
+    make_conditions,
+)
 
 
 def test_the_same_conditions_are_drawn_once() -> None:
@@ -54,7 +59,7 @@ def test_targets_may_repeat_unless_said_otherwise() -> None:
 
 def test_an_arm_holds_the_times_by_size() -> None:
     times = {8: np.array([3.0, np.inf]), 16: np.array([4.0, 5.0])}
-    made = arm(conditions(sizes=[8, 16]), times)
+    made = make_arm(make_conditions(sizes=[8, 16]), times)
     assert made.sizes == [8, 16]
     assert made.values("rounds_to_all", 8).tolist() == [3.0, np.inf]
     assert made.conditions["evidence"] == "simulated" and made.protocol == "push"

@@ -13,10 +13,10 @@ import testbed
 from testbed.analysis import claims
 from testbed.analysis.summaries import _settings
 from testbed.analysis.verdicts.selection import (
-    dissemination,
     distinguishing_conditions,
-    saturated,
-    undisturbed,
+    select_dissemination_arms,
+    select_saturated_arms,
+    select_undisturbed_arms,
 )
 from testbed.records.tables import RunTables
 from tests import synthetic
@@ -34,20 +34,22 @@ def with_runs(tables: RunTables, **columns: Any) -> RunTables:
 
 
 def test_an_arm_holds_all_sizes_of_a_protocol(tables: RunTables) -> None:
-    (arm,) = dissemination([tables], "push")
+    (arm,) = select_dissemination_arms([tables], "push")
     assert (arm.sizes, arm.runs, arm.voided) == ([8, 16], 40, 0)
     assert len(arm.values("rounds_to_all", 8)) == 20
 
 
 def test_two_run_directories_under_equal_conditions_are_one_arm(tables: RunTables) -> None:
-    (arm,) = dissemination([tables, tables], "push")
+    (arm,) = select_dissemination_arms([tables, tables], "push")
     assert arm.runs == 80
 
 
 @pytest.mark.parametrize("column", ["fan_out", "timing", "loss_ratio", "retention"])
 def test_other_conditions_are_another_arm(tables: RunTables, column: str) -> None:
     value = 0.5 if column == "loss_ratio" else 4 if column == "fan_out" else "other"
-    assert len(dissemination([tables, with_runs(tables, **{column: value})], "push")) == 2
+    assert (
+        len(select_dissemination_arms([tables, with_runs(tables, **{column: value})], "push")) == 2
+    )
 
 
 def test_runs_on_another_network_are_another_arm_and_match_no_more(tables: RunTables) -> None:
@@ -58,7 +60,7 @@ def test_runs_on_another_network_are_another_arm_and_match_no_more(tables: RunTa
         ]
         return dataclasses.replace(tables, manifest={"experiment": {"name": "own", "cells": cells}})
 
-    near, far = dissemination([on(10), on(50), on(10)], "push")
+    near, far = select_dissemination_arms([on(10), on(50), on(10)], "push")
     assert (near.runs, far.runs) == (80, 40)
     assert not near.matches(far)
     assert _settings.name_arms([near, far]) == [
@@ -70,8 +72,8 @@ def test_runs_on_another_network_are_another_arm_and_match_no_more(tables: RunTa
 def test_arms_of_several_protocols_are_named_by_their_differing_conditions(
     tables: RunTables,
 ) -> None:
-    (push,) = dissemination([tables], "push")
-    (aware,) = dissemination([with_runs(tables, loss_ratio=0.1)], "topology_aware")
+    (push,) = select_dissemination_arms([tables], "push")
+    (aware,) = select_dissemination_arms([with_runs(tables, loss_ratio=0.1)], "topology_aware")
     assert _settings.name_arms([push, aware]) == [
         "push (loss 0%)",
         "topology_aware (loss 10%)",
@@ -80,11 +82,11 @@ def test_arms_of_several_protocols_are_named_by_their_differing_conditions(
 
 def test_simulated_runs_are_never_pooled_with_emulated_ones(tables: RunTables) -> None:
     simulated = dataclasses.replace(tables, manifest={"evidence": "simulated"})
-    assert len(dissemination([tables, simulated], "push")) == 2
+    assert len(select_dissemination_arms([tables, simulated], "push")) == 2
 
 
 def test_voided_runs_are_counted_and_not_used(tables: RunTables) -> None:
-    (arm,) = dissemination([with_runs(tables, voided=tables.runs["run"] == 1)], "push")
+    (arm,) = select_dissemination_arms([with_runs(tables, voided=tables.runs["run"] == 1)], "push")
     assert arm.voided == 1
     assert len(arm.values("rounds_to_all", 8)) == 19
     assert arm.blocks() == ()
@@ -92,44 +94,44 @@ def test_voided_runs_are_counted_and_not_used(tables: RunTables) -> None:
 
 def test_more_than_a_twentieth_voided_blocks(tables: RunTables) -> None:
     late = tables.runs["run"] <= 2
-    (arm,) = dissemination([with_runs(tables, voided=late)], "push")
+    (arm,) = select_dissemination_arms([with_runs(tables, voided=late)], "push")
     assert arm.blocks() == ("push N=8: 10% of 20 voided, more than 5% allows no verdict",)
     reasons = late.map({True: "tick lateness", False: ""})
-    (arm,) = dissemination([with_runs(tables, voided=late, reasons=reasons)], "push")
+    (arm,) = select_dissemination_arms([with_runs(tables, voided=late, reasons=reasons)], "push")
     assert arm.blocks() == ("push N=8: 10% of 20 voided, e.g. tick lateness",)
 
 
 def test_too_few_runs_block() -> None:
-    (arm,) = dissemination([synthetic.latency((8,), 5)], "push")
+    (arm,) = select_dissemination_arms([synthetic.latency((8,), 5)], "push")
     assert "5 healthy runs, fewer than 10" in arm.blocks()[0]
 
 
 def test_an_unexplained_datagram_blocks_every_arm_of_its_directory(tables: RunTables) -> None:
     health = {"ok": False, "unexplained": ["h3: 1 datagram unexplained"]}
     unhealthy = dataclasses.replace(tables, health=health)
-    (arm,) = dissemination([unhealthy], "push")
+    (arm,) = select_dissemination_arms([unhealthy], "push")
     assert arm.blocks() == ("h3: 1 datagram unexplained",)
 
 
 def test_saturated_batches_are_no_disseminations() -> None:
     core = synthetic.core_load((16, 32), 100)
-    assert dissemination([core], "push") == []
-    (arm,) = saturated([core], "push")
+    assert select_dissemination_arms([core], "push") == []
+    (arm,) = select_saturated_arms([core], "push")
     assert isinstance(arm.rows, pd.DataFrame)
     assert arm.sizes == [16, 32]
 
 
 def test_an_option_of_the_protocols_own_is_another_arm_too(tables: RunTables) -> None:
     few, many = (with_runs(tables, options=f'{{"k": {k}}}') for k in (2, 3))
-    arms = dissemination([few, many, few], "push")
+    arms = select_dissemination_arms([few, many, few], "push")
     assert [(arm.options, arm.runs) for arm in arms] == [({"k": 2}, 80), ({"k": 3}, 40)]
     assert arms[0].conditions == arms[1].conditions
 
 
 def test_an_arm_matches_one_that_lacks_its_options_not_one_that_differs(tables: RunTables) -> None:
-    (few,) = dissemination([with_runs(tables, options='{"k": 2}')], "push")
-    (many,) = dissemination([with_runs(tables, options='{"k": 3}')], "push")
-    (other,) = dissemination([with_runs(tables, options='{"c": 1}')], "topology_aware")
+    (few,) = select_dissemination_arms([with_runs(tables, options='{"k": 2}')], "push")
+    (many,) = select_dissemination_arms([with_runs(tables, options='{"k": 3}')], "push")
+    (other,) = select_dissemination_arms([with_runs(tables, options='{"c": 1}')], "topology_aware")
     assert few.matches(other)
     assert not few.matches(many)
 
@@ -144,7 +146,7 @@ def test_only_the_conditions_that_differ_are_described() -> None:
 def test_runs_over_lossy_links_are_not_undisturbed(tmp_path) -> None:
     small = {"nodes": 8, "repeats": 2, "seed": 1, "plots": False, "results": tmp_path}
     result = testbed.simulate("latency", protocols="push", link_loss_ratio=[0, 0.6], **small)
-    (arm,) = undisturbed([result.tables], "push", "free")
+    (arm,) = select_undisturbed_arms([result.tables], "push", "free")
     assert not arm.parameters.get("link_loss_ratio")
 
 

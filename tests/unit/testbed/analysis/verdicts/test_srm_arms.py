@@ -8,14 +8,14 @@ from typing import Any
 import pandas as pd
 import pytest
 
-from testbed.analysis.verdicts.srm_arms import lost_by_all, lost_by_chance
+from testbed.analysis.verdicts.srm_arms import select_independent_loss_arms, select_shared_loss_arms
 from tests import synthetic
 
 TWO = ((3, (2.0, 2.5, 3.5), 1), (1, (2.1,), 2))
 
 
 def test_an_arm_has_only_the_losses_shared_by_all_receivers() -> None:
-    (arm,) = lost_by_all([synthetic.recovery([TWO, TWO])])
+    (arm,) = select_shared_loss_arms([synthetic.recovery([TWO, TWO])])
     assert arm.values("requests", 4).tolist() == [3, 3]
     assert arm.conditions["topology"] == "two_subnets"
 
@@ -24,7 +24,7 @@ def test_arms_of_random_loss_count_every_multicast_and_every_copy_heard() -> Non
     tables = synthetic.recovery([TWO, ()], loss_ratio=0.1)
     heard = {"run": 1, "origin": 0, "sequence": 3, "event": "receive"}
     copies = pd.DataFrame([{**heard, "host": 1, "type": kind} for kind in (0x32, 0x33, 0x33, 0x31)])
-    (arm,) = lost_by_chance(
+    (arm,) = select_independent_loss_arms(
         [dataclasses.replace(tables, events=pd.concat([tables.events, copies]))]
     )
     assert arm.values("asked", 4).tolist() == [0, 1, 1, 0]
@@ -47,4 +47,4 @@ def test_shared_losses_are_excluded_from_arms_of_random_loss(
     tables = synthetic.recovery([TWO], **{"loss_ratio": 0.1, **columns})
     cells = {"cells": [{"index": 0, "parameters": parameters}]}
     manifest = {"evidence": "emulated", "experiment": cells}
-    assert lost_by_chance([dataclasses.replace(tables, manifest=manifest)]) == []
+    assert select_independent_loss_arms([dataclasses.replace(tables, manifest=manifest)]) == []

@@ -10,7 +10,7 @@ from testbed.analysis import claims
 from testbed.analysis.claims._registry import standing, standings
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion
 from testbed.analysis.summaries import _claim_lines, wording
-from testbed.analysis.verdicts._standing import exit_statuses, worst
+from testbed.analysis.verdicts._standing import choose_worst_status, exit_statuses
 from testbed.analysis.verdicts.verdict import (
     INCONCLUSIVE,
     NOT_RUN,
@@ -52,19 +52,21 @@ def test_a_title_needs_each_part_that_it_rests_on(name: str) -> None:
         assert needed in claim.parts
         unjudged = [row(claim.id, needed, **OUTSIDE) if r.part == needed else r for r in rows]
         assert not standing(unjudged).holds and standing(unjudged).status == 4
-        assert claim.title not in _claim_lines.sentence(standing(unjudged))
+        assert claim.title not in _claim_lines.describe_standing(standing(unjudged))
 
 
 def test_a_title_says_which_sizes_were_only_simulated() -> None:
     larger = {"evidence": "simulated", "conditions": {"sizes": [*SIZES, 4096]}}
     found = standing([row("C1", "form"), row("C1", "form", **larger)])
-    assert _claim_lines.title(found).endswith("(8 to 128 hosts; simulated: 8 to 4,096)")
+    assert _claim_lines.format_title(found).endswith("(8 to 128 hosts; simulated: 8 to 4,096)")
 
 
 def test_a_title_says_up_to_which_size_the_runs_show_its_reliability() -> None:
     limited, whole = (standing([row("C1", "form", reach_shown_up_to=n)]) for n in (32, 128))
-    assert _claim_lines.title(limited).endswith("128 hosts; 95% reliability shown up to 32 hosts)")
-    assert _claim_lines.title(whole).endswith("(8 to 128 hosts)")
+    assert _claim_lines.format_title(limited).endswith(
+        "128 hosts; 95% reliability shown up to 32 hosts)"
+    )
+    assert _claim_lines.format_title(whole).endswith("(8 to 128 hosts)")
 
 
 def test_a_constant_saturated_load_alone_does_not_make_c12_hold() -> None:
@@ -86,8 +88,8 @@ def test_a_users_choice_of_targets_is_blamed_only_if_it_keeps_a_part_open(is_dou
             row("C12", "check: targets", check=True, p_refute=0.0, **still_open),
         ]
     )
-    assert ("does not choose its targets" in _claim_lines.sentence(found)) == is_doubted
-    assert ("repeats=300" in _claim_lines.remedy(found)) != is_doubted
+    assert ("does not choose its targets" in _claim_lines.describe_standing(found)) == is_doubted
+    assert ("repeats=300" in _claim_lines.suggest_remedy(found)) != is_doubted
 
 
 CASES = {
@@ -165,7 +167,7 @@ def test_verdicts_combine_into_the_expected_standing_and_status(
 
 
 def status(rows: list[Verdict], *, named: bool) -> int:
-    return worst(exit_statuses(standings(rows), named=named))
+    return choose_worst_status(exit_statuses(standings(rows), named=named))
 
 
 def test_a_claim_without_a_judged_run_fails_the_command_only_if_it_was_named() -> None:
@@ -181,14 +183,14 @@ def test_other_claims_do_not_make_up_for_a_users_protocol_that_was_not_judged() 
 def test_the_headline_has_the_growth_that_contradicts_the_title() -> None:
     grows = row("C12", "load: form", shown="the load grows like N", **OUTSIDE)
     rows = [grows, row("C12", "load: constant"), row("C12", "time: form")]
-    assert wording.count_up(rows) == "C12 was judged in part: the load grows like N."
+    assert wording.summarize_validation(rows) == "C12 was judged in part: the load grows like N."
 
 
 def test_an_open_part_is_not_given_as_the_cause_of_a_refutation() -> None:
     load = row("C23", "load", verdict=INCONCLUSIVE, shown="the load grows like N^0.43")
     found = standing([load, row("C23", "arrives", verdict=REFUTED)])
-    assert _claim_lines.sentence(found) == "C23 is refuted: gossip is attractive at scale"
-    assert "the load grows like N^0.43" in _claim_lines.details(found)
+    assert _claim_lines.describe_standing(found) == "C23 is refuted: gossip is attractive at scale"
+    assert "the load grows like N^0.43" in _claim_lines.list_detail_lines(found)
 
 
 @pytest.mark.parametrize(
@@ -202,10 +204,12 @@ def test_an_open_part_is_not_given_as_the_cause_of_a_refutation() -> None:
 def test_an_open_claim_is_described_by_its_missing_evidence(fields, missing: str) -> None:
     guess = "the time grows like log N"
     rows = [row("C12", "time: form", verdict=INCONCLUSIVE, shown=guess, **fields)]
-    assert wording.count_up(rows) == f"C12 is still open: {missing}."
-    assert _claim_lines.sentence(standing(rows)) == f"C12 is still open: {missing}"
+    assert wording.summarize_validation(rows) == f"C12 is still open: {missing}."
+    assert _claim_lines.describe_standing(standing(rows)) == f"C12 is still open: {missing}"
     refuted = row("C12", "load: form", verdict=REFUTED, shown="the load grows like N")
-    assert wording.count_up([refuted, *rows]) == "C12 is refuted: the load grows like N."
+    assert (
+        wording.summarize_validation([refuted, *rows]) == "C12 is refuted: the load grows like N."
+    )
 
 
 def open_claim(value: float, length: dict[str, int], se=0.05, **more: object) -> list[Verdict]:
@@ -219,8 +223,8 @@ def open_claim(value: float, length: dict[str, int], se=0.05, **more: object) ->
 def test_the_remedy_is_the_setting_that_narrows_the_interval_enough(setting: str) -> None:
     rows = open_claim(1.05, {setting: 20})
     # 1.645 standard errors fit into 0.05 with 2.7 times the runs, and the advice is twice that.
-    assert _claim_lines.remedy(standing(rows)) == f"take more runs: --set {setting}=110"
-    assert "p =" not in _claim_lines.reasons(standing(rows))[0]
+    assert _claim_lines.suggest_remedy(standing(rows)) == f"take more runs: --set {setting}=110"
+    assert "p =" not in _claim_lines.list_reasons(standing(rows))[0]
 
 
 @pytest.mark.parametrize("runs", [10, 20, 30, 100, 400])
@@ -248,8 +252,8 @@ def test_the_advice_for_a_share_is_twice_the_runs_that_decide(runs: int, share: 
 )
 def test_runs_are_not_asked_for_if_they_cannot_help(value, more, remedy) -> None:
     found = standing(open_claim(value, {"repeats": 20}, **more))
-    assert _claim_lines.remedy(found) == remedy
-    assert "decide" not in " ".join(_claim_lines.reasons(found))
+    assert _claim_lines.suggest_remedy(found) == remedy
+    assert "decide" not in " ".join(_claim_lines.list_reasons(found))
 
 
 def test_a_wide_interval_near_a_bound_is_not_taken_for_a_value_at_the_edge() -> None:
@@ -260,7 +264,9 @@ def test_a_wide_interval_near_a_bound_is_not_taken_for_a_value_at_the_edge() -> 
 def test_a_users_differing_constant_is_reported_as_a_difference() -> None:
     other = {"verdict": REFUTED, "p_refute": 0.0, "reasons": ["6.4 at 256"], "refutation": "x"}
     rows = [row("C11", "form", **MINE), row("C11", "constant", **other, **MINE)]
-    assert _claim_lines.details(standing(rows)) == ["unlike the lecture's protocol: 6.4 at 256"]
+    assert _claim_lines.list_detail_lines(standing(rows)) == [
+        "unlike the lecture's protocol: 6.4 at 256"
+    ]
     assert [*map(wording.word, rows)] == ["kept", "differs"]
 
 
@@ -269,7 +275,7 @@ def test_a_claim_that_is_open_under_one_condition_says_where_it_holds() -> None:
         row("C1", "form", conditions={"loss_ratio": 0.0}, shown="the time grows like log N"),
         row("C1", "form", conditions={"loss_ratio": 0.5}, verdict=INCONCLUSIVE, reasons=["wide"]),
     ]
-    held, still_open = _claim_lines.details(standing(wording.judgeable(rows)))
+    held, still_open = _claim_lines.list_detail_lines(standing(wording.select_judgeable(rows)))
     assert held == "it holds: the time grows like log N (loss = 0.0)"
     assert still_open == "wide (loss = 0.5)"
 

@@ -18,7 +18,7 @@ from testbed.teaching.grading import assignment
 
 pytestmark = pytest.mark.long
 
-PUSH = assignment.answer(assignment.load("push"))
+PUSH = assignment.make_model_answer(assignment.load("push"))
 OWN_OPTIONS = PUSH.replace("    Options = RumourOptions", "    Options = Mine").replace(
     "class Push", "@dataclass(frozen=True)\nclass Mine:\n    pass\n\n\nclass Push"
 )
@@ -58,14 +58,16 @@ def test_the_verdict_is_about_the_users_code(
     )
     path = simulation.simulate(latency, seed=1, folder=tmp_path, progress=Progress())
     tables = run_directory.load(path)
-    (sentence,) = user_protocols.compared([tables])
+    (sentence,) = user_protocols.describe_against_push([tables])
     assert said in sentence
     found = claims.decide_claims(claims.on_experiment("push_latency", tables))
     rows = [row for row in found if row.runs and not row.check]
     assert [(row.claim, row.own, wording.word(row)) for row in rows] == [("C1", name, word)]
-    summary = wording.sum_up(rows)
+    summary = wording.summarize_claims(rows)
     assert f"your {name} does" in summary and "refuted" not in summary
-    assert ("does not choose its targets as C1" in wording.sum_up(found)) == (name == "twice")
+    assert ("does not choose its targets as C1" in wording.summarize_claims(found)) == (
+        name == "twice"
+    )
 
 
 def test_three_runs_do_not_call_a_right_protocol_slow(tmp_path: Path) -> None:
@@ -74,7 +76,7 @@ def test_three_runs_do_not_call_a_right_protocol_slow(tmp_path: Path) -> None:
     few = experiment.load("latency", protocols=(str(file),), settings=("nodes=8",), repeats=3)
     for seed in range(3):
         path = simulation.simulate(few, seed=seed, folder=tmp_path, progress=Progress())
-        (sentence,) = user_protocols.compared([run_directory.load(path)])
+        (sentence,) = user_protocols.describe_against_push([run_directory.load(path)])
         assert "slower" not in sentence and "faster" not in sentence
 
 
@@ -83,7 +85,7 @@ def test_a_protocol_whose_runs_all_failed_is_not_compared(tmp_path: Path) -> Non
     file.write_text(PUSH.replace("return sends", "return sent"))
     few = experiment.load("latency", protocols=(str(file),), settings=("nodes=8",), repeats=2)
     path = simulation.simulate(few, seed=1, folder=tmp_path, progress=Progress())
-    assert [*user_protocols.compared([run_directory.load(path)])] == []
+    assert [*user_protocols.describe_against_push([run_directory.load(path)])] == []
 
 
 def test_each_line_names_its_cell_and_they_have_the_order_of_the_table(tmp_path: Path) -> None:
@@ -93,10 +95,10 @@ def test_each_line_names_its_cell_and_they_have_the_order_of_the_table(tmp_path:
     two = experiment.load("latency", protocols=(str(file),), settings=settings, repeats=2)
     path = simulation.simulate(two, seed=1, folder=tmp_path, progress=Progress())
     tables = [run_directory.load(path)]
-    lines = user_protocols.compared(tables, _settings.name_arms)
+    lines = user_protocols.describe_against_push(tables, _settings.name_arms)
     names = [line.partition(" reaches")[0] for line in lines]
     assert names == ["your mine (fan_out = 3)", "your mine (fan_out = 1)"]
-    assert [*user_protocols.compared(tables, max_variants=1)] == []
+    assert [*user_protocols.describe_against_push(tables, max_variants=1)] == []
 
 
 def test_a_protocol_without_a_fan_out_crashes_no_claim(tmp_path: Path) -> None:

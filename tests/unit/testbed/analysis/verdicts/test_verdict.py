@@ -161,10 +161,12 @@ def test_the_p_of_an_early_look_is_compared_with_the_same_bound() -> None:
 def test_the_details_count_the_parts_that_were_judged() -> None:
     found = [finding(), finding(part="constant"), finding(part="growth", skipped="too long")]
     rows = decide(found, {"C1": 4})
-    assert wording.sum_up(rows) == "C1 holds."
-    assert wording.missing(rows) == "C1 (2 of 4)"
+    assert wording.summarize_claims(rows) == "C1 holds."
+    assert wording.describe_partly_judged(rows) == "C1 (2 of 4)"
     whole = decide(found[:2], {"C1": 2})
-    assert wording.sum_up(whole) == "C1 holds." and not wording.missing(whole)
+    assert wording.summarize_claims(whole) == "C1 holds." and not wording.describe_partly_judged(
+        whole
+    )
 
 
 def test_families_share_the_error_rate_of_refutation_and_not_of_support() -> None:

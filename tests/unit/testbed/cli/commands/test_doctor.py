@@ -24,18 +24,20 @@ def check(ok: bool, *, needed: bool) -> Check:
 
 
 def test_it_works_when_everything_needed_is_there() -> None:
-    assert doctor.works([check(True, needed=True), check(False, needed=False)])
-    assert not doctor.works([check(True, needed=True), check(False, needed=True)])
+    assert doctor.has_needed_abilities([check(True, needed=True), check(False, needed=False)])
+    assert not doctor.has_needed_abilities([check(True, needed=True), check(False, needed=True)])
 
 
 def test_the_document_holds_every_check() -> None:
-    document = doctor.document([check(False, needed=True)])
+    document = doctor.make_json_document([check(False, needed=True)])
     assert document["ok"] is False
     assert document["checks"][0]["remedy"] == "install it"
 
 
 def test_the_document_has_a_check_by_its_former_name_too() -> None:
-    found = doctor.document([Check("IP multicast", "srm", False, True, "works")])["checks"]
+    found = doctor.make_json_document([Check("IP multicast", "srm", False, True, "works")])[
+        "checks"
+    ]
     assert [each["name"] for each in found] == ["IP multicast", "IP_MROUTE"]
     assert found[0]["ok"] and found[1]["ok"]
 
@@ -53,8 +55,8 @@ def test_without_a_lab_the_kernel_is_not_tried(monkeypatch: pytest.MonkeyPatch) 
 
     monkeypatch.setattr(lab, "problem", lambda: "no user namespaces; sudo sysctl x=1")
     monkeypatch.setattr(lab, "call", refuse)
-    checks = doctor.examine()
-    assert not doctor.works(checks)
+    checks = doctor.run_checks()
+    assert not doctor.has_needed_abilities(checks)
     world = next(each for each in checks if each.name == "private world")
     assert (world.found, world.remedy) == ("no user namespaces", "sudo sysctl x=1")
 
@@ -75,7 +77,7 @@ def test_a_missing_or_failing_command_is_described_in_its_check(
     monkeypatch.setenv("PATH", f"{tmp_path}/closed", prepend=":")
     complete_environment()
     check = abilities._run_check(
-        "it", "this", lambda: self_test.program(command), "mend it", cost="that"
+        "it", "this", lambda: self_test.run_command(command), "mend it", cost="that"
     )
     assert (check.found, check.ok) == (found, found == "works")
 
@@ -124,6 +126,6 @@ def test_a_quick_validation_needs_only_loss_and_a_longer_one_all() -> None:
 
 def test_the_summary_tells_a_quick_validation_from_a_longer_one() -> None:
     run, delay = check(True, needed=True), replace(check(False, needed=False), name="delay")
-    assert "validate, works" in doctor.summary([run])
-    assert "validate --quick, works" in doctor.summary([run, delay])
-    assert "needs delay too" in doctor.summary([run, delay])
+    assert "validate, works" in doctor.summarize_checks([run])
+    assert "validate --quick, works" in doctor.summarize_checks([run, delay])
+    assert "needs delay too" in doctor.summarize_checks([run, delay])

@@ -25,7 +25,7 @@ def test_runs_that_were_complete_before_the_kill_are_named(
     older.mkdir()
     (older / "parts.jsonl").touch()
     os.utime(older / "parts.jsonl", (0, 0))
-    monkeypatch.setattr(unfinished, "newest_first", lambda _: [older])
+    monkeypatch.setattr(unfinished, "list_newest_first", lambda _: [older])
 
     tmp_path /= "my results"
 

@@ -36,7 +36,7 @@ def test_a_stall_is_stored_until_a_multicast_spreads():
 
 def test_a_report_has_each_warning_once_for_each_program():
     texts = ["program v1: h2 buffers", "program v1: h13 buffers", "program v2: h2 buffers"]
-    lines = text_tables.health_remarks({"program_warnings": texts})
+    lines = text_tables.list_health_remarks({"program_warnings": texts})
     assert lines == [f"warning: {text}" for text in texts[::2]]
 
 

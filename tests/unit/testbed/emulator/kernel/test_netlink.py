@@ -10,7 +10,7 @@ import struct
 import pytest
 
 from testbed.emulator.kernel import netlink, rtnetlink
-from testbed.emulator.kernel.netlink import NetlinkError, attribute, attributes
+from testbed.emulator.kernel.netlink import NetlinkError, attribute, parse_attributes
 
 
 @pytest.mark.parametrize(
@@ -27,20 +27,20 @@ def test_an_attribute_is_padded_to_four_bytes(payload: bytes, encoded: str) -> N
 
 
 def test_attributes_are_taken_apart_again() -> None:
-    data = attribute(1, b"abc") + attribute(2, b"") + netlink.number(0x8005, 7)
-    assert attributes(data) == {1: b"abc", 2: b"", 5: struct.pack("=I", 7)}
+    data = attribute(1, b"abc") + attribute(2, b"") + netlink.pack_u32_attribute(0x8005, 7)
+    assert parse_attributes(data) == {1: b"abc", 2: b"", 5: struct.pack("=I", 7)}
 
 
 @pytest.mark.parametrize("cut", range(8))
 def test_a_torn_attribute_ends_the_list(cut: int) -> None:
     whole = attribute(1, b"abcd")
-    found = attributes(whole + attribute(2, b"abcd")[:cut])
+    found = parse_attributes(whole + attribute(2, b"abcd")[:cut])
     assert found[1] == b"abcd"
     assert found.get(2, b"") == b"abcd"[: max(cut - 4, 0)]
 
 
 def test_an_attribute_without_length_ends_the_list() -> None:
-    assert attributes(bytes(16)) == {}
+    assert parse_attributes(bytes(16)) == {}
 
 
 def test_an_address_request_has_the_kernels_byte_layout() -> None:
@@ -56,13 +56,13 @@ def test_an_address_request_has_the_kernels_byte_layout() -> None:
 
 def test_a_host_address_has_no_broadcast() -> None:
     request = rtnetlink.address(7, ipaddress.IPv4Address("10.1.2.3"), 32, "x0")
-    assert attributes(request.body[8:]).keys() == {1, 2}
+    assert parse_attributes(request.body[8:]).keys() == {1, 2}
 
 
 def test_a_default_route_names_no_destination() -> None:
     everything = ipaddress.IPv4Network("0.0.0.0/0")
     request = rtnetlink.route(everything, ipaddress.IPv4Address("10.0.0.6"), 7, "x0")
-    assert attributes(request.body[12:]) == {4: struct.pack("=I", 7), 5: bytes([10, 0, 0, 6])}
+    assert parse_attributes(request.body[12:]) == {4: struct.pack("=I", 7), 5: bytes([10, 0, 0, 6])}
     assert request.what == "add the route 0.0.0.0/0 via 10.0.0.6 dev x0"
 
 

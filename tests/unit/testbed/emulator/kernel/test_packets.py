@@ -9,7 +9,7 @@ from random import Random
 from hypothesis import given
 from hypothesis import strategies as st
 
-from testbed.emulator.kernel.packets import damaged, fragments, is_fragment
+from testbed.emulator.kernel.packets import flip_random_bit, is_fragment, split_into_fragments
 
 HEADER = bytes.fromhex("450000280000400040110000") + bytes(8)
 UDP = HEADER + bytes(8) + b"payload of it"
@@ -26,14 +26,14 @@ def flipped(one: bytes, other: bytes) -> list[int]:
 
 def test_damage_flips_exactly_one_bit_anywhere_in_the_udp_payload() -> None:
     random = Random(1)
-    bits = [flipped(UDP, damaged(UDP, random)) for _ in range(5000)]
+    bits = [flipped(UDP, flip_random_bit(UDP, random)) for _ in range(5000)]
     assert {len(each) for each in bits} == {1}
     assert {each[0] for each in bits} == set(range(28 * 8, len(UDP) * 8))
 
 
 def test_an_empty_datagram_is_damaged_in_its_own_header_and_an_empty_packet_stays_whole() -> None:
-    assert flipped(UDP[:28], damaged(UDP[:28], Random(1)))[0] >= 20 * 8
-    assert damaged(HEADER, Random(1)) == HEADER
+    assert flipped(UDP[:28], flip_random_bit(UDP[:28], Random(1)))[0] >= 20 * 8
+    assert flip_random_bit(HEADER, Random(1)) == HEADER
 
 
 def packet(size: int, place: int = 0, options: bytes = b"") -> bytes:
@@ -45,7 +45,7 @@ def packet(size: int, place: int = 0, options: bytes = b"") -> bytes:
 
 
 def test_a_3008_byte_packet_gives_three_fragments_with_the_right_offsets() -> None:
-    parts = list(fragments(packet(3008), 1500))
+    parts = list(split_into_fragments(packet(3008), 1500))
     assert [len(part) for part in parts] == [1500, 1500, 68]
     assert [int.from_bytes(part[6:8], "big") for part in parts] == [0x2000, 0x20B9, 0x0172]
 
@@ -63,7 +63,7 @@ def test_fragments_hold_the_packet_and_fit(
     whole = packet(size, more << 13 | offset, options)
     length = 20 + len(options)
     body = bytearray(size)
-    parts = list(fragments(whole, mtu))
+    parts = list(split_into_fragments(whole, mtu))
     for part in parts:
         assert len(part) == int.from_bytes(part[2:4], "big") <= mtu
         assert sum(struct.unpack(f">{length // 2}H", part[:length])) % 0xFFFF == 0, "the checksum"

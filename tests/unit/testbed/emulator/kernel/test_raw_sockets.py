@@ -51,4 +51,4 @@ def test_a_tag_is_put_back_before_the_missing_checksum(status: int, tag: bytes, 
 def test_neighbour_discovery_packets_are_recognized(
     kind: bytes, packet: bytes, finds: bool
 ) -> None:
-    assert raw_sockets.finds_neighbours(bytes(10) + ADDRESSES + kind + packet) is finds
+    assert raw_sockets.is_neighbour_discovery(bytes(10) + ADDRESSES + kind + packet) is finds

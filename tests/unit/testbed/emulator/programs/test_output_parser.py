@@ -11,7 +11,7 @@ from testbed.emulator.programs._output_parser import (
     ProgramEvent,
     find_error_line,
     find_uncaught_error,
-    printable,
+    make_printable,
 )
 
 DELIVERED = [ProgramEvent("delivered", "m1")]
@@ -93,8 +93,8 @@ def test_a_complaint_is_found_among_other_lines(lines: list[str], found: int | N
 
 
 def test_last_words_are_printable_and_short() -> None:
-    assert printable("a\x1b[31mb\x00") == "ab?"
-    assert len(printable("x" * 1000)) == 200
+    assert make_printable("a\x1b[31mb\x00") == "ab?"
+    assert len(make_printable("x" * 1000)) == 200
 
 
 @pytest.mark.parametrize(

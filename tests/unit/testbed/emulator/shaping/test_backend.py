@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 
-from testbed.emulator.shaping.backend import Backend, by_router, nondefault_fields, ports
+from testbed.emulator.shaping.backend import Backend, group_by_router, nondefault_fields, ports
 from tests.unit.testbed.emulator.shaping.fakes import graph_of
 from topologies.graph import Graph
 from topologies.parts.elements import PERFECT, Impairment
@@ -45,7 +45,7 @@ def test_nondefault_fields_omits_default_values() -> None:
 
 
 def test_ports_are_grouped_by_router_in_their_order() -> None:
-    grouped = by_router(list(ports(graph_of(loss(0.3), across=loss(0.1)))))
+    grouped = group_by_router(list(ports(graph_of(loss(0.3), across=loss(0.1)))))
     assert {router: [p.device for p in its] for router, its in grouped.items()} == {
         "r0": ["d-r1", "d-r2"],
         "r1": ["p0", "up"],

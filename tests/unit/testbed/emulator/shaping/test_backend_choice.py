@@ -100,7 +100,7 @@ def test_netem_corrupts_packets_only_where_nfqueue_is_missing(
 ) -> None:
     _, netem, nfqueue = backend_choice.BACKENDS
     missing: dict[Backend, str] = {}
-    monkeypatch.setattr(backend_choice, "probed", missing.get)
+    monkeypatch.setattr(backend_choice, "probe_backend", missing.get)
     corrupting = graph_of(Impairment(corrupt_ratio=0.1))
     assert backend_choice.choose(graph_of(Impairment(delay_ms=1))) is netem
     assert backend_choice.choose(corrupting) is nfqueue
@@ -112,7 +112,7 @@ def test_netem_neither_reorders_at_a_rate_nor_changes_a_link_with_bursts(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     _, netem, nfqueue = backend_choice.BACKENDS
-    monkeypatch.setattr(backend_choice, "probed", lambda _: None)
+    monkeypatch.setattr(backend_choice, "probe_backend", lambda _: None)
     for rate_mbit, backend in ((None, netem), (1, nfqueue)):
         reordering = Impairment(delay_ms=9, reorder_ratio=0.1, rate_mbit=rate_mbit)
         assert backend_choice.choose(graph_of(reordering)) is backend

@@ -15,7 +15,13 @@ import pytest
 
 from testbed.emulator.shaping import netem
 from testbed.emulator.shaping.backend import Port, ShapingCounts
-from testbed.emulator.shaping.netem import CERTAIN, Netem, encoded_ratio, parse, replaced
+from testbed.emulator.shaping.netem import (
+    CERTAIN,
+    Netem,
+    encoded_ratio,
+    make_replace_request,
+    parse,
+)
 from testbed.emulator.shaping.shaper import compare
 from testbed.errors import ShapingError
 from topologies.parts.elements import Impairment
@@ -72,7 +78,7 @@ WEATHER = Impairment(
 
 def answer_to(impairment: Impairment) -> bytes:
     """What the kernel says of a queue that was asked for: the same options, and its counts."""
-    return replaced(3, "va", impairment).body + STATISTICS
+    return make_replace_request(3, "va", impairment).body + STATISTICS
 
 
 @pytest.mark.parametrize(
@@ -102,7 +108,7 @@ def test_a_field_that_is_held_otherwise_is_noticed(field: str, value: Any) -> No
 
 
 def test_a_queue_that_makes_no_sense_is_an_error() -> None:
-    body = replaced(3, "va", replace(WEATHER, queue_packets=None)).body
+    body = make_replace_request(3, "va", replace(WEATHER, queue_packets=None)).body
     delay = struct.pack("=q", 20_500_000)
     assert body.count(delay) == 1
     with pytest.raises(ShapingError, match="netem has unexpected settings"):
@@ -115,7 +121,7 @@ def test_a_correlation_that_netem_does_not_keep_is_refused() -> None:
 
 
 def test_the_table_of_a_distribution_has_its_mean_and_spread() -> None:
-    body = replaced(3, "va", Impairment(jitter_ms=1, jitter_distribution="pareto")).body
+    body = make_replace_request(3, "va", Impairment(jitter_ms=1, jitter_distribution="pareto")).body
     (at,) = [at for at in range(len(body)) if body[at : at + 4] == struct.pack("=HH", 8196, 2)]
     table = [each / 8192 for each in struct.unpack_from("=4096h", body, at + 4)]
     assert sum(table) / 4096 == pytest.approx(-0.0234, abs=1e-3)  # for want of its longest ones
@@ -123,7 +129,7 @@ def test_the_table_of_a_distribution_has_its_mean_and_spread() -> None:
 
 
 def test_the_request_has_the_same_bytes_as_the_kernels_reply() -> None:
-    request = replaced(3, "va", Impairment(loss_ratio=0.3))
+    request = make_replace_request(3, "va", Impairment(loss_ratio=0.3))
     # Both begin with the device, the parent, and the kind; the options hold the same six numbers.
     assert request.body[4:8] == NETEM[4:8]
     assert request.body[12:16] == NETEM[12:16]

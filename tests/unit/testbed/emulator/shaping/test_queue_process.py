@@ -14,7 +14,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from testbed.emulator.kernel.nfqueue import POSTROUTING, PREROUTING, Packet, verdict
+from testbed.emulator.kernel.nfqueue import POSTROUTING, PREROUTING, Packet, pack_verdict
 from testbed.emulator.shaping.backend import Port
 from testbed.emulator.shaping.nfqueue import WHOLE, Nfqueue
 from testbed.emulator.shaping.queue_process import Link, QueuedNamespace, Queues
@@ -109,7 +109,7 @@ def test_a_damaged_packet_is_dropped_and_sent_anew(mac: str | None) -> None:
     """The kernel takes no other bytes for its own packet (Linux 6.18, in a user namespace)."""
     link, queues = Sender(Impairment(corrupt_ratio=1), mac), Queues()
     queues.meet(link, Packet(b"\0\0\0\7", POSTROUTING, 2, UDP, 0))
-    assert link.node.verdicts == [verdict(0, b"\0\0\0\7", accept=False)]
+    assert link.node.verdicts == [pack_verdict(0, b"\0\0\0\7", accept=False)]
     (sent,) = link.sent
     assert sent != UDP
     assert link.counts["passed"] == link.counts["corrupt"] == 1

@@ -11,7 +11,14 @@ from testbed.errors import Notice, UsageError
 from testbed.experiment import faults
 from testbed.experiment.faults import weather
 from testbed.experiment.faults.sampling import FaultSampler, check
-from testbed.experiment.faults.weather import Row, Weather, load, needs, places, ports
+from testbed.experiment.faults.weather import (
+    Row,
+    Weather,
+    collect_port_states,
+    key_by_router_port,
+    load,
+    map_port_impairments,
+)
 from topologies import two_subnets
 from topologies.parts.impairments import PERFECT, Impairment
 
@@ -131,7 +138,9 @@ def test_a_row_changes_only_the_links_and_fields_that_it_names(tmp_path: Path) -
         "h1>": Impairment(delay_ms=1, loss_ratio=0.2),
         "h2>": Impairment(delay_ms=1, loss_ratio=0.2),
     }
-    assert weather.end() == {name: ports(GRAPH)[name] for name in [*core, "h1>", "h2>"]}
+    assert weather.end() == {
+        name: map_port_impairments(GRAPH)[name] for name in [*core, "h1>", "h2>"]
+    }
     assert weather.end() == {}
 
 
@@ -151,7 +160,7 @@ def test_none_lifts_a_limit_of_an_earlier_row(tmp_path: Path, name: str) -> None
 
 
 def test_future_impairments_of_each_port_are_known_in_advance(tmp_path: Path) -> None:
-    later = needs(GRAPH, [load("x", trace(tmp_path, CSV))])
+    later = collect_port_states(GRAPH, [load("x", trace(tmp_path, CSV))])
     assert set(later) == {"r0>r1", "r0>r2", "r1>r0", "r2>r0", "h1>", "h2>"}
     assert [each.delay_ms for each in later["r1>r0"]] == [20, 80]
 
@@ -165,7 +174,9 @@ def test_a_trace_is_checked_once_a_row_for_all_hosts(
 
     combine = weather.combine
     monkeypatch.setattr(weather, "combine", lambda *given: made.append(given) or combine(*given))
-    later = needs(two_subnets.build(hosts=hosts, access_delay_ms=2), [rows, list(rows)])
+    later = collect_port_states(
+        two_subnets.build(hosts=hosts, access_delay_ms=2), [rows, list(rows)]
+    )
     assert len(made) == len(rows)
     assert len(later) == 2 * hosts
     assert len({id(course) for course in later.values()}) == 1
@@ -214,7 +225,7 @@ def test_weather_that_changes_nothing_before_the_horizon_is_a_warning() -> None:
 
 def test_ports_are_found_by_router_and_way() -> None:
     named = dict.fromkeys(("h1", "h2>", "r1>r0", "r0>r2"), PERFECT)
-    assert list(places(GRAPH, named)) == [
+    assert list(key_by_router_port(GRAPH, named)) == [
         *(("r1", "p0"), ("r2", "p1 in"), ("r1", "up"), ("r0", "d-r2"))
     ]
 

@@ -7,14 +7,14 @@ from pathlib import Path
 import pytest
 
 from testbed import experiment
-from testbed.experiment.programs._program_files import choose
+from testbed.experiment.programs._program_files import choose_files_to_send
 
 
 def chosen(folder: Path, word: str, files: dict[str, str]) -> tuple[set[Path], str]:
     for name, text in {"my.toml": f'start = ["sh", "{word}"]', **files}.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(text)
-    return choose(folder / "my.toml")
+    return choose_files_to_send(folder / "my.toml")
 
 
 @pytest.mark.parametrize(
@@ -60,10 +60,10 @@ def test_a_file_above_the_description_is_named_until_it_is_sent(tmp_path: Path) 
     (tmp_path / "mine/node.js").write_text("require('../util')")
     description = tmp_path / "mine/node.toml"
     description.write_text('start = ["sh", "{here}/node.js"]\n')
-    sent, notice = choose(description)
+    sent, notice = choose_files_to_send(description)
     assert shared not in sent and f"sent without {shared};" in notice
     description.write_text(description.read_text() + "# {here}/../util.js\n")
-    sent, notice = choose(description)
+    sent, notice = choose_files_to_send(description)
     assert shared in sent and not notice
 
 
@@ -76,7 +76,7 @@ def test_private_files_and_virtual_environments_are_named_and_stay(tmp_path: Pat
     (folder / "app/tls.key").chmod(0o600)
     (folder / "app/closed").chmod(0o700)
     (folder / "app/link").symlink_to(tmp_path / "elsewhere")
-    sent, notice = choose(folder / "my.toml")
+    sent, notice = choose_files_to_send(folder / "my.toml")
     assert sent == {folder / "my.toml", folder / "app/main.py"}
     assert "app/.env (hidden)" in notice and "venv (a virtual environment)" in notice
     assert "chmod o+rX" in notice

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from scipy import stats
 
-from testbed.records.fidelity.achieved_loss import FALSE_ALARM, complaints, p_value
+from testbed.records.fidelity.achieved_loss import FALSE_ALARM, describe_wrong_ratios, p_value
 
 
 @pytest.mark.parametrize(
@@ -27,22 +27,22 @@ def test_a_loss_is_complained_of_where_chance_no_longer_reaches(ratio: float, of
     honest = (round(0.2 * 1000), 1000)
     for dropped, wrong in ((low, False), (high, False), (low - 3, True), (high + 3, True)):
         if 0 <= dropped <= offered:
-            said = complaints({ratio: (dropped, offered), 0.2: honest})
+            said = describe_wrong_ratios({ratio: (dropped, offered), 0.2: honest})
             assert bool(said) is wrong, (dropped, said)
 
 
 def test_loss_ratios_of_0_and_1_must_be_achieved_exactly() -> None:
-    assert complaints({0.0: (0, 10), 1.0: (10, 10)}) == []
-    assert len(complaints({0.0: (1, 10**6), 1.0: (10**6 - 1, 10**6)})) == 2
+    assert describe_wrong_ratios({0.0: (0, 10), 1.0: (10, 10)}) == []
+    assert len(describe_wrong_ratios({0.0: (1, 10**6), 1.0: (10**6 - 1, 10**6)})) == 2
 
 
 def test_a_complaint_gives_the_requested_and_the_achieved_loss() -> None:
-    (said,) = complaints({0.3: (5000, 10_000)})
+    (said,) = describe_wrong_ratios({0.3: (5000, 10_000)})
     assert said.startswith("loss 0.3 asked, 0.5 achieved, n = 10,000")
 
 
 def test_where_nothing_was_offered_there_is_nothing_to_complain_of() -> None:
-    assert complaints({0.3: (0, 0)}) == []
+    assert describe_wrong_ratios({0.3: (0, 0)}) == []
 
 
 def test_honest_losses_are_denied_in_one_of_a_million_networks() -> None:

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from testbed.records.fidelity._balance import DROPPED, REFUSED, Balance
-from testbed.records.fidelity.conservation import balances, imbalances, unplanned_losses
+from testbed.records.fidelity.conservation import compute_balances, imbalances, unplanned_losses
 from testbed.records.fidelity.packet_counts import (
     AgentCounts,
     HostCounts,
@@ -52,7 +52,7 @@ def test_losses_that_are_counted_are_explained() -> None:
 
 
 def test_there_is_a_balance_for_every_agent_subnet_link_and_host() -> None:
-    assert [balance.place for balance in balances(GRAPH, terms(), AGENTS)] == [
+    assert [balance.place for balance in compute_balances(GRAPH, terms(), AGENTS)] == [
         "h1, sending",
         "h1, receiving",
         "h2, sending",

@@ -125,7 +125,7 @@ def test_pressure_of_this_machine_can_be_read() -> None:
     ("cause", "remedy"),
     [
         (void_reasons.FAILED, "to mend the protocol"),
-        (void_reasons.of(STATES["T"]), "to let agents run"),
+        (void_reasons.get_cause(STATES["T"]), "to let agents run"),
         (void_reasons.LATE, "a longer round"),
         (f"{void_reasons.FAILED} {void_reasons.LATE}", "to mend the protocol"),
     ],
@@ -166,10 +166,10 @@ def test_sends_that_the_sender_s_kernel_refused_void_their_run_alone() -> None:
 
 
 def test_a_step_that_came_late_spoils_its_runs_as_all_lateness_does() -> None:
-    reason = health.late("step kill of fault 0", 0.2, 0.5, at="")
+    reason = health.describe_if_late("step kill of fault 0", 0.2, 0.5, at="")
     assert reason == "step kill of fault 0 200 ms late, limit 50 ms"
-    assert health.late("packets", 0.04999, 0.5) == "", "below a tenth of the round"
-    given = runs(1).assign(reasons=reason, causes=void_reasons.of(reason))
+    assert health.describe_if_late("packets", 0.04999, 0.5) == "", "below a tenth of the round"
+    given = runs(1).assign(reasons=reason, causes=void_reasons.get_cause(reason))
     judged = health.void_runs(given, events((1, "tick", 1e9)))
     assert health.void_only_for_lateness(health.summarize(judged, [], {}), judged)
 
@@ -227,8 +227,8 @@ def test_runs_that_started_within_ten_rounds_before_a_late_timer_are_disturbed()
     frame = runs(*starts_s, round_s=0.2).assign(start_ns=[s * 1e9 for s in starts_s.values()])
     ticks = [events((run, "tick", 1e6)) for run in starts_s]
     late = events((2, "tick", 0.02e9), time_ns=int(2.1e9))
-    assert health.disturbed(frame, pd.concat([*ticks, late])) == {3, 4}
-    assert health.disturbed(frame, pd.concat(ticks)) == set()
+    assert health.find_disturbed_runs(frame, pd.concat([*ticks, late])) == {3, 4}
+    assert health.find_disturbed_runs(frame, pd.concat(ticks)) == set()
 
 
 def test_a_reason_names_its_cell_by_the_options_that_differ() -> None:

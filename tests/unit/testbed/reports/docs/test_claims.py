@@ -18,11 +18,11 @@ from testbed.reports.docs import lecture
 
 def test_the_generated_claims_page_is_up_to_date() -> None:
     page = claims_page.PAGE.read_text(encoding="utf-8")
-    assert page == claims_page.registered(), "run `make docs`"
+    assert page == claims_page.make_claims_page(), "run `make docs`"
 
 
 def test_the_page_has_every_claim_with_every_part() -> None:
-    text = claims_page.registered()
+    text = claims_page.make_claims_page()
     for name in claims.names():
         claim = claims.load(name).CLAIM
         assert f"## {claim.id}: {claim.title}\n" in text
@@ -44,7 +44,7 @@ def test_each_numbered_claim_of_the_lecture_has_its_sentence() -> None:
 def test_systems_that_the_lecture_names_are_listed() -> None:
     assert (
         "| Some implementations | gossip spreads the data of Clearinghouse | clearinghouse |"
-        in (claims_page.registered())
+        in (claims_page.make_claims_page())
     )
 
 
@@ -85,7 +85,7 @@ def test_a_verdict_has_its_unit_and_its_kind_of_evidence(
     fields: dict[str, object], evidence: str
 ) -> None:
     row = {"claim": "C1", "verdict": "supported", "unit": "exponent", "runs": 20, **fields}
-    page = claims_page.verdicts({"C1": ("a run", [Verdict.of_row(row).row()])})
+    page = claims_page.make_verdicts_page({"C1": ("a run", [Verdict.of_row(row).row()])})
     assert f"| {evidence} | exponent |" in page
 
 

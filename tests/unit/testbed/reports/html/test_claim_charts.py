@@ -9,7 +9,7 @@ import pytest
 from matplotlib.image import imsave
 
 from testbed.analysis.stats.estimates import Estimate
-from testbed.analysis.verdicts._curves import curve
+from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.reports import html
 from testbed.reports.html import _claim_charts, content
@@ -26,7 +26,7 @@ def verdict(claim="C7", part="loss alone", **fields):
 
 def through(*means, **labels):
     by_size = {8 * 2**place: Estimate(mean, 1.0) for place, mean in enumerate(means)}
-    return [curve("rounds", by_size, "predicted: N", float, log="xy", **labels)]
+    return [make_curve("rounds", by_size, "predicted: N", float, log="xy", **labels)]
 
 
 def test_a_simulated_number_is_marked_and_follows_that_from_hosts():
@@ -84,7 +84,7 @@ def test_a_stored_claim_has_its_curves_or_else_its_numbers_as_a_picture(tmp_path
 def test_a_chart_draws_means_intervals_and_predictions_at_the_heights_of_its_grid(tmp_path):
     (folder,) = shutil.copytree(STORED / "validation", tmp_path / "validation").glob("2*")
     means = {8: Estimate(10.0, 1.0), 16: Estimate(20.0, 2.0)}
-    row = verdict("C9", "recurrence", curves=[curve("rounds", means, "N", float, log="x")])
+    row = verdict("C9", "recurrence", curves=[make_curve("rounds", means, "N", float, log="x")])
     (folder / "verdicts.json").write_text(json.dumps({"verdicts": [row.row()]}))
     svg = re.search("<figure.*?</svg>", html.write(folder).read_text(), re.S)[0]
     grid = {label: float(y) for y, label in re.findall(r' ([\d.]+)H\d+"/><text.*?>(\d+)<', svg)}

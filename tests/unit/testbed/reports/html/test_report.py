@@ -82,7 +82,7 @@ def test_every_stored_run_makes_a_page_that_needs_nothing_else(stored: Path) -> 
         if manifest.parent == stored / SIMULATED:
             assert 'alt="Plot: How a multicast spreads, N = 16' in text
         assert all(address.startswith(("#", "data:image/webp")) for address in page.addresses)
-        rows = [*map(Verdict.of_row, run_directory.verdicts(manifest.parent))]
+        rows = [*map(Verdict.of_row, run_directory.read_verdicts(manifest.parent))]
         if manifest.parent.parent.name != "validation":  # nobody asked for its open claims
             assert not {row.claim for row in rows} & {*re.findall(r"\bC\d+\b", page.text)}
             continue
@@ -204,12 +204,14 @@ def test_no_two_hosts_are_drawn_over_each_other(name: str, hosts: int | None, op
 
 def test_a_strip_has_the_interval_where_it_lies_against_the_margin() -> None:
     row = {"claim": "C1", "verdict": "supported", "margin": [0.9, None], "predicted": 1.0}
-    chart = charts.strip(Verdict.of_row({**row, "measured": 1.1, "low": 1.0, "high": 1e9}))
+    chart = charts.make_verdict_strip(
+        Verdict.of_row({**row, "measured": 1.1, "low": 1.0, "high": 1e9})
+    )
     assert chart is not None and chart.bounds is not None and chart.predicted is not None
     low, high = chart.interval
     assert chart.bounds[0] < chart.predicted[0] == low < chart.measured < high < 100
     assert chart.bounds[1] == 100
-    assert charts.strip(Verdict.of_row({**row, "measured": None})) is None
+    assert charts.make_verdict_strip(Verdict.of_row({**row, "measured": None})) is None
 
 
 def test_a_slide_gets_the_epidemic_as_a_moving_picture(stored: Path, monkeypatch) -> None:

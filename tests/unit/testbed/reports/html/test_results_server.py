@@ -67,7 +67,7 @@ def test_the_list_has_all_runs_with_their_answers(home: ResultsServer) -> None:
 
 
 def test_an_answer_that_an_earlier_version_kept_is_worded_anew(home: ResultsServer) -> None:
-    run_directory.keep_headline(home.folder / RUN, "Push reached everybody.")
+    run_directory.store_headline(home.folder / RUN, "Push reached everybody.")
     home.listed.clear()
     assert "Push reached everybody." in get(home, "/")[1]
     (home.folder / RUN / ".headline-version").unlink()
@@ -101,7 +101,7 @@ def test_nobody_else_can_read_and_nothing_else_can_be_read(home: ResultsServer) 
 
 
 def test_text_of_users_stays_text(home: ResultsServer) -> None:
-    run_directory.keep_headline(home.folder / RUN, EVIL)
+    run_directory.store_headline(home.folder / RUN, EVIL)
     (home.folder / RUN).rename(home.folder / "latency" / "<img src=x onerror=alert(1)>")
     page = Page(get(home, "/")[1])
     assert (page.elements["script"], page.elements["img"], page.handlers) == (1, 0, [])
@@ -119,7 +119,7 @@ def test_the_page_shows_how_far_a_run_has_got(home: ResultsServer) -> None:
             self.seen += json.loads(get(home, "/news")[1])["under_way"]
 
     for run in home.runs():
-        run_directory.keep_headline(home.folder / run.path, "known")
+        run_directory.store_headline(home.folder / run.path, "known")
     home.listed.clear()
     loaded = experiment.load("latency", settings=["nodes=8,12", "protocol=push"], repeats=2)
     simulation.simulate(loaded, seed=1, folder=home.folder, progress=Asking())
@@ -130,7 +130,7 @@ def test_the_page_shows_how_far_a_run_has_got(home: ResultsServer) -> None:
 @pytest.mark.browser
 def test_the_list_is_filtered_and_two_ticked_runs_are_compared(home: ResultsServer) -> None:
     for run in home.runs():
-        run_directory.keep_headline(home.folder / run.path, f"The answer of {run.path}")
+        run_directory.store_headline(home.folder / run.path, f"The answer of {run.path}")
     home.listed.clear()
     with opened(home.address, home.folder.parent / "browser") as page:
         found = page.do("""

@@ -20,10 +20,10 @@ def test_times_are_those_of_rumors_and_loads_those_of_saturated_runs(tmp_path: P
         testbed.simulate("core_load", rounds=10, **common),
     ]
     live = [replace(r.tables, manifest={**r.tables.manifest, "script": {}}) for r in results]
-    rows = [row for tables in live for row in cell_summary.rows(tables)]
+    rows = [row for tables in live for row in cell_summary.summarize_cells(tables)]
     time, load = (result.headline.split(". ")[0].removesuffix(".") for result in results)
     load = load.replace(" hosts: ", " hosts, while all hosts gossip: ")
-    assert headline.of(rows).startswith(f"{time}. {load}.")
+    assert headline.make_headline(rows).startswith(f"{time}. {load}.")
     panels = overview.draw(live).axes
     shown = (panels[0], "rounds_to_all"), (panels[-1], "core_packets_per_round")
     for result, (axes, metric) in zip(results, shown, strict=True):

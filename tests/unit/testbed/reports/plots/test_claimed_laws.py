@@ -76,7 +76,7 @@ def test_each_bound_has_a_panel_with_its_line_and_verdicts(bounded, size) -> Non
         assert read_heights(axes, "bound") == [limit]
         assert axes.get_ylim()[0] < limit < axes.get_ylim()[1]
     assert read_heights(traffic, "cheapest") == [10]
-    with _style.sized(size or ""), _style.style_context():
+    with _style.use_size(size or ""), _style.style_context():
         assert legibility.faults(figure) == []
 
 

@@ -19,7 +19,7 @@ from matplotlib.figure import Figure
 
 import testbed
 from testbed.analysis.summaries import _intervals
-from testbed.analysis.summaries.cell_summary import describe
+from testbed.analysis.summaries.cell_summary import summarize_values
 from testbed.analysis.theory.final_size import infect_and_die_residue
 from testbed.cli import main
 from testbed.errors import UsageError
@@ -92,7 +92,7 @@ def generated_grid(model: PlotCell, seed: int) -> list[PlotCell]:
 @pytest.mark.parametrize("seed", first_seeds(6, of=12))
 def test_every_cell_of_a_grid_is_drawn_and_all_text_can_be_read(cell: PlotCell, seed: int) -> None:
     cells = generated_grid(cell, seed)
-    with _style.sized("column" if seed % 2 else ""):
+    with _style.use_size("column" if seed % 2 else ""):
         figure = _general.draw(cells, View(y=("traffic",)))
     places = {}
     for axes in figure.axes:
@@ -355,7 +355,7 @@ def test_a_plain_core_stands_at_a_loss_of_0(cell: PlotCell) -> None:
 def missing(cell: PlotCell, misses: int, **settings: Any) -> PlotCell:
     """130 runs of 64 hosts, of which some miss one host."""
     values = np.array([1 / 64] * misses + [0] * (130 - misses))
-    row = {**cell.row, "nodes": 64, "residue": describe(values) | {"n": 130}}
+    row = {**cell.row, "nodes": 64, "residue": summarize_values(values) | {"n": 130}}
     row["residue"] = _intervals.fit_interval("residue", row, values, 0.95)
     return replace(cell, row=row, settings={**cell.settings, **settings})
 

@@ -239,7 +239,7 @@ def test_lines_are_named_where_they_end_and_the_seventh_is_grey() -> None:
         _lines.NamedLine(arm, "simulated", [8, 16], [1.0, 1.0 + 0.01 * n])
         for n, arm in enumerate(arms)
     ]
-    _, axes = _style.canvas()
+    _, axes = _style.make_canvas()
     axes.set_ylim(0, 2)
     assert _lines.draw(axes, lines, _style.variant_styles(arms)) == "Grey: push_pull, pbcast."
     names = {text.get_text(): text.get_position()[1] for text in axes.texts}

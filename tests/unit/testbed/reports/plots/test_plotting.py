@@ -27,27 +27,31 @@ def test_a_full_disk_leaves_the_previous_plot_intact(tmp_path: Path) -> None:
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     with pytest.raises(OSError, match="No space left"):
-        _style.write_whole(file, full)
+        _style.write_atomically(file, full)
     assert [path.read_text() for path in tmp_path.iterdir()] == ["before"]
 
 
 def test_a_plot_is_written_through_a_link_whose_target_is_missing(tmp_path: Path) -> None:
     (link := tmp_path / "overview.svg").symlink_to("paper.svg")
-    _style.write_whole(link, lambda path: path.write_text("new"))
+    _style.write_atomically(link, lambda path: path.write_text("new"))
     assert link.is_symlink() and (tmp_path / "paper.svg").read_text() == "new"
 
 
 def test_a_long_title_stays_inside_its_figure() -> None:
-    figure, _ = _style.canvas()
-    _style.title(figure, "C6", "half of the nodes dead, or half the group with half the packets?")
+    figure, _ = _style.make_canvas()
+    _style.set_title(
+        figure, "C6", "half of the nodes dead, or half the group with half the packets?"
+    )
     figure.draw_without_rendering()
     assert figure._suptitle.get_window_extent().x1 <= figure.bbox.x1
 
 
 def test_a_plot_says_how_many_runs_its_means_have():
-    assert _style.means([10, 8, 10], 0.95) == "Means of 8 or 10 runs, with 95% intervals"
-    assert _style.means([4]) == "Means of 4 runs"
-    assert _style.means([1, 1], 0.95) == "Single runs"
+    assert (
+        _style.describe_run_counts([10, 8, 10], 0.95) == "Means of 8 or 10 runs, with 95% intervals"
+    )
+    assert _style.describe_run_counts([4]) == "Means of 4 runs"
+    assert _style.describe_run_counts([1, 1], 0.95) == "Single runs"
 
 
 @pytest.mark.parametrize("ticks", [2, 10, 30])
@@ -55,9 +59,11 @@ def test_a_plot_says_how_many_runs_its_means_have():
 def test_labels_of_an_axis_are_never_written_over_each_other(
     tmp_path: Path, ticks: int, along: str
 ) -> None:
-    figure, axes = _style.canvas()
+    figure, axes = _style.make_canvas()
     axes.set(**{f"{along}ticks": range(ticks)})
-    axes.set(**{f"{along}ticklabels": [f"{_style.percent(n / 200)} lost" for n in range(ticks)]})
+    axes.set(
+        **{f"{along}ticklabels": [f"{_style.format_percent(n / 200)} lost" for n in range(ticks)]}
+    )
     _style.save(figure, tmp_path / "plot")
     shown = [
         label for label in getattr(axes, f"{along}axis").get_ticklabels() if label.get_visible()
@@ -72,12 +78,12 @@ def test_labels_of_an_axis_are_never_written_over_each_other(
     ("share", "text"), [(0, "0%"), (0.005, "0.5%"), (0.07, "7%"), (0.125, "12.5%"), (1, "100%")]
 )
 def test_a_share_has_the_digits_that_it_needs(share: float, text: str) -> None:
-    assert _style.percent(share) == text
+    assert _style.format_percent(share) == text
 
 
 def test_rows_that_are_listed_from_the_top_keep_their_names(tmp_path: Path) -> None:
     names = ["mail", "rumor", "both"]
-    figure, axes = _style.canvas()
+    figure, axes = _style.make_canvas()
     axes.barh(names, [1, 2, 3])
     axes.invert_yaxis()
     _style.save(figure, tmp_path / "plot")

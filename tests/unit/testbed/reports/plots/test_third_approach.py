@@ -66,7 +66,8 @@ def test_control_traffic_after_the_last_multicast_does_not_change_the_comparison
     columns = ["control", "source", "source_heard_control", "member_heard_control"]
     assert third_approach.table([longer])[columns].equals(third_approach.table([shown])[columns])
     sender = [
-        types[types["place"] != "core"] for types in map(third_approach.types, ([longer], [shown]))
+        types[types["place"] != "core"]
+        for types in map(third_approach.tabulate_message_types, ([longer], [shown]))
     ]
     assert sender[0].equals(sender[1])
 
@@ -92,7 +93,7 @@ def test_the_comparison_notes_differences_only_of_the_protocols_shown(shown: Run
 
 def test_packets_by_type_add_up_to_those_of_the_table(shown: RunTables) -> None:
     arm = ["protocol", "variant", "nodes"]
-    types = third_approach.types([shown])
+    types = third_approach.tabulate_message_types([shown])
     numbers = third_approach.table([shown]).set_index(arm)
     assert {"SrmData", "SrmSession"} <= set(types["type"])
     core = types[types["place"] == "core"].groupby(arm)["per_multicast"].sum()

@@ -39,7 +39,9 @@ def point(row):
 
 def test_each_cell_is_a_point_with_both_intervals_on_a_labelled_curve(runs):
     tables = runs(*FAN_OUTS)
-    rows = sorted(cell_summary.rows(tables), key=lambda row: (row["protocol"], row["fan_out"]))
+    rows = sorted(
+        cell_summary.summarize_cells(tables), key=lambda row: (row["protocol"], row["fan_out"])
+    )
     figure = overview.draw([tables], View(x=LOAD))
     (axes,) = figure.axes
     assert lines(axes, "curve") == [[*map(point, rows[:3])], [*map(point, rows[3:])]]
@@ -139,7 +141,7 @@ def test_runs_that_are_all_void_get_no_choice(runs):
 
 def test_where_many_points_coincide_some_stay_without_a_name():
     names = [point_names.Name(f"push {n}", (0.5, 0.5), "black", False) for n in range(30)]
-    figure, axes = _style.canvas()
+    figure, axes = _style.make_canvas()
     with _style.style_context():
         omitted_count = point_names.write_names(axes, names, (35, 22))
         assert legibility.faults(figure) == []
@@ -150,8 +152,8 @@ def test_where_many_points_coincide_some_stay_without_a_name():
 def test_a_long_name_is_nearest_to_its_own_point(size):
     texts = ["k_counter = 8, 99.9% arrives", "12", "16"]
     names = [point_names.Name(t, (0.3 + 0.2 * at, 0.5), "k", not at) for at, t in enumerate(texts)]
-    with _style.sized(size), _style.style_context():
-        figure, axes = _style.canvas()
+    with _style.use_size(size), _style.style_context():
+        figure, axes = _style.make_canvas()
         figure.draw_without_rendering()
         panel_size = axes.bbox.size * 72 / figure.dpi / _style.text_size()
         assert point_names.write_names(axes, names, panel_size) == 0

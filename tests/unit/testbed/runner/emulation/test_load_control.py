@@ -6,7 +6,7 @@ import pandas as pd
 import pytest
 
 from testbed import experiment
-from testbed.experiment.replicates import concurrency, spacing_s
+from testbed.experiment.replicates import compute_concurrency, compute_spacing_s
 from testbed.records.fidelity.health import MAX_LATE_SHARE
 from testbed.runner.emulation.load_control import (
     CALM,
@@ -155,7 +155,7 @@ def test_a_saturated_cell_sends_as_many_datagrams_as_the_pace_allows(nodes, rate
     paced = pace.set(saturated(nodes))
     round_s = pace.round_of(paced)
     assert round_s >= SHORTEST_S
-    assert concurrency(paced, round_s) * nodes * 2 / round_s == pytest.approx(rate)
+    assert compute_concurrency(paced, round_s) * nodes * 2 / round_s == pytest.approx(rate)
 
 
 def test_an_automatic_round_lets_packets_arrive_within_the_warm_up():
@@ -191,7 +191,7 @@ def test_punctual_runs_raise_the_load_only_as_far_as_the_processors_allow(used, 
     for given in (cell(), saturated(16)):
         pace = LoadController()
         paced = pace.set(given)
-        sending_s = 5 if given.run.kind == "saturated" else 100 * spacing_s(paced)
+        sending_s = 5 if given.run.kind == "saturated" else 100 * compute_spacing_s(paced)
         pace.learn(ON_TIME, SHORTEST_S)
         pace.leave_room(paced, runs, used * sending_s)
         assert pace.datagrams_per_s == pytest.approx(then)

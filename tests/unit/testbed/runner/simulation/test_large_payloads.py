@@ -24,7 +24,7 @@ WAKU = Path(__file__).parents[5] / "docs/guides/waku.toml"
 def summary(folder: Path, name: str, *settings: str, **more: Any) -> list[dict[str, Any]]:
     loaded = experiment.load(name, settings=settings, repeats=1, **more)
     path = simulation.simulate(loaded, folder=folder, progress=Progress(), seed=1)
-    return cell_summary.rows(run_directory.load(path))
+    return cell_summary.summarize_cells(run_directory.load(path))
 
 
 def test_times_are_within_a_fifth_of_those_that_waku_published_for_10_kb(tmp_path: Path) -> None:
@@ -37,8 +37,10 @@ def test_large_messages_are_compared_in_milliseconds_and_bytes(tmp_path: Path) -
     protocols = ["gossipsub", "push", "plumtree"]
     rows = summary(tmp_path, "wide_area", variant="quick", protocols=protocols)
     assert rows[0]["data_bytes"]["mean"] == 131_072 + 98 * (52 + 28)
-    assert " ms (" in headline.of(rows) and figures.of(rows).cost.metric == "sent_bytes"
-    assert {"ms to 95%", "kB sent a host"} <= {each.head for each in text_tables.of_cells(rows)}
+    assert " ms (" in headline.make_headline(rows) and figures.of(rows).cost.metric == "sent_bytes"
+    assert {"ms to 95%", "kB sent a host"} <= {
+        each.head for each in text_tables.make_summary_columns(rows)
+    }
     assert "processor" not in with_remarks(rows)
     rows[0]["receive_p99_s"] = 0.09  # as on busy hosts
     assert "waits for a processor: 90 ms a hop" in with_remarks(rows)

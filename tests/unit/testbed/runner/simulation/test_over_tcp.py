@@ -32,23 +32,28 @@ def test_large_messages_reach_all_under_loss_and_hosts_count_as_routers_do(tmp_p
     run = metrics.per_run(tables).iloc[0]
     assert tables.deliveries["host"].nunique() == 8
     assert run["received_bytes"] / run["sent_bytes"] == pytest.approx(0.97, abs=0.01)
-    sent = loads.access_links(tables).iloc[::2]
+    sent = loads.tabulate_access_links(tables).iloc[::2]
     assert sent["bytes"].sum() == 8 * run["sent_bytes"]
     # A packet crosses one gateway, or two and the core.
-    forwarded = sorted(loads.routers(tables)["bytes"])
+    forwarded = sorted(loads.tabulate_routers(tables)["bytes"])
     assert sum(forwarded[1:]) - forwarded[0] == pytest.approx(sent["bytes"].sum(), rel=1e-3)
 
 
 def test_the_horizon_grows_during_a_transfer(tmp_path: Path) -> None:
     tables = over_tcp(tmp_path, "wide_area", "nodes=2", "access=rate_mbit=1", "round_s=0.01")
     assert tables.deliveries["time_ns"].max() > 1e9  # the first horizon is 0.4 s
-    assert network_line.of_runs([tables])[-1] == "transport: a model of TCP with CUBIC"
+    assert (
+        network_line.describe_run_networks([tables])[-1] == "transport: a model of TCP with CUBIC"
+    )
 
 
 def test_a_result_says_which_rows_went_over_tcp() -> None:
     settings = ["nodes=8,12", "transport=udp,tcp"]
     cells = experiment.load("latency", settings=settings, protocols=["push"]).cells
-    assert "TCP only for push with 12 nodes" in network_line.of_cells(map(asdict, cells))[-1]
+    assert (
+        "TCP only for push with 12 nodes"
+        in network_line.describe_cell_networks(map(asdict, cells))[-1]
+    )
 
 
 def test_claims_are_not_judged_over_tcp(tmp_path: Path) -> None:
@@ -93,5 +98,7 @@ def test_an_old_run_of_a_program_is_not_taken_for_cubic(tmp_path: Path) -> None:
     for run in {}, {"congestion_control": "cubic"}:
         cell = {"index": 0, "protocol": "serf", "timing": "", "run": run}
         manifest = {"programs": {"serf": {}}, "experiment": {"cells": [cell]}}
-        cells.append(cell_conditions.of(replace(tables, manifest=manifest))[0])
-    assert cell_conditions.differences(cells) == {"congestion_control": ["unrecorded", "cubic"]}
+        cells.append(cell_conditions.read_conditions(replace(tables, manifest=manifest))[0])
+    assert cell_conditions.find_differences(cells) == {
+        "congestion_control": ["unrecorded", "cubic"]
+    }

@@ -42,7 +42,7 @@ def test_the_engines_agree_with_the_event_engine(protocol: str, tmp_path: Path) 
     for engine in engines:
         drawn = runs(tmp_path, engine, protocol, *SYNC)
         for metric in ("rounds_to_all", "rounds_to_half"):
-            assert estimates.same_distribution(events[metric], drawn[metric]) > 1e-3, engine
+            assert estimates.compare_distributions(events[metric], drawn[metric]) > 1e-3, engine
         assert drawn["traffic"].isna().all(), "what an engine has not is missing, not zero"
 
 
@@ -50,7 +50,7 @@ def test_the_engines_agree_with_the_event_engine(protocol: str, tmp_path: Path) 
 def test_both_engines_give_the_same_residue_under_infect_and_die(tmp_path: Path) -> None:
     settings = (*SYNC, "retention=infect_and_die", "fan_out=2", "linger_rounds=3")
     event, rounds = (runs(tmp_path, engine, "push", *settings) for engine in ("event", "rounds"))
-    assert estimates.same_distribution(event["residue"], rounds["residue"]) > 1e-3
+    assert estimates.compare_distributions(event["residue"], rounds["residue"]) > 1e-3
     assert rounds["residue"].mean() > 0.1
     assert rounds["reach"].tolist() == pytest.approx((1 - rounds["residue"]).tolist())
 

@@ -14,7 +14,9 @@ from testbed.runner.sweep import space
 
 
 def points(*over: str, number: int | None = None, seed: int = 1) -> list[dict[str, Any]]:
-    return space.points(space.axes(over, experiment_file.read("latency", "default")), number, seed)
+    return space.list_points(
+        space.parse_axes(over, experiment_file.read("latency", "default")), number, seed
+    )
 
 
 def values(over: str, number: int | None = None) -> list[Any]:
@@ -71,10 +73,10 @@ def test_keys_of_protocols_that_are_swept_themselves_are_known() -> None:
 
 def test_points_can_be_typed_again() -> None:
     point = {"nodes": 8, "loss_ratio": 0.25, "replacement": True, "timing": "free"}
-    typed = space.settings(point | {"hosts_per_subnet": [4, 4]})
+    typed = space.format_settings(point | {"hosts_per_subnet": [4, 4]})
     assert typed[:4] == ["nodes=8", "loss_ratio=0.25", "replacement=true", "timing=free"]
     again = dict(text.split("=", 1) for text in typed)
-    assert {key: experiment_file.from_text(text) for key, text in again.items()} == {
+    assert {key: experiment_file.parse_value(text) for key, text in again.items()} == {
         **point,
         "hosts_per_subnet": [4, 4],
     }

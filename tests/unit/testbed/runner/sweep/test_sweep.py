@@ -138,7 +138,7 @@ def test_different_arguments_use_a_different_folder(
 
 
 def test_a_second_command_cannot_open_a_running_sweep(tmp_path: Path) -> None:
-    with plans.opened(planned(), tmp_path), pytest.raises(UsageError, match="another command"):
+    with plans.open_folder(planned(), tmp_path), pytest.raises(UsageError, match="another command"):
         swept(tmp_path)
 
 
@@ -209,7 +209,7 @@ def test_a_late_trial_that_a_kill_has_left_is_done_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     plan = emulated_as(monkeypatch, LATE)
-    with plans.opened(plan, tmp_path) as place:
+    with plans.open_folder(plan, tmp_path) as place:
         left = [entry._emulate_trial(trial, place) for trial in plan.trials[:2]]
     found = swept(tmp_path, emulated_as(monkeypatch, "h3 died"), workers=2)
     assert found.resumed == 0
@@ -265,16 +265,16 @@ def test_trials_on_hosts_are_not_mixed_with_those_of_another_machine(
 ) -> None:
     on_hosts, simulated = planned(simulated=False), planned()
     for plan in (on_hosts, simulated):
-        with plans.opened(plan, tmp_path):
+        with plans.open_folder(plan, tmp_path):
             pass
     monkeypatch.setattr(platform, "release", lambda: "7.0" if what == "kernel" else _RELEASE)
     monkeypatch.setattr(platform, "python_version", lambda: "4" if what == "python" else _PYTHON)
     if what == "backends":
         monkeypatch.setattr(backend_choice, "BACKENDS", ())
     words = f"was started with another {what}; use the same, remove"
-    with pytest.raises(UsageError, match=words), plans.opened(on_hosts, tmp_path):
+    with pytest.raises(UsageError, match=words), plans.open_folder(on_hosts, tmp_path):
         pass
-    with plans.opened(simulated, tmp_path):
+    with plans.open_folder(simulated, tmp_path):
         pass
 
 

@@ -22,5 +22,7 @@ def ran(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
     monkeypatch.setattr(emulation, "emulate", emulate)
     monkeypatch.setattr(emulation, "emulate_in_lab", simulation.simulate)
-    monkeypatch.setattr(_work_queue, "workers", lambda: 1)  # so they run in this process
+    monkeypatch.setattr(
+        _work_queue, "count_affordable_workers", lambda: 1
+    )  # so they run in this process
     return names

@@ -63,7 +63,7 @@ def test_a_default_validation_skips_for_counts_and_measures_times_in_real_time()
 
 @pytest.mark.long
 def test_all_experiments_about_counts_can_skip():
-    assert not _clocks.obstacle(map(experiment.load, _clocks.COUNTING))
+    assert not _clocks.find_skipping_obstacle(map(experiment.load, _clocks.COUNTING))
 
 
 @pytest.mark.parametrize(
@@ -79,7 +79,9 @@ def test_twins_compares_records_if_hosts_can_skip(setting, is_compared):
 @pytest.mark.long
 def test_verdicts_cells_and_csv_files_name_the_clock(runs, tmp_path):
     for tables, clock in zip(runs, ("skip", "skip", "real"), strict=True):
-        assert set(frames.cells(cell_summary.rows(tables))["clock"]) == {clock}
+        assert set(frames.make_cells_frame(cell_summary.summarize_cells(tables))["clock"]) == {
+            clock
+        }
     rows = [row.row() for row in claims.judge(["C3"], runs[:1])]
     assert {row["clock"] for row in rows if row["runs"]} == {"skip"}
     plots.draw(runs[1:2], tmp_path, ["core_load"], formats=["png"])
@@ -109,19 +111,20 @@ def runs(tmp_path_factory):
         experiment.load("core_load", settings=[*small, "rounds=100"]),
     ]
     folder, made = tmp_path_factory.mktemp("runs"), []
-    for each in [*both, _clocks.in_real_time(both)]:
+    for each in [*both, _clocks.make_real_time_check(both)]:
         path = simulation.simulate(each, seed=1, folder=folder, progress=Progress())
         tables = run_directory.load(path)
-        assert not _clock_lines.of_runs([tables])
+        assert not _clock_lines.describe_runs([tables])
         made.append(replace(tables, manifest={**tables.manifest, "evidence": "emulated"}))
     return made
 
 
 def test_screen_and_footnote_name_the_clock(runs):
     for tables, skips in zip(runs, (True, True, False), strict=True):
-        assert bool(_clock_lines.of_runs([tables])) == skips
+        assert bool(_clock_lines.describe_runs([tables])) == skips
         assert (
-            "clock" in _captions.describe_conditions(cell_conditions.of(tables).values())
+            "clock"
+            in _captions.describe_conditions(cell_conditions.read_conditions(tables).values())
         ) == skips
 
 
@@ -135,15 +138,15 @@ def test_claims_on_hosts_are_open_if_the_clocks_disagree(runs, slower, heavier, 
     real.batches["core_packets"] *= heavier
     tables = [*runs[:2], real]
     assert [each.quantity for each in _real_time.compare(tables) if each.disagrees] == disagree
-    assert ("Real time agrees" in _clocks.notes(tables, "")[0]) == (not disagree)
+    assert ("Real time agrees" in _clocks.list_clock_notes(tables, "")[0]) == (not disagree)
     claim = claims.load("C1").CLAIM
     part = next(iter(claim.parts))
     findings = [
         claim.finding(part, runs=9, p_support=0.0, evidence=evidence)
         for evidence in ("emulated", "simulated")
     ]
-    early = claims.decide_claims(_clocks.blocked(findings, tables))
-    for rows in early, _clocks.reopened(claims.decide_claims(findings), tables):
+    early = claims.decide_claims(_clocks.block_if_clocks_disagree(findings, tables))
+    for rows in early, _clocks.reopen_if_clocks_disagree(claims.decide_claims(findings), tables):
         assert [row.verdict == "inconclusive" for row in rows] == [bool(disagree), False]
 
 
@@ -151,7 +154,7 @@ def test_claims_on_hosts_are_open_if_the_clocks_disagree(runs, slower, heavier, 
 def test_void_runs_in_real_time_neither_agree_nor_disagree(runs, cause):
     void = runs[2].runs.assign(voided=True, causes=cause)
     real = replace(runs[2], runs=void, health={"ok": False, "unexplained": []})
-    head, figures = _clocks.notes([*runs[:2], real], "")
+    head, figures = _clocks.list_clock_notes([*runs[:2], real], "")
     assert "agrees" not in head and "rounds not compared" in figures
     assert _clocks.counts_for_health(real) == (cause == "failed")
 
@@ -167,7 +170,10 @@ def test_a_protocol_that_waits_for_no_round_may_be_a_little_late(runs, late_roun
 def test_a_stored_cell_that_fell_back_to_real_time_is_named(runs):
     cells = [{"cell": 0, "name": "push, 8 nodes", "reason": "the clock jumped"}]
     fell_back = replace(runs[0], health={**runs[0].health, "in_real_time": cells})
-    assert "repeated in real time, because the clock jumped" in _clock_lines.of_runs([fell_back])[1]
+    assert (
+        "repeated in real time, because the clock jumped"
+        in _clock_lines.describe_runs([fell_back])[1]
+    )
 
 
 @pytest.mark.long
@@ -175,5 +181,5 @@ def test_a_stored_cell_that_fell_back_to_real_time_is_named(runs):
 def test_a_comparison_names_the_sides_that_skipped(runs, evidence, sides):
     other = replace(runs[0], manifest={**runs[0].manifest, "evidence": evidence})
     groups = differences.Group("one", runs[0]), differences.Group("other", other)
-    lines = text_tables.not_compared(differences.compare(*groups, ["rounds_to_all"]))
+    lines = text_tables.list_comparison_notes(differences.compare(*groups, ["rounds_to_all"]))
     assert [line[0] for line in lines if "clock = skip" in line] == [*sides]

@@ -74,7 +74,7 @@ def test_one_and_two_processors_give_the_same_verdicts(
     two = judged(tmp_path)
     assert hosts.log[:2] == ["+real_time", "-real_time"]
     hosts.before = {}
-    monkeypatch.setattr(machine, "processors", lambda: 1)
+    monkeypatch.setattr(machine, "count_processors", lambda: 1)
     one = judged(tmp_path)
     assert [row.row() for row in one.verdicts] == [row.row() for row in two.verdicts]
     assert str(one.summary) == str(two.summary)
@@ -101,7 +101,9 @@ def test_the_first_verdict_and_its_plot_wait_for_no_other_experiment_and_survive
     assert "latency" in stop.value.args and "core_load" not in stop.value.args
     hosts.before = {}
     monkeypatch.setattr(
-        _clocks, "reopened", lambda rows, _: [replace(row, verdict=INCONCLUSIVE) for row in rows]
+        _clocks,
+        "reopen_if_clocks_disagree",
+        lambda rows, _: [replace(row, verdict=INCONCLUSIVE) for row in rows],
     )
     outcome = judged(tmp_path, settings=settings, resume=True)
     assert 'early verdict "C1 holds in simulation": C1 is still open' in outcome.notes[0]

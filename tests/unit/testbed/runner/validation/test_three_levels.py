@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from testbed.analysis.queries.cell_conditions import from_cell
+from testbed.analysis.queries.cell_conditions import parse_conditions
 from testbed.analysis.verdicts._three_levels import EXPERIMENTS
 from testbed.cli import main
 from testbed.runner.validation import _plans
@@ -16,7 +16,7 @@ def test_a_quick_validation_runs_both_experiments_on_hosts_of_one_lossy_network(
     steps = {step.name: step for step in _plans.make(["C22"], "quick", (), {}).steps}
     assert all(steps[name].skips for name in EXPERIMENTS)
     for name in EXPERIMENTS:
-        for cell in map(from_cell, steps[name].experiment.manifest()["cells"]):
+        for cell in map(parse_conditions, steps[name].experiment.manifest()["cells"]):
             assert (len(cell.graph.routers), len(cell.graph.subnets)) == (21, 12)
             assert cell.path_loss == pytest.approx((0, 1 - (0.8 * 0.9) ** 2))
 

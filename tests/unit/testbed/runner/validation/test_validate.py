@@ -12,7 +12,7 @@ import pytest
 
 from testbed import experiment
 from testbed.analysis import claims
-from testbed.analysis.stats.alpha_spending import EARLY, spending
+from testbed.analysis.stats.alpha_spending import EARLY, allocate_error_rate
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, NOT_RUN, SUPPORTED, VERIFIED
 from testbed.errors import PluginWarning, UsageError
@@ -69,7 +69,9 @@ def test_the_same_seed_gives_the_same_numbers(tmp_path: Path) -> None:
 def test_claims_get_the_same_verdicts_in_separate_processes_as_in_one(
     tmp_path: Path,
 ) -> None:
-    first_look = dict.fromkeys(claims.families().values(), spending(_plans.TWICE, 0.05, EARLY)[0])
+    first_look = dict.fromkeys(
+        claims.families().values(), allocate_error_rate(_plans.TWICE, 0.05, EARLY)[0]
+    )
     rows = claims.judge(
         ["C4", "C13", "C16"],
         [],

@@ -71,7 +71,7 @@ def start(graph: Graph, protocol: Any = Direct, options: Any = (), **run: Any) -
 def events(simulation: Simulation, kind: str, seconds: float = 60) -> pd.DataFrame:
     simulation.advance(round(seconds * 1e9))
     assert simulation.failures == []
-    found = collector.frame(*simulation.recorder.finish(), pd.Series({0: 0}))
+    found = collector.make_events(*simulation.recorder.finish(), pd.Series({0: 0}))
     return found[found["event"] == kind]
 
 

@@ -72,7 +72,7 @@ def srm_star_of(nodes: int, c2: float, seeds: int) -> dict[str, tuple[Estimate, 
             requests.append(len(asked))
             delays.append(first_delay(found, asked[0]))
     return {
-        "requests": (estimates.mean(requests), srm_star.requests(nodes, c2)),
+        "requests": (estimates.mean(requests), srm_star.expected_requests(nodes, c2)),
         "delay": (estimates.mean(delays), srm_star.request_delay(nodes, C1, c2)),
     }
 
@@ -83,7 +83,7 @@ def test_the_requests_and_the_delay_of_a_star_are_those_of_the_formulas(
 ) -> None:
     """All lose it: 1 + (G-1)/C2 - C2^-(G-1) requests, the first after C1 + C2/G distances."""
     measured = srm_star_of(nodes, c2, seeds=6)
-    for name, widest in (("requests", 0.5 * srm_star.requests(nodes, c2)), ("delay", c2)):
+    for name, widest in (("requests", 0.5 * srm_star.expected_requests(nodes, c2)), ("delay", c2)):
         mean, expected = measured[name]
         low, high = mean.interval(1 - LEAST_P)
         assert low <= expected <= high, name
@@ -124,7 +124,7 @@ def pbcast_ends(nodes: int, rounds: int, loss_ratio: float, runs: int = 500) -> 
 
 def test_bimodal_multicast_delivers_as_the_exact_distribution_says() -> None:
     ends = pbcast_ends(nodes=12, rounds=3, loss_ratio=0.2)
-    assert fits(ends, pbcast.delivered(12, 3, loss_ratio=0.2))
+    assert fits(ends, pbcast.delivery_distribution(12, 3, loss_ratio=0.2))
 
 
 def fits(ends: Sequence[int], expected: NDArray[np.float64]) -> bool:

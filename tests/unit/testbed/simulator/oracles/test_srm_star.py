@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from testbed.analysis.theory.srm_star import requests
+from testbed.analysis.theory.srm_star import expected_requests
 from testbed.simulator.oracles.srm_star import sample
 
 
@@ -13,7 +13,7 @@ from testbed.simulator.oracles.srm_star import sample
 def test_the_mean_is_the_exact_one(group: int, c2: float, backoff: int) -> None:
     sent = sample(4000, group=group, c2=c2, backoff=backoff).sent
     error = sent.std() / np.sqrt(len(sent))
-    assert abs(sent.mean() - requests(group, c2 * 2**backoff)) <= 4 * error
+    assert abs(sent.mean() - expected_requests(group, c2 * 2**backoff)) <= 4 * error
 
 
 def test_without_suppression_every_receiver_asks() -> None:

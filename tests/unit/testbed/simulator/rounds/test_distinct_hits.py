@@ -5,7 +5,7 @@ from itertools import combinations, product
 import numpy as np
 import pytest
 
-from testbed.simulator.rounds.distinct_hits import distinct_hits, missed
+from testbed.simulator.rounds.distinct_hits import compute_miss_probability, distinct_hits
 
 
 @pytest.mark.parametrize(("others", "marked", "fan_out"), [(5, 2, 3), (4, 4, 2), (4, 0, 2)])
@@ -31,11 +31,11 @@ def test_products_stay_exact_at_the_size_of_the_internet() -> None:
 
 def test_worked_numbers_of_the_docstrings() -> None:
     assert distinct_hits(3, 2, 2)[0] == pytest.approx([0, 2 / 3, 1 / 3])
-    assert missed(63, 31, 1, 0.5)[0] == pytest.approx(0.7540, abs=5e-5)
+    assert compute_miss_probability(63, 31, 1, 0.5)[0] == pytest.approx(0.7540, abs=5e-5)
 
 
 def test_repeated_targets_may_be_more_than_the_others() -> None:
-    assert missed(2, 1, 5, replacement=True)[0] == pytest.approx(1 / 32)
+    assert compute_miss_probability(2, 1, 5, replacement=True)[0] == pytest.approx(1 / 32)
 
 
 def test_bad_arguments_are_refused() -> None:

@@ -16,7 +16,7 @@ import numpy as np
 import pytest
 from scipy.stats import binomtest
 
-from testbed.analysis.stats.estimates import g_test, same_distribution
+from testbed.analysis.stats.estimates import compare_distributions, g_test
 from testbed.analysis.theory.branching import crash_extinction, infect_and_die_extinction, reach
 from testbed.analysis.theory.chain import Chain
 from testbed.analysis.theory.mean_field import mean_field
@@ -117,7 +117,7 @@ def test_the_engines_agree_at_a_size_that_no_chain_reaches(protocol: str) -> Non
             (nodes.rounds_to_half, sampled.rounds_to_half),
             (nodes.total_sends // 5000, sampled.total_sends // 5000),
         ):
-            p_values.append(same_distribution(np.minimum(one, 999), np.minimum(other, 999)))
+            p_values.append(compare_distributions(np.minimum(one, 999), np.minimum(other, 999)))
     assert min(p_values) > FAMILY / len(p_values)
 
 
@@ -127,8 +127,10 @@ def test_the_engines_agree_when_nodes_fall_silent(own_rounds: int) -> None:
     nodes = uniform.spread(mixing, 1000, seed=5)
     sampled = counts.spread(mixing, 1000, seed=6)
     assert nodes.residue.max() > 0.0
-    assert same_distribution(nodes.infected[:, -1] // 8, sampled.infected[:, -1] // 8) > FAMILY / 2
-    assert same_distribution(nodes.total_sends // 40, sampled.total_sends // 40) > FAMILY / 2
+    assert (
+        compare_distributions(nodes.infected[:, -1] // 8, sampled.infected[:, -1] // 8) > FAMILY / 2
+    )
+    assert compare_distributions(nodes.total_sends // 40, sampled.total_sends // 40) > FAMILY / 2
 
 
 @pytest.mark.parametrize("engine", list(ENGINES))

@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from testbed.analysis.stats.estimates import g_test, same_distribution
+from testbed.analysis.stats.estimates import compare_distributions, g_test
 from testbed.errors import UsageError
 from testbed.simulator.rounds import nested, uniform
 from testbed.simulator.rounds.nested import NestedParameters, two_subnets
@@ -112,7 +112,7 @@ def test_uniform_targets_over_groups_are_the_uniform_engine() -> None:
         NestedParameters(levels=((20, 30),), aware=False, fan_out=2), 800, seed=2
     )
     other = uniform.spread(EpidemicParameters(nodes=50, fan_out=2, replacement=True), 800, seed=3)
-    assert same_distribution(one.rounds_to_all, other.rounds_to_all) > 1e-3
+    assert compare_distributions(one.rounds_to_all, other.rounds_to_all) > 1e-3
 
 
 @pytest.mark.parametrize(("subnets", "fan_out"), [(2, 1), (2, 2), (8, 1)])

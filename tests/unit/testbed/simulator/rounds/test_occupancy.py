@@ -25,7 +25,7 @@ def exact(balls: int, cells: int) -> np.ndarray:
 
 def seen(balls: int, cells: int, draws: int = 4000) -> np.ndarray:
     rng = np.random.default_rng(1)
-    values = [occupancy.distinct(rng, balls, cells) for _ in range(draws)]
+    values = [occupancy.draw_occupied_cells(rng, balls, cells) for _ in range(draws)]
     return np.bincount(values, minlength=cells + 1)
 
 
@@ -60,8 +60,8 @@ def test_few_cells_are_exact(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_no_balls_hit_nothing_and_many_balls_hit_everything() -> None:
     rng = np.random.default_rng(2)
-    assert occupancy.distinct(rng, 0, 10) == 0
-    assert occupancy.distinct(rng, 10**12, 10**5) == 10**5
+    assert occupancy.draw_occupied_cells(rng, 0, 10) == 0
+    assert occupancy.draw_occupied_cells(rng, 10**12, 10**5) == 10**5
 
 
 def test_ten_thousand_million_balls_hit_the_expected_number_of_cells() -> None:
@@ -70,7 +70,7 @@ def test_ten_thousand_million_balls_hit_the_expected_number_of_cells() -> None:
     empty = np.exp(-balls / cells)
     mean = cells * (1 - empty)
     sd = np.sqrt(cells * empty * (1 - (1 + balls / cells) * empty))
-    draws = np.array([occupancy.distinct(rng, balls, cells) for _ in range(200)])
+    draws = np.array([occupancy.draw_occupied_cells(rng, balls, cells) for _ in range(200)])
     # 4.4 standard errors: 1e-5 for a right sampler.
     assert abs(draws.mean() - mean) < 4.4 * sd / np.sqrt(200)
     assert 0.75 < draws.std() / sd < 1.3

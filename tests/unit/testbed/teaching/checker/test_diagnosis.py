@@ -13,7 +13,7 @@ from testbed import cli
 from testbed.simulator.sandbox import watchdog
 from testbed.simulator.sandbox.schedule import Schedule
 from testbed.teaching.checker import diagnosis, promises, target_choice
-from testbed.teaching.checker.counterexample import smallest
+from testbed.teaching.checker.counterexample import find_smallest_example
 from testbed.teaching.checker.task import Requirements, Task
 from testbed.teaching.grading import assignment
 
@@ -34,7 +34,7 @@ def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
 def task(folder: Path, name: str, code: str) -> Task:
     chosen = assignment.load(name)
     file = folder / "mine.py"
-    file.write_text(assignment.completed(chosen, code), encoding="utf-8")
+    file.write_text(assignment.complete_skeleton(chosen, code), encoding="utf-8")
     return Task(registry.load(str(file)), chosen.question)
 
 
@@ -51,7 +51,7 @@ def test_the_first_finding_names_the_mistake(
 ) -> None:
     if kind == "hangs":
         request.getfixturevalue("impatient")
-    first = next(diagnosis.findings(task(tmp_path, name, code)), None)
+    first = next(diagnosis.collect_findings(task(tmp_path, name, code)), None)
     assert (first.kind if first else None) == kind, first
 
 
@@ -60,7 +60,7 @@ def test_the_first_finding_names_the_mistake(
 def test_a_model_answer_has_no_findings(tmp_path: Path, name: str) -> None:
     chosen = assignment.load(name)
     file = tmp_path / f"{name}.py"
-    file.write_text(assignment.answer(chosen))
+    file.write_text(assignment.make_model_answer(chosen))
     assert diagnosis.diagnose(Task(registry.load(str(file)), chosen.question)).findings == []
 
 
@@ -68,7 +68,7 @@ def test_a_model_answer_has_no_findings(tmp_path: Path, name: str) -> None:
 @pytest.mark.usefixtures("impatient")
 def test_a_call_that_never_returns_is_named_with_its_line(tmp_path: Path) -> None:
     method = "def on_round(self, k, now):\n    while self.held:\n        pass\n    return []"
-    (finding,) = diagnosis.findings(task(tmp_path, "push", method))
+    (finding,) = diagnosis.collect_findings(task(tmp_path, "push", method))
     text = (tmp_path / "mine.py").read_text().splitlines()
     line = text.index("        while self.held:") + 1
     assert finding.text.startswith("on_round took over")
@@ -80,7 +80,7 @@ def wrong(kind: str) -> str:
 
 
 def test_the_smallest_run_ends_where_the_mistake_shows(tmp_path: Path) -> None:
-    example = smallest(task(tmp_path, "push", wrong("duplicates")), "duplicates")
+    example = find_smallest_example(task(tmp_path, "push", wrong("duplicates")), "duplicates")
     assert example and example.nodes == 3
     last = [each for each in example.events if each.at == example.rounds]
     assert [each.what for each in last] == ["delivers"] and last[0].node == example.culprit
@@ -91,7 +91,7 @@ def test_the_smallest_run_ends_where_the_mistake_shows(tmp_path: Path) -> None:
 @pytest.mark.long
 @pytest.mark.parametrize("name", registry.names())
 def test_no_shipped_protocol_has_a_mistake_of_any_gossip(name: str) -> None:
-    assert [*target_choice.test(Task(registry.load(name), Requirements()))] == []
+    assert [*target_choice.check_target_choice(Task(registry.load(name), Requirements()))] == []
 
 
 def test_a_strange_message_that_names_the_next_multicast_of_a_node_is_no_fault(
@@ -134,7 +134,7 @@ def test_check_shows_printed_output_and_runs_no_code_that_opens_files(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     file = tmp_path / "mine.py"
-    right = assignment.answer(assignment.load("push"))
+    right = assignment.make_model_answer(assignment.load("push"))
     file.write_text(right.replace("sends = []", "print('round', k)\n        sends = []"))
     assert cli.main(["check", str(file), "--schedules", "1"]) == 0
     assert "it printed:\n  round 1\n" in capsys.readouterr().out

@@ -52,7 +52,7 @@ def test_shared_state_is_named_with_its_line(tmp_path, capsys, parts, named):
     report.show(result)
     shown = capsys.readouterr().out
     assert not result.ok and f"all nodes share {named}" in shown and "Schedule(" not in shown
-    assert named in report.document(result)["shared_state"][0]
+    assert named in report.make_json_document(result)["shared_state"][0]
 
 
 @pytest.mark.long
@@ -65,6 +65,6 @@ def test_a_cache_gets_a_warning_and_a_constant_none(tmp_path):
 def test_a_failure_that_does_not_repeat_keeps_its_cause(monkeypatch):
     answers = iter([["node 1 delivered twice"]])
     monkeypatch.setattr(promises, "broken_promises", lambda *_, **__: next(answers, []))
-    failure = promises.examine(registry.load("push"), 1, 1).failure
+    failure = promises.examine_protocol(registry.load("push"), 1, 1).failure
     assert failure.violations[0] == "node 1 delivered twice"
     assert "does not repeat" in failure.violations[1]

@@ -20,7 +20,7 @@ from testbed.teaching.grading.grade import Grade
 
 pytestmark = pytest.mark.filterwarnings("error")
 REPAIR = assignment.load("repair")
-RIGHT = assignment.answer(REPAIR).encode()
+RIGHT = assignment.make_model_answer(REPAIR).encode()
 WRONG = RIGHT + b"def"
 
 
@@ -54,7 +54,7 @@ EXPORTS = {
     },
     "moodle": {
         "=A_101_assignsubmission_file/mp1/src/mine.py": RIGHT,
-        "=A_101_assignsubmission_file/repair.py": assignment.skeleton(REPAIR).encode(),
+        "=A_101_assignsubmission_file/repair.py": assignment.read_skeleton(REPAIR).encode(),
         "=A_101_assignsubmission_onlinetext/onlinetext.html": b"",
         "Stüdent O'B, Jr._102_assignsubmission_file_/all.zip": zipped({"x/repair.py": RIGHT}),
         "Ü_103_assignsubmission_file_repair.py": RIGHT,
@@ -107,7 +107,7 @@ def graded(files: dict[str, bytes], unpack: bool = False, **more) -> list[Grade]
     if unpack:
         with ZipFile(source) as archive:
             archive.extractall(source := Path("class"))
-    chosen = grade_class.assignment_of(source)
+    chosen = grade_class.choose_assignment(source)
     assert chosen == REPAIR
     return grade_class.grade(source, chosen, Path("out"), Progress(), **more)
 
@@ -211,7 +211,7 @@ def test_an_empty_folder_has_a_row(first: str, unpack: bool) -> None:
 
 
 def test_the_skeleton_of_the_model_is_not_the_solution() -> None:
-    files = {"a/repair.py": assignment.skeleton(REPAIR).encode(), "a/src/mine.py": RIGHT}
+    files = {"a/repair.py": assignment.read_skeleton(REPAIR).encode(), "a/src/mine.py": RIGHT}
     Path("class.zip").write_bytes(zipped(files | {"b.py": RIGHT}))
     own = assignment.Assignment("mp1", "MP 1", model="repair")
     grades = grade_class.grade(Path("class.zip"), own, Path("out"), Progress())

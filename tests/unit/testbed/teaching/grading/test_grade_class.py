@@ -21,7 +21,7 @@ PUSH = assignment.load("push")
 
 
 def solution(*edit: str) -> str:
-    text = assignment.answer(PUSH)
+    text = assignment.make_model_answer(PUSH)
     assert not edit or edit[0] in text
     return text.replace(*edit) if edit else text
 
@@ -80,17 +80,17 @@ def test_no_page_names_the_file_of_another_student(tmp_path: Path) -> None:
 
 def test_the_assignment_is_the_one_that_most_files_name(tmp_path: Path) -> None:
     (tmp_path / "broken.py").write_text("def")
-    assert grade_class.assignment_of(tmp_path).name == "push"
+    assert grade_class.choose_assignment(tmp_path).name == "push"
     (tmp_path / "a.py").write_text('ASSIGNMENT = "repair"')
-    assert grade_class.assignment_of(tmp_path).name == "repair"
+    assert grade_class.choose_assignment(tmp_path).name == "repair"
     with pytest.warns(Notice, match="names the assignment repair, but is graded as pull"):
-        assert grade_class.assignment_of(tmp_path, "pull").name == "pull"
+        assert grade_class.choose_assignment(tmp_path, "pull").name == "pull"
     (tmp_path / "b.py").write_text('ASSIGNMENT = "rumor"')
     with pytest.raises(UsageError, match="repair and rumor; choose one with --assignment"):
-        grade_class.assignment_of(tmp_path)
+        grade_class.choose_assignment(tmp_path)
     (tmp_path / "c.py").write_text('ASSIGNMENT = "rumor"')
     with pytest.warns(Notice, match="names the assignment repair, but is graded as rumor"):
-        assert grade_class.assignment_of(tmp_path).name == "rumor"
+        assert grade_class.choose_assignment(tmp_path).name == "rumor"
 
 
 def test_ctrl_c_loses_no_grade(tmp_path: Path) -> None:
@@ -109,15 +109,15 @@ def test_ctrl_c_loses_no_grade(tmp_path: Path) -> None:
 
 def test_a_folder_without_solutions_is_refused(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="no solutions in it"):
-        grade_class.solutions(tmp_path)
+        grade_class.find_solutions(tmp_path)
     with pytest.raises(UsageError, match="not a folder"):
-        grade_class.solutions(tmp_path / "missing")
+        grade_class.find_solutions(tmp_path / "missing")
 
 
 @pytest.mark.parametrize("name", [short_if(name == "push", name) for name in assignment.names()])
 def test_a_skeleton_runs_at_once_and_earns_less_than_everything(tmp_path: Path, name: str) -> None:
     chosen = assignment.load(name)
-    (tmp_path / "mine.py").write_text(assignment.skeleton(chosen))
+    (tmp_path / "mine.py").write_text(assignment.read_skeleton(chosen))
     (grade,) = grade_class.grade(tmp_path, chosen, tmp_path / "out", Progress())
     assert not grade.passed and grade.points < sum(chosen.points.values())
     assert "crash" not in grade.kinds and "file" not in grade.kinds

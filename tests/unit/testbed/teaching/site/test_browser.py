@@ -61,7 +61,7 @@ console.log(python.runPython(code));
 @pytest.mark.long
 def test_python_in_webassembly_records_the_same_events(pyodide: Path, tmp_path: Path) -> None:
     (tmp_path / "run.mjs").write_text(NODE)
-    (tmp_path / "project.zip").write_bytes(pyodide_bundle.project())
+    (tmp_path / "project.zip").write_bytes(pyodide_bundle.pack_project())
     code = f"import sys; sys.path.insert(0, '/project')\n{inspect.getsource(recorded)}\nrecorded()"
     command = ["node", "run.mjs", str(pyodide), "project.zip", code]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)

@@ -146,7 +146,7 @@ def test_each_assignment_has_its_text_and_begins_unsolved(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(check_button, "SCHEDULES", 1)
-    for begun in skeletons.every()[2:]:
+    for begun in skeletons.list_skeletons()[2:]:
         assert begun.text, begun.name
         found = tried(begun.code, tmp_path / begun.name, nodes=8)
         assert found["wrong"] and "What to mend" in found["html"], begun.name
@@ -156,7 +156,7 @@ def test_each_assignment_has_its_text_and_begins_unsolved(
 @pytest.mark.parametrize("name", assignment.names())
 def test_a_solved_assignment_has_nothing_to_mend(name: str, tmp_path: Path) -> None:
     asked = assignment.load(name)
-    found = tried(assignment.answer(asked), tmp_path, nodes=8)
+    found = tried(assignment.make_model_answer(asked), tmp_path, nodes=8)
     assert found["wrong"] is None and "No mistakes found" in found["html"]
     beside = [each for each in (asked.like,) if each]
     assert all(f'<th scope="row">{each}</th>' in found["html"] for each in beside)
@@ -182,7 +182,7 @@ def test_the_displayed_formula_matches_the_plotted_curve() -> None:
     ],
 )
 def test_formulas_and_code_are_marked_and_text_stays_text(text: str, html: str) -> None:
-    marked = str(markup.marked(text))
+    marked = str(markup.render_markup(text))
     if text[0] == "$":
         marked = " ".join(re.sub("<.+?>", " ", marked).split())
     assert marked == html
@@ -208,7 +208,7 @@ def test_the_archive_has_all_that_the_browser_needs(site: Path, tmp_path: Path) 
     page = (site / "index.html").read_text("utf-8")
     for chapter in chapters.CHAPTERS:
         assert f'id="{chapter.name}"' in page
-    for each in skeletons.every():
+    for each in skeletons.list_skeletons():
         assert f'<pre hidden data-start="{each.name}">\n{escape(each.code)}</pre>' in page
     with zipfile.ZipFile(site / pyodide_bundle.PROJECT) as packed:
         packed.extractall(tmp_path / "project")
@@ -267,4 +267,6 @@ def test_a_chapters_sentence_depends_on_the_result(chapter, values, said, unsaid
 
 
 def test_assignments_have_no_command_to_type() -> None:
-    assert not [each.name for each in skeletons.every() if "testbed " in " ".join(each.text)]
+    assert not [
+        each.name for each in skeletons.list_skeletons() if "testbed " in " ".join(each.text)
+    ]

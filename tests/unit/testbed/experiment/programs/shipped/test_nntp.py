@@ -121,7 +121,7 @@ def test_a_reader_can_fetch_an_article_that_a_peer_has_fed(tmp_path: Path) -> No
         peer, reader = await call(port), await call(port)
         assert await peer.ask("CHECK <a@test>") == "238 <a@test>"
         assert await reader.ask("CHECK <a@test>") == "431 <a@test>"
-        data = nntp.block(ARTICLE)
+        data = nntp.encode_block(ARTICLE)
         assert b"\r\n..dot\r\n" in data
         assert await peer.ask("TAKETHIS <a@test>", data) == "239 <a@test>"
         assert await peer.ask("TAKETHIS <a@test>", data) == "439 <a@test>"
@@ -151,9 +151,9 @@ def test_a_bad_article_is_rejected_and_the_next_one_taken(
 ) -> None:
     async def test(server: nntp.Server, port: int) -> None:
         peer = await call(port)
-        bad = nntp.block(ARTICLE.replace(old, new))
+        bad = nntp.encode_block(ARTICLE.replace(old, new))
         assert await peer.ask("TAKETHIS <a@test>", bad) == "439 <a@test>"
-        good = nntp.block(ARTICLE.replace(b"<a@", b"<c@"))
+        good = nntp.encode_block(ARTICLE.replace(b"<a@", b"<c@"))
         assert await peer.ask("TAKETHIS <c@test>", good) == "239 <c@test>"
 
     alone(tmp_path, test)
