@@ -75,8 +75,8 @@ def _judge_latency(tables: Sequence[RunTables], program: str) -> list[Finding]:
 
 
 def _describe_wait(tables: Sequence[RunTables], arm: Arm) -> str:
-    """Returns a reason against a verdict if the wait for `ask` exceeds `TOLERANCE` of the measured
-    time at some size; otherwise ""."""
+    """Returns a reason against a verdict if the wait for polling the program (`ask`) exceeds
+    `TOLERANCE` of the measured time at some size; otherwise ""."""
     for (place, _), runs in arm.healthy.groupby(["directory", "nodes"]):
         finished = runs[runs["seconds_to_all"] < math.inf]
         waits = _polling.find_waits(tables[int(str(place))], "seconds_to_all", finished["run"])
@@ -100,7 +100,8 @@ def _judge_survival(tables: Sequence[RunTables], program: str) -> list[Finding]:
 
 
 def _judge_reach(claim: Claim, part: str, arm: Arm, words: str) -> Finding:
-    """Judges the share of the runs in which a multicast reaches every correct node."""
+    """Returns the finding on the share of the runs in which a multicast reaches every correct node.
+    `words` replaces the claim's statement."""
     reach = _each_size.Reach.from_arm(arm).report("share of runs that reach every node that lives")
     finding = _adapt_claim(claim, assume.CONNECTED).finding(part, arm, blocks=arm.blocks(), **reach)
     return replace(finding, statement=words)

@@ -63,8 +63,8 @@ def experiments(tables: Sequence[RunTables] = ()) -> dict[str, tuple[str, ...]]:
 
 
 def _list_judging_experiments(claim: Claim, tables: Sequence[RunTables]) -> tuple[str, ...]:
-    """Returns the experiments that judge a claim. Adds the one with larger groups if it ran, or
-    else the baseline if only that has runs without loss and faults."""
+    """Returns the experiments that judge a claim. Adds `larger_sizes` if it ran and applies, or
+    else the claim's baseline experiment if only that has runs without loss and faults."""
     if claim.id in _larger_sizes.PROTOCOLS and len(_larger_sizes.drop_larger_sizes(tables)) < len(
         tables
     ):
@@ -121,8 +121,8 @@ def on_runs(
     left_out: Collection[str] = (),
     checks: int = 1,
 ) -> list[verdict.Finding]:
-    """Returns the findings of a claim on runs. If some are from the claim's own experiments, only
-    these count.
+    """Returns the findings of a claim on runs. If some runs are from the claim's own experiments,
+    the other runs are ignored.
 
     `stand_in` maps a protocol of the claim to the one that takes its place, so that the claim can
     judge a user's own protocol. `left_out` are experiments that a short validation does not run.
@@ -173,7 +173,8 @@ def _check_targets(
     stand_in: Mapping[str, str],
     among: int,
 ) -> list[verdict.Finding]:
-    """Checks the targets against the claim's choices, or else against each protocol's own law."""
+    """Returns findings on whether nodes choose their targets as the claim assumes. If it assumes
+    nothing, each protocol is checked against the distribution that it declares."""
     if claim.parts[target_check.CHECK].choices:
         return target_check.target_findings(claim, tables, stand_in, among)
     protocols = [str(each.conditions["protocol"]) for each in findings if each.runs]
@@ -199,8 +200,8 @@ def _attribute_to_user(
     judged: Sequence[RunTables],
     tables: Sequence[RunTables],
 ) -> list[verdict.Finding]:
-    """Sets `own` in the findings on a user's protocols, and adds the reasons against them.
-    `judged` are the run directories among `tables` from which the findings come."""
+    """Marks findings as being about a user's protocol, and adds blocks and doubts if that protocol
+    skips the payload or has errors. Drops all checks but that of the targets."""
     # All other checks compare agents and network with a model of the claim's own protocol.
     asked = [each for each in findings if not each.check or each.part == target_check.CHECK]
     named = [replace(each, own=each.conditions["protocol"]) for each in asked]
@@ -253,8 +254,9 @@ def _add_target_checks(
     checks: Sequence[verdict.Finding],
     own: Collection[str],
 ) -> list[verdict.Finding]:
-    """Returns the findings with the checks of targets and their doubts. A finding on a user's
-    protocol is spared the doubts, as far as `Part.any_targets` and `Part.set_by_targets` say."""
+    """Returns the findings, followed by the checks of targets. A check that is not passed adds a
+    doubt to findings, except those on a user's protocol (`own`) that `Part.any_targets` or
+    `Part.set_by_targets` exempts."""
     other_constant = {
         each.conditions.get("protocol")
         for each in findings
@@ -299,8 +301,8 @@ def on_experiment(name: str, tables: RunTables) -> list[verdict.Finding]:
 
 
 def _drop_one_size_reach(findings: Sequence[verdict.Finding]) -> list[verdict.Finding]:
-    """Drops the findings on reach at one size, because the experiment's headline already says how
-    many runs reached every host."""
+    """Drops the findings of the part "reach at one size", because the experiment's headline already
+    says how many runs reached every host."""
     return [each for each in findings if each.part != _one_size.REACH]
 
 

@@ -96,7 +96,8 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """The exponents of ln(N-1) and of N-1 over `sizes`; by default, over those of `at_scale`."""
+    """Returns each part's predicted value: the exponents of ln(N-1) and of N-1 over
+    `conditions["sizes"]` for the two loads, and a delivery ratio of 1."""
     sizes = conditions.get("sizes", (8, 16, 32, 64))
     gossip, central = (
         estimates.exponent(sizes, [Estimate(max(load, 1.0), 1e-9) for load in loads]).value

@@ -95,7 +95,7 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """The exponents are those for large N. A finding has the one for its network and sizes."""
+    """Returns each part's predicted value for large N. Findings have those for their own sizes."""
     return {LINKS: 1.0, UNIFORM: 1.0, AWARE: 0.0}
 
 
@@ -143,7 +143,8 @@ def _collect_link_counts(arm: Arm, choice: str, tables: Sequence[RunTables]) -> 
 
 
 def assess(arm: Arm, choice: str, counts: pd.DataFrame) -> list[Finding]:
-    """Returns the findings on the load of every link, and on the growth of the busiest one's."""
+    """Returns the findings on the load of every link, and on the growth of the busiest link's load.
+    `choice` is "uniform" or "topology-aware"; `counts` is from `_collect_link_counts`."""
     if blocks := arm.blocks(least=1):
         return [CLAIM.finding(part, arm, blocks=blocks) for part in (LINKS, choice)]
     return [_assess_every_link(arm, counts), _assess_busiest_link_growth(arm, choice, counts)]
@@ -175,8 +176,8 @@ def _assess_every_link(arm: Arm, counts: pd.DataFrame) -> Finding:
 
 
 def _estimate_ratio_to_prediction(rows: pd.DataFrame) -> Estimate:
-    """Returns the ratio of a link's counted packets to the predicted ones. The error is that within
-    each size, or a load that is wrong by another factor at each size would pass for scatter."""
+    """Returns the ratio of a link's counted packets to the predicted ones. The error is estimated
+    within each size, so that differences between sizes do not pass for scatter."""
     sizes = [(each, each["rate"] * each["rounds"]) for _, each in rows.groupby("nodes")]
     total = sum(expected.sum() for _, expected in sizes)
     return estimates.combine(

@@ -233,7 +233,7 @@ def _make_ratio_finding(part: str, arm: Arm, measured: Estimate, unit: str, *not
 
 
 def keeps_death_certificate(cell: Mapping[str, Any]) -> bool:
-    """Whether a death certificate is left when the last node returns."""
+    """Whether a deleted item's death certificate still exists when the cell's last fault ends."""
     options, run = cell["options"], cell["run"]
     deleted_s = (run["messages"] - 1) * run["interval_s"]
     back_s = max((fault["at_s"] or 0) + (fault["for_s"] or 0) for fault in cell["faults"])

@@ -217,8 +217,8 @@ def add_missing_parts(findings: list[Finding]) -> list[Finding]:
 
 
 def assess(arms: Sequence[Arm], after: Callable[[Arm, int], Proportion]) -> list[Finding]:
-    """Returns the findings on how often the epidemics of these arms die out. `after` gives the runs
-    that died out, among those whose source reached a given number of nodes."""
+    """Returns the findings on how often the epidemics of these arms die out. `after(arm, m)`
+    returns the proportion that died out among the runs whose source itself infected m nodes."""
     arms, findings = CLAIM.split(arms)
     never: list[Arm] = []
     for arm in arms:
@@ -322,8 +322,8 @@ def _assess_decay_in_runs(arm: Arm, shares: Mapping[int, Proportion]) -> Finding
 
 
 def count_died_out_after(tables: Sequence[RunTables], arm: Arm, infected: int) -> Proportion:
-    """Returns the runs that died out, among those in which the source itself reached this number of
-    nodes."""
+    """Returns the proportion that died out among the runs in which the source itself reached
+    exactly `infected` nodes."""
     died = trials = 0
     for place, rows in arm.healthy.groupby("directory"):
         deliveries = tables[int(str(place))].deliveries

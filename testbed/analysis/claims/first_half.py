@@ -105,8 +105,7 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """The exponent of the exact means over `sizes`, a ratio to them of 1, and no run below the
-    bound."""
+    """Returns each part's predicted value at `conditions["sizes"]`, from the exact Markov chain."""
     exact = [
         _compute_exact_rounds_to_half(conditions.get("protocol", "push"), n)
         for n in conditions["sizes"]

@@ -196,7 +196,8 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """The exact exponents over `sizes`; the rest are ratios to their formulas."""
+    """Returns each part's predicted value: an exponent over `conditions["sizes"]`, or a ratio of
+    1."""
     sizes = conditions["sizes"]
     exact = [Estimate(srm_star.expected_requests(n, C2), 1e-9) for n in sizes]
     others = estimates.exponent(sizes, [Estimate(n - 1.0, 1e-9) for n in sizes]).value
@@ -321,8 +322,8 @@ def _make_timers(options: Mapping[str, Any], nodes: int) -> Timers:
 
 
 def assess_source(arm: Arm) -> Finding:
-    """Returns the finding on the status messages that RMTP's source receives, divided by the number
-    that designated receivers should leave to it."""
+    """Returns the finding on the status messages that RMTP's source receives, divided by the
+    expected number: from its own subnet, and from one designated receiver of each other subnet."""
     subnets, kept = int(arm.conditions["subnets"]), 1 - float(arm.conditions["loss_ratio"])
     formula = {n: kept * (n / subnets - 1 + subnets - 1) for n in arm.sizes}
     unit = "status messages at the source over those of its subnet and of the other subnets' heads"

@@ -146,10 +146,11 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 def predict_backoff_ratio(group: int, until: float = 60.0) -> float:
     """Returns the number of requests with backoff over that without, from the second backoff until
-    the repair.
+    the repair, which comes after `until` one-way delays.
 
     With backoff, window number i begins at C1 2^i, ends at (C1 + C2) 2^i, and has 1 + (G-1)/(C2
-    2^i) requests. Without backoff a new window begins every C1 + C2 delays. relieved(16) = 0.047
+    2^i) requests. Without backoff a new window begins every C1 + C2 delays.
+    predict_backoff_ratio(16) = 0.047
     """
     length, at = 4.0, srm_losses.LATE
     fewer, i = 0.0, 2
@@ -201,7 +202,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
 
 def differ_only_in_switch(arm: Arm, other: Arm, but: str) -> bool:
-    """Whether two arms differ only in this switch, and perhaps in their sizes."""
+    """Whether two arms differ only in the option named by `but`, and perhaps in their sizes."""
     options, theirs = ({**each.options, but: None} for each in (arm, other))
     return options == theirs and replace(arm, options=options).matches(
         replace(other, options=theirs)

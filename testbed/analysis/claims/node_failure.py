@@ -178,8 +178,8 @@ def _compare_with_half_size(failed: Arm, lossy: Arm) -> Finding:
 
 
 def _report_missing_half_size(failed: Arm) -> Finding:
-    """Returns the finding if no group of half the size ran. A network of a single size has no such
-    group, so its status follows the other parts."""
+    """Returns a skipped finding, for an arm that has no runs of half its size to be compared
+    with."""
     if len(failed.sizes) == 1:
         why = "one size cannot be compared with a group of half the size"
         return CLAIM.finding(HALVED, failed, skipped=why, shown=why)

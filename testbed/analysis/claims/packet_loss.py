@@ -142,7 +142,8 @@ LIMITS = {HALVED: 1.0, RELIABILITY: 2.0, MESSAGES: 2.0, TIME: 1.0}
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """The exponent at 50% loss that theory gives over `sizes`, and the limits of the factors."""
+    """Returns each part's predicted value: the exponent of the time at 50% loss over
+    `conditions["sizes"]`, and for the other parts their factor in large groups."""
     sizes = conditions["sizes"]
     lossy = [rules.expected_time(n, {**conditions, "loss_ratio": LOSS}) for n in sizes]
     return {FORM: estimates.exponent(sizes, lossy).value, **LIMITS}

@@ -116,7 +116,7 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 
 
 def sum_between_modes(by_number: Floats) -> float:
-    """Returns the sum of a histogram's entries from the share `FEW` to `MOST` of the nodes."""
+    """Sums a histogram, indexed by the number of nodes reached, from 25% to 75% of the nodes."""
     numbers = np.arange(len(by_number))
     nodes = len(by_number) - 1
     return float(by_number[(numbers >= FEW * nodes) & (numbers <= MOST * nodes)].sum())

@@ -148,7 +148,7 @@ def _compute_exact_second_half(nodes: int, fan_out: int = 1, *, push: bool = Fal
 
 
 def assess(pull: Arm, push: Arm) -> Finding:
-    """Returns the finding on the rounds from half of the nodes to all, by pull over by push, at the
+    """Returns the finding on pull's rounds from half of the nodes to all, divided by push's, at the
     sizes that both arms have."""
     ratios = {
         f"N={n}": estimates.ratio(_estimate_second_half(pull, n), _estimate_second_half(push, n))

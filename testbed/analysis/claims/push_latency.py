@@ -122,7 +122,8 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """The exponent of T that the reference gives over `sizes`, and agreement with both oracles."""
+    """Returns each part's predicted value: the reference simulation's exponent of the time over
+    `conditions["sizes"]`, and 1 for the ratios. Without free timing, the reference gives nan."""
     sizes = conditions["sizes"]
     if conditions["timing"] != "free":  # the reference draws no other
         return {FORM: math.nan, LARGE: 1.0, SENDS: 1.0, TIME: math.nan}

@@ -190,8 +190,8 @@ def assess_synchronous(arm: Arm) -> Finding:
 
 
 def _estimate_exponent(left: infection_curves.Floats, nodes: int, sent: float) -> Estimate:
-    """Returns the exponent of n in the mean number of missing nodes, for c = 0. To get it, the fall
-    by e^-b in each round is taken out."""
+    """Returns the exponent x for which the mean of `left`, the missing nodes of each run, is n^x
+    e^-sent. `sent` is the fan-out times the rounds so far, and n is `nodes` - 1."""
     log = estimates.log(estimates.mean(left))
     return Estimate(log.value + sent, log.se, log.df).scaled(1 / math.log(nodes - 1))
 

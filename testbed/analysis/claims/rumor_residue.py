@@ -115,8 +115,8 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """Returns each part's predicted ratio to its formula. It is 1, except for the form in
-    cycles."""
+    """Returns each part's predicted ratio to its formula. It is 1, except for the part "form",
+    whose model runs in synchronous cycles."""
     in_cycles = [
         _estimate_exponent_ratio(Estimate(push_coin_residue(k, SITES), 0.0), k).value
         for k in PATIENCE
@@ -141,7 +141,8 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
 
 
 def _assess_residues(arms: Mapping[int, Arm], size: int) -> list[Finding]:
-    """Returns the findings on the residue at one size. `arms` differ only in their key, k."""
+    """Returns the findings on the residue at one size. `arms` has an arm for each value of
+    `k_counter`."""
     parts = (FREE_FORM, FREE_CONSTANT, FREE_TRAFFIC)
     counts = {
         "runs": sum(arm.runs for arm in arms.values()),

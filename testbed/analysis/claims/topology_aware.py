@@ -324,9 +324,9 @@ def assess_load(arm: Arm) -> Finding:
 def _find_deciding_load(
     tests: Sequence[tuple[Estimate, Interval]], sizes: Sequence[int]
 ) -> tuple[str, Estimate, Interval]:
-    """Returns the label, load and margin of the test that decides. That is the first test, on all
-    sizes, unless a single size is more surely outside its margin. Of several sure ones, the
-    farthest decides."""
+    """Returns the label, load and margin to report. `tests` has the load and margin of all sizes
+    pooled, then of each size. The pooled test is chosen unless a single size is more surely outside
+    its margin; of several sure ones, the farthest is chosen."""
     places = ["over all sizes", *(f"with {n:,} hosts" for n in sizes)]
     ranks = [
         (max(load.p_outside(*margin), SURE_ALPHA), -abs(2 * load.value / sum(margin) - 1))
@@ -356,10 +356,10 @@ def assess_spreading(arm: Arm, own_load: float = 0.0) -> Finding:
 
 
 def _assess_spreading_from_counters(arm: Arm, counted: Arm | None, own_load: float) -> Finding:
-    """Returns the finding on the core's load while a multicast spreads, from the core's own counts.
-    The senders' traces do not tell which datagrams get to the core of another network, or past a
-    loss before the core. Runs that are shorter than a round have all their packets in that
-    round."""
+    """Returns the finding on the core's load while a multicast spreads, from the core's own counts
+    in `counted`. `own_load` is the saturated load of a user's protocol, or 0. The senders' traces
+    do not tell which datagrams get to the core of another network, or past a loss before the core.
+    A shorter run counts as one round."""
     if blocks := arm.blocks():
         return CLAIM.finding(SPREADING, arm, blocks=blocks)
     if counted is not None:
@@ -378,7 +378,8 @@ def _assess_spreading_from_counters(arm: Arm, counted: Arm | None, own_load: flo
 
 
 def _list_sizes_without_rate(arm: Arm) -> list[int]:
-    """Returns the sizes whose runs last less than a round on average."""
+    """Returns the sizes at which `window_rounds` is 0, because runs last less than a round on
+    average."""
     return [n for n in arm.sizes if 0 in arm.values("window_rounds", n)]
 
 
@@ -386,7 +387,7 @@ def _compare_with_saturation(
     arm: Arm, loads: Mapping[int, Estimate], saturation: Mapping[int, float]
 ) -> Finding:
     """Returns the finding on whether the loads stay within the saturated load, or else do not grow.
-    `saturation` is 0 if neither a fan-out nor a constant saturated load gives that load."""
+    `saturation` has that load by size, or 0 if it is unknown."""
     margins = {n: _scale_margin(CLAIM.parts[SPREADING].margin, saturation[n]) for n in loads}
     if any(loads[n].value >= margins[n].high for n in loads):
         growth = Growth(loads)

@@ -273,8 +273,8 @@ def _compare_cells(statistic: Statistic, pairs: Sequence[tuple[Arm, Arm]]) -> li
 
 
 def compare_stretched_distributions(mine: Floats, other: Floats, power: int = 1) -> float:
-    """Returns the p-value of the hypothesis that two samples have one distribution, apart from a
-    stretch of the time. It is the largest one over all of `STRETCH`."""
+    """Returns the p-value of the hypothesis that two samples have one distribution, allowing for
+    late hosts. It is the largest p with `other` scaled by (1 + s)^power, for s from 0 to 3%."""
     return max(estimates.compare_distributions(mine, other * (1 + s) ** power) for s in STRETCH)
 
 

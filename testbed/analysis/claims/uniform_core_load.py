@@ -91,7 +91,8 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """The exponent over `sizes` for finite N, and a ratio to the formula of 1."""
+    """Returns each part's predicted value: the load's exponent over `conditions["sizes"]`, and a
+    ratio of 1 to the formula."""
     return {FORM: uniform_exponent(conditions["sizes"]), CONSTANT: 1.0}
 
 

@@ -69,7 +69,8 @@ class Growth:
 
     @cached_property
     def law(self) -> str:
-        """`CONSTANT`, `LOG`, `LINEAR`, `POWER` or `UNDECIDED`."""
+        """The law of growth that the means show: "constant", "log N", "N", "power" or
+        "undecided"."""
         if not self.has_enough_sizes:
             return UNDECIDED
         low, high = self.exponent.interval(LEVEL)
@@ -158,15 +159,16 @@ class Growth:
 
     @cached_property
     def excess(self) -> Estimate:
-        """The share by which the mean at the largest size lies above `log_prediction`."""
+        """The share by which the mean at the largest size lies above the line a + b ln N through
+        the smaller sizes."""
         largest = self.means[max(self.means)]
         difference = estimates.combine([1.0, -1.0], [largest, self.log_prediction])
         return difference.scaled(1 / max(self.log_prediction.value, TOLERANCE * largest.value))
 
     @property
     def exceeds_log(self) -> bool:
-        """Whether the mean at the largest size lies above `log_prediction`, beyond chance and
-        `TOLERANCE`."""
+        """Whether the mean at the largest size lies significantly, and by more than `TOLERANCE`,
+        above the line a + b ln N through the smaller sizes."""
         return self.excess.value > TOLERANCE and self.excess.p_above(0) < MISFIT_ALPHA
 
     @property
@@ -199,8 +201,8 @@ class Growth:
 
     @cached_property
     def _arrays(self) -> tuple[Floats, Floats, Floats]:
-        """The sizes, means and standard errors as arrays, from the smallest size. Runs that all
-        take the same whole number of rounds have no scatter, but their mean is not exact."""
+        """The sizes, means and standard errors as arrays, from the smallest size. An error is at
+        least 0.1% of its mean, because runs without scatter do not make a mean exact."""
         rows = [(n, m.value, max(m.se, 1e-3 * m.value)) for n, m in sorted(self.means.items())]
         sizes, values, errors = np.array(rows, dtype=float).T
         return sizes, values, errors
@@ -210,9 +212,8 @@ class Growth:
         return Growth({n: self.means[n] for n in sorted(self.means)[len(self.means) // 3 :]})
 
     def may_level_off(self) -> bool:
-        """Whether a - b / sqrt N, which has a limit, fits better than log N. It bends down from
-        log N as sqrt N bends up. The test of fit alone would accept 2 - 2/N over 4..32 hosts,
-        because `TOLERANCE` is large beside so small a rise."""
+        """Whether a - b / sqrt N, which has a limit, fits better than a + b log N. A test of fit
+        alone would take 2 - 2/N over 4..32 hosts for log N, because it rises so little."""
         sizes, values, errors = self._arrays
         of_limit = _line_chi_square(1 / np.sqrt(sizes), values, errors)
         return of_limit < _line_chi_square(np.log(sizes), values, errors)

@@ -30,8 +30,8 @@ class IdleRate:
 
     @classmethod
     def from_counts(cls, packets: npt.ArrayLike, lengths: npt.ArrayLike) -> IdleRate:
-        """Estimates the rate from the packet counts and the lengths of some steps. A single count
-        is assumed to come from a Poisson process."""
+        """Estimates the rate from the packet counts and the durations of some idle intervals. A
+        single count is assumed to come from a Poisson process."""
         counts, times = np.asarray(packets, float), np.asarray(lengths, float)
         rate, df = counts.sum() / times.sum(), len(counts) - 1
         if not (df and rate):

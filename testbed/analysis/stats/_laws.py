@@ -83,8 +83,9 @@ def find_slowest(means: Means) -> str:
 
 
 def choose_law_for_table(means: Means, *, is_claimed: bool) -> str:
-    """Returns the law by which a table describes three or more means, or "". No verdict on these
-    means can contradict it. Beside a verdict, it is the slowest law that holds."""
+    """Returns the growth law that a table states for three or more means; "" if none is clear, or
+    `judge` would contradict it. If the user has claimed a law (`is_claimed`), the result must also
+    be the slowest law that holds."""
     growth = Growth(means)
     law = {_growth.CONSTANT: CONSTANT, _growth.LOG: LOG, _growth.LINEAR: LINEAR}.get(growth.law)
     if law is None or _is_nearer_to_faster_law(growth, law):
@@ -97,7 +98,8 @@ def choose_law_for_table(means: Means, *, is_claimed: bool) -> str:
 
 
 def fit_line(means: Means, law: str) -> Callable[[float], float] | None:
-    """Returns the law's line through the smaller sizes; None if these are too few."""
+    """Fits a + b f(N) for the law f to all sizes but the largest, and returns it as a function of
+    N; None if there are too few sizes."""
     usable = _select_spaced(_select_usable(means))
     if len(usable) < _growth.MIN_SIZES:
         return None
@@ -105,8 +107,8 @@ def fit_line(means: Means, law: str) -> Callable[[float], float] | None:
 
 
 def _select_usable(means: Means) -> Means:
-    """Returns the positive means, from the smallest size. A few runs without scatter get the mean
-    relative error of all sizes."""
+    """Returns the positive means, from the smallest size. A mean of a few equal runs has no error
+    of its own, so it gets the average relative error of all sizes."""
     usable = {n: mean for n, mean in sorted(means.items()) if mean.value > 0 and n > 1}
     error = sum(mean.se / mean.value for mean in usable.values()) / max(1, len(usable))
     for nodes, mean in usable.items():

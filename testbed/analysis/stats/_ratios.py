@@ -51,8 +51,8 @@ def test_pair(own: Side, baseline: Side, factor: float, *, upper: bool, strict: 
 
 
 def join_tests(tests: Sequence[PairTest], among: int) -> PairTest:
-    """Returns the p-values of a claim on all these pairs, which are compared with 5%. `among` is
-    the number of all pairs that could refute it."""
+    """Combines the tests of several pairs of cells into the p-values of one claim, to be compared
+    with 5%. Support needs every pair, and refutation one of `among` pairs (Bonferroni)."""
     p_support = max(test.p_support for test in tests)
     p_refute = among * min(test.p_refute for test in tests)
     return PairTest(min(1.0, 2 * p_support), min(1.0, 2 * p_refute))

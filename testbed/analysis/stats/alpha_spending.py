@@ -28,8 +28,8 @@ def allocate_error_rate(looks: Sequence[float], alpha: float, power: float = POW
     """Returns the error rate that each interim analysis (look) may use. `looks` are rising shares
     of the runs, and the last one is 1. A lower `power` leaves more for the first look.
 
-    spending([1/3, 2/3, 1], 0.05) = [0.0019, 0.0130, 0.0352]
-    spending([1/2, 1], 0.05, EARLY) = [0.0397, 0.0103]
+    allocate_error_rate([1/3, 2/3, 1], 0.05) = [0.0019, 0.0130, 0.0352]
+    allocate_error_rate([1/2, 1], 0.05, EARLY) = [0.0397, 0.0103]
     """
     before = (0.0, *looks[:-1])
     if not looks or looks[-1] != 1 or any(b >= a for b, a in zip(before, looks, strict=True)):
@@ -39,9 +39,9 @@ def allocate_error_rate(looks: Sequence[float], alpha: float, power: float = POW
 
 def count_new_runs(total: int, looks: Sequence[float], place: int) -> int:
     """Returns how many of the `total` runs are added for the interim analysis with the index
-    `place`; at least one.
+    `place`; at least one. `looks` has the share of the runs that is done at each analysis.
 
-    portion(100, [0.25, 0.5, 1.0], 2) = 50
+    count_new_runs(100, [0.25, 0.5, 1.0], 2) = 50
     """
     before = looks[place - 1] if place else 0.0
     return max(1, round(total * looks[place]) - round(total * before))

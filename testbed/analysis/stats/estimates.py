@@ -410,6 +410,6 @@ def compare_distributions(one: ArrayLike, other: ArrayLike) -> float:
 def count_runs_for_precision(sd: float, half_width: float, level: float = 0.95) -> int:
     """Returns the number of runs for which the interval of a mean is +- `half_width`.
 
-    runs_for(1.33, 0.25) = 109: push, fan-out 1, in synchronous rounds
+    count_runs_for_precision(1.33, 0.25) = 109: push, fan-out 1, in synchronous rounds
     """
     return math.ceil((float(scipy.special.ndtri((1 + level) / 2)) * sd / half_width) ** 2)

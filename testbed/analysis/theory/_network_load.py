@@ -41,8 +41,9 @@ def network_load(
     graph: Graph, law: str, fan_out: int, counting_returns: frozenset[str] | None = None
 ) -> ExpectedLoad:
     """Returns the expected packets a round at the core, each router and each link while all hosts
-    gossip. `law` is "uniform" or "nested", see `target_laws.target_probabilities`. For
-    `counting_returns`, see `Conditions`."""
+    gossip. `law` is "uniform" or "nested", see `target_laws.target_probabilities`. Packets that a
+    router in `counting_returns` (None: any router) sends straight back to the core count only once
+    there."""
     # The last entries are for -1, beyond the end of a path.
     loads, core, returned = np.zeros(len(graph.places) + 1), 0.0, 0.0
     senders_subnets = np.array([graph.hosts[nodes[0]].subnet for nodes in graph.sender_groups])

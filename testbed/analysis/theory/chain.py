@@ -48,8 +48,8 @@ class Chain:
         return curve
 
     def mean_missing(self, rounds: int, sources: int = 1) -> Floats:
-        """The expected number of nodes that are not infected. It is precise even if it is far below
-        1."""
+        """The expected number of living nodes that are not infected after each of round 0..rounds.
+        It is precise even far below 1."""
         curve: Floats = self.infected(rounds, sources) @ np.arange(self.alive, -1, -1)
         return curve
 

@@ -46,7 +46,7 @@ PUBLISHED = (
 
 
 def get_table_rows(table: int) -> tuple[Row, ...]:
-    """Returns the rows of the paper's table 1, 2 or 3, by k: rows(1)[4].residue = 0.0012
+    """Returns the rows of the paper's table 1, 2 or 3, by k: get_table_rows(1)[4].residue = 0.0012
 
     ValueError for another table.
     """

@@ -21,9 +21,9 @@ def depth(nodes: int, arity: int) -> int:
 
 
 def depth_bound(nodes: int, arity: int) -> int:
-    """Returns the lecture's bound on the depth, ceil(log_K N): bound(1000, 2) = 10, bound(8, 2) = 3
+    """Returns the lecture's bound on the depth, ceil(log_K N): depth_bound(1000, 2) = 10
 
-    By multiplying, since a rounded logarithm may be a whole number off at powers of K.
+    It multiplies, because a rounded logarithm may be a whole number off at powers of K.
     """
     _check_parameters(nodes, arity)
     hops, reach = 0, 1
@@ -45,7 +45,7 @@ def count_cut_off(nodes: int, arity: int, failed: int = 1) -> int:
     """Returns how many nodes miss a multicast when `failed` does not forward: itself and all below
     it.
 
-    cut_off(15, 2) = 7; the root's failure cuts off everybody
+    count_cut_off(15, 2) = 7; the root's failure cuts off everybody
     """
     _check_parameters(nodes, arity)
     if not 0 <= failed < nodes:
@@ -58,9 +58,9 @@ def count_cut_off(nodes: int, arity: int, failed: int = 1) -> int:
 
 
 def list_descendants(nodes: int, arity: int, top: int) -> list[int]:
-    """Returns the descendants of `top`, level by level: below(15, 2, 1) = [3, 4, 7, 8, 9, 10]
+    """Returns the descendants of node `top`, level by level.
 
-    Domain: 0 <= top < nodes.
+    Domain: 0 <= top < nodes. list_descendants(15, 2, 1) = [3, 4, 7, 8, 9, 10]
     """
     _check_parameters(nodes, arity)
     subtree, next_ones = [], [top]

@@ -34,7 +34,7 @@ def first_phase_distribution(
     """Returns the probabilities that 0, 1, ... `nodes` nodes, counting the source, have the
     multicast before any gossip.
 
-    first_phase(3, loss_ratio=0.5)[1:] = [0.25, 0.5, 0.25]
+    first_phase_distribution(3, loss_ratio=0.5)[1:] = [0.25, 0.5, 0.25]
     """
     check_ratio("loss_ratio", loss_ratio)
     check_ratio("shared_loss_ratio", shared_loss_ratio)
@@ -59,8 +59,8 @@ def delivery_distribution(
 
     `loss_ratio` is the loss of every datagram at its receiver. `shared_loss_ratio` is the loss of
     the first copy next to the source; 1 means that there is no phase 1. `send_loss_ratio` is the
-    loss of every datagram next to its sender. Domain: 2 <= nodes <= 2048. delivered(3, rounds=1,
-    shared_loss_ratio=1.0)[1:] = [0, 1, 0]: one digest to one of two others
+    loss of every datagram next to its sender. Domain: 2 <= nodes <= 2048. delivery_distribution(3,
+    rounds=1, shared_loss_ratio=1.0)[1:] = [0, 1, 0]: one digest to one of two others
     """
     check_ratio("send_loss_ratio", send_loss_ratio)
     lost = 1.0 - (1.0 - loss_ratio) * (1.0 - send_loss_ratio)

@@ -59,8 +59,8 @@ def susceptible_after_pulls(
 
 
 def pull_success_probability(loss_ratio: float, legs: int) -> float:
-    """Returns the probability that a pull from an infected node succeeds: answered(0.5, 2) =
-    0.25"""
+    """Returns the probability that a pull from an infected node succeeds, if `legs` (1 or 2) of its
+    datagrams can be lost: pull_success_probability(0.5, 2) = 0.25"""
     check_ratio("loss_ratio", loss_ratio)
     if legs not in (1, 2):
         raise ValueError(f"legs = {legs} is not 1 or 2, the datagrams of a pull that can be lost")

@@ -34,9 +34,10 @@ def blind_coin_residue(k: float) -> float:
 
 
 def infective_fraction(susceptible: float, k: float) -> float:
-    """Returns the infective fraction when `susceptible` are left, for feedback and coin.
+    """Returns the fraction of the nodes that gossip while the fraction `susceptible` lacks the
+    rumor, if an unnecessary contact ends a node's gossip with chance 1/k.
 
-    i(s) = (k+1)/k (1-s) + (1/k) ln s. infective(0.5, 1) = 0.3069, which is its maximum for k=1
+    i(s) = (k+1)/k (1-s) + (1/k) ln s. infective_fraction(0.5, 1) = 0.3069, the maximum for k=1
     """
     _check_k(k)
     if not 0.0 < susceptible <= 1.0:

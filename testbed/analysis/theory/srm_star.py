@@ -21,7 +21,7 @@ def expected_requests(group: int, c2: float) -> float:
     A timer at T fires unless another was below T - d, so E = n P(T < M + w), M the least of n-1
     uniforms. Domain: group >= 2, c2 > 0; up to c2 = 1 nothing is suppressed. The paper's
     1 + (group-2)/c2 is smaller by 1/c2 in a large group.
-    requests(64, c2=2) = 32.5, where the paper's approximation gives 32
+    expected_requests(64, c2=2) = 32.5, where the paper's approximation gives 32
     """
     receivers = _count_receivers(group, c2)
     if c2 <= 1.0:
@@ -49,8 +49,8 @@ def request_delay(group: int, c1: float, c2: float) -> float:
 def request_probability(group: int, loss_ratio: float) -> float:
     """Returns the probability that a packet is lost by some receiver, each with `loss_ratio`.
 
-    1 - (1-p)^(group-1): provoked(1000, loss_ratio=0.01) = 0.99996, so nearly every packet costs
-    the group at least one request and one repair, heard by all.
+    1 - (1-p)^(group-1): request_probability(1000, loss_ratio=0.01) = 0.99996, so nearly every
+    packet costs the group at least one request and one repair, heard by all.
     """
     check_ratio("loss_ratio", loss_ratio)
     if group < 2:
@@ -64,7 +64,7 @@ def expected_messages(group: int, loss_ratio: float, c2: float, d2: float) -> fl
 
     Those that lost it request it, and then the others repair it, with timers uniform in a window of
     D2 d. Both follow `expected_requests`. Requests and repairs themselves are not lost here.
-    messages(32, loss_ratio=0.1, c2=2, d2=8) = 6.768
+    expected_messages(32, loss_ratio=0.1, c2=2, d2=8) = 6.768
     """
     check_ratio("loss_ratio", loss_ratio)
     receivers, total = group - 1, 0.0

@@ -28,8 +28,8 @@ _NOTICES = ("noticed", "seconds_to_last_notice")
 
 
 def mark_missing_reports(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
-    """Returns the rows with an infinite time where the failure report that a bound is about is
-    missing.
+    """Returns the rows. If the bound is on the time to the first or last notice of a failure, that
+    time becomes infinite in the runs that lack the notice.
 
     A run that ends with its multicasts keeps the time of the last report that it has.
     """

@@ -24,8 +24,8 @@ _OF_LIVE_HOSTS = ("residue", "coverage", "reached_all", "delivery_ratio")
 
 
 def describe_scope(bound: Bound, tables: RunTables, index: int) -> dict[str, Any]:
-    """Returns a user's claim and its scope in one cell, as plain values. The scope says when the
-    metric was counted, over which hosts, and the length of a round if that decides the figure."""
+    """Returns a user's claim and how cell `index` measured it, as plain values: when the metric was
+    counted, over which hosts, and the length of a round if the value depends on it."""
     cell, runs = cell_conditions.read_conditions(tables)[index], metrics.per_run(tables)
     runs = runs[(runs["cell"] == index) & ~runs["voided"].astype(bool)]
     scope = {"claim": to_fields(bound), "window": "", "counted_hosts": "", "round_s": None}

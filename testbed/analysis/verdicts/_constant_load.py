@@ -36,8 +36,8 @@ def assess_constant_load(claim: Claim, part: str, arm: Arm) -> Finding:
 
 
 def assess_exponent(claim: Claim, part: str, arm: Arm, growth: Growth, predicted: float) -> Finding:
-    """Returns the finding on whether the exponent of the loads in N is low enough for O(1).
-    `predicted` is theory's exponent."""
+    """Returns the finding on whether the core's load is O(1), judged by its log-log slope over N.
+    `growth` has the measured loads, and `predicted` is the slope that theory gives."""
     if not growth.has_enough_sizes:
         idle = min(growth.means, key=lambda n: growth.means[n].value)
         return claim.finding(part, arm, blocks=(f"N={idle}: no packet crossed the core",))

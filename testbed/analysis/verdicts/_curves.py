@@ -24,8 +24,8 @@ def make_curve(
     x: str = "hosts N",
     log: str = "x",
 ) -> Curve:
-    """Returns a curve of measured `means`, which are keyed by their x value, beside their
-    prediction. An x without a mean has only a prediction. `Curve` describes the other arguments."""
+    """Returns a curve of the `means`, keyed by x, and of `predict(x)`. A mean of None leaves only
+    the prediction. `x`, `y` and `prediction` are labels; `log` names the logarithmic axes."""
     points = []
     for place, mean in sorted(means.items()):
         value, low, high = (mean.value, *mean.interval(CURVE_LEVEL)) if mean else (math.nan,) * 3

@@ -25,8 +25,8 @@ RUNS_TO_SHOW_REACH = math.ceil(math.log(1 - LEVEL) / math.log(COMPLETE))
 def apply_size_tests(
     fields: Mapping[str, Any], each: Mapping[str, Estimate | Proportion]
 ) -> dict[str, Any]:
-    """Tests `each` size against the margin of a finding on all sizes together, and returns the
-    finding's updated fields. The keys of `each` name the sizes, such as "N=64".
+    """Tests the estimate of each size against the margin in a finding's `fields`, and returns the
+    updated fields. `each` has the estimates by a label such as "N=64".
 
     A size that is surely outside refutes the part, and its figure replaces the pooled one. Half of
     the error rate is for the pooled figure, and the sizes share the other half.
@@ -68,8 +68,7 @@ class Reach:
 
     @classmethod
     def from_arm(cls, arm: Arm, column: str = "rounds_to_all") -> Reach:
-        """Counts an arm's runs that reached their goal, by size. `column` is a time that is
-        infinite for the other runs."""
+        """Counts by size the runs of an arm that have a finite time in `column`."""
         times = {nodes: arm.values(column, nodes) for nodes in arm.sizes}
         shares = {n: Proportion(int(np.isfinite(t).sum()), len(t)) for n, t in times.items()}
         return cls(shares, "half of the nodes" if column == "rounds_to_half" else cls.goal)
@@ -133,7 +132,8 @@ class Reach:
 
     @property
     def further_test(self) -> str:
-        """The test of reach in words, for `Finding.further_test` of a part with another figure."""
+        """Text for `Finding.further_test`, such as "95% reliable: 9 of 10 runs reached every
+        node"."""
         return f"{COMPLETE:.0%} reliable: {self.describe()}"
 
     def report(self, unit: str = "") -> dict[str, Any]:

@@ -50,9 +50,8 @@ PERIODS = np.arange(0.0, 80.0)
 
 
 def select_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
-    """Returns a protocol's arms of disseminations. A network is one arm, also if its subnets vary
-    with N. The factors need no fan-out, so a protocol without one is compared with the lecture's
-    push."""
+    """Returns a protocol's arms of single multicasts, with the sizes of one network joined in one
+    arm. An option that the protocol lacks, such as `fan_out`, gets the lecture's value."""
     return [
         *map(
             fill_push_defaults,
@@ -72,8 +71,8 @@ def find_counterpart(arm: Arm, arms: Sequence[Arm], **changed: Any) -> Arm | Non
 
 
 def make_reference_conditions(arm: Arm) -> dict[str, Any]:
-    """Returns an arm's conditions for the reference that has no network. They have two subnets,
-    because the subnets do not matter to push."""
+    """Returns an arm's conditions with `subnets` set to 2, for the reference simulation without a
+    network. The number of subnets does not matter to push."""
     return {**arm.conditions, "subnets": 2}
 
 
@@ -98,7 +97,8 @@ def predict_rounds_until(left: float, arm: Arm, nodes: int, crashed: int = 0) ->
 
 
 def interpolate_rounds(left: float, missing: Floats) -> float:
-    """The round at which `missing`, a mean for each of `PERIODS`, falls to `left`; nan if never."""
+    """Returns the round at which `left` nodes lack the multicast on average; nan if never.
+    `missing` has the mean number of such nodes after round 0, 1, 2, ..."""
     some = missing > 0
     if not some.any():
         return math.nan
@@ -114,8 +114,8 @@ def _sample_on_network(arm: Arm, nodes: int, crashed: int) -> Floats:
 
 
 def have_same_network(one: Arm, other: Arm) -> bool:
-    """Whether two arms ran on the same network, apart from `loss_ratio`. The text of a network from
-    a file includes that loss, so the texts cannot be compared."""
+    """Whether two arms ran on the same network, apart from `loss_ratio`. Their `network` texts may
+    differ in just that loss, so subnets, delays and path losses are compared."""
     pairs = [(a, b) for a in one.cells for b in other.cells if a.nodes == b.nodes]
     return all(
         (a.subnet_sizes, a.delay_ms) == (b.subnet_sizes, b.delay_ms)
@@ -132,9 +132,9 @@ def skip_if_network_dominates(finding: Finding, arm: Arm) -> Finding:
     """Returns the finding, marked as skipped if the network's delay or unequal loss puts the
     predicted factor outside the margin.
 
-    Loss and dead hosts lengthen the wait for a message, but not its way. So with long delays, the
-    factor is smaller than the lecture's although the protocol is right. Very unequal losses move
-    it, too: the last host is then always the same, unless it is dead.
+    Loss and dead hosts lengthen the wait for a message, but not its travel time. So with long
+    delays, the factor is smaller than the lecture's although the protocol is right. Very unequal
+    losses move it, too: the last host is then always the same, unless it is dead.
     """
     predicted, margin = finding.predicted, finding.margin
     if margin is None or not isinstance(predicted, float) or math.isnan(predicted):

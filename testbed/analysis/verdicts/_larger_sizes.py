@@ -28,9 +28,8 @@ def drop_larger_sizes(tables: Sequence[RunTables]) -> list[RunTables]:
 
 
 def select_series(claim: Claim, part: str, tables: Sequence[RunTables], protocol: str) -> list[Arm]:
-    """Returns a protocol's arms of disseminations, including the larger sizes unless these break an
-    assumption of the part. For example, a horizon that the user has set may be too short for
-    them."""
+    """Returns a protocol's arms of single multicasts. They include the runs of the experiment
+    `larger_sizes`, unless these break an assumption of the part, such as a long enough horizon."""
     usual = drop_larger_sizes(tables)
     arms = _size_series.join_size_series(select_dissemination_arms(tables, protocol))
     larger = [place for place, each in enumerate(tables) if all(each is not t for t in usual)]

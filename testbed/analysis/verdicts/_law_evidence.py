@@ -38,9 +38,9 @@ _STUCK_ROUNDS = 20
 
 
 def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterator[dict[str, Any]]:
-    """Yields the evidence of a cell for each claimed law or comparison that is about the cell, or
-    has it as a baseline. No claim is about the protocol that ran beside a program, unless nothing
-    else ran."""
+    """Yields a record for each growth law or comparison that the user claimed about the cell, or
+    against it as a baseline. The record has the obstacles to a verdict, and their remedies.
+    `forwards_at_once` means that the protocol forwards without waiting for a round."""
     conditions, extra = (
         cell_conditions.read_conditions(tables)[cell],
         _remedies.get_extra_protocol(tables),
@@ -101,7 +101,8 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
 def _add_load_omissions(
     entry: dict[str, Any], bound: Bound, metric_kind: str, tables: RunTables, cell: int
 ) -> None:
-    """Adds the blocks, doubts and remedies of a saturated cell's load to a law's `entry`."""
+    """Adds to `entry`, a record of `list_laws`, the reasons why the measured load of a saturated
+    cell may be biased or incomplete, and their remedies."""
     batches = _load_samples.mark_short_runs(_load_samples.annotate_batches(tables))
     batches = batches[(batches["cell"] == cell) & ~batches["voided"].astype(bool)]
     batches = batches.drop(columns="load_omissions")  # they are about the core
@@ -117,7 +118,8 @@ def _add_load_omissions(
 
 
 def _is_stuck(tables: RunTables, runs: pd.DataFrame, timer_rounds: float) -> bool:
-    """Whether the spread had stopped long before the horizon, in each of these runs that met it."""
+    """Whether some runs lasted to the horizon, and all of those had their last delivery long before
+    it. `timer_rounds` is the period of the protocol's slowest timer."""
     ended = outcomes.tabulate_outcomes(tables).loc[
         runs["run"][~runs["voided"].astype(bool)], "ended"
     ]

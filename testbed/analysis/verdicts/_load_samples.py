@@ -108,8 +108,8 @@ _LOADS = {"core_": _CORE} | {
 
 @cached_frame
 def annotate_batches(tables: RunTables) -> pd.DataFrame:
-    """Returns `metrics.per_batch` with the `COLUMNS`, and with the columns that `list_omissions`
-    reads.
+    """Returns `metrics.per_batch` with added columns: `sample` numbers the independent runs, and
+    `has_memory` marks rounds that may depend on each other. The others are for `list_omissions`.
 
     For a row's cell, `omissions` has keys of `_OMISSIONS`, and `load_omissions` those that apply
     only to the core's load. `timer` has the omission of a timer that biases the load.
@@ -217,15 +217,13 @@ def suggest_metric(rows: pd.DataFrame, metric: str) -> str:
 
 
 def has_doubted_load(tables: RunTables) -> bool:
-    """Returns whether the saturated load of some cell has an `Omission`."""
+    """Returns whether the measured load of some saturated cell may be biased or incomplete."""
     return any(list_omissions(rows) for _, rows in annotate_batches(tables).groupby("cell"))
 
 
 def mark_metric_omissions(tables: RunTables, rows: pd.DataFrame, metric: str) -> pd.DataFrame:
-    """Returns valid rows of `annotate_batches` with `load_omissions` found for this metric, such as
-    a trend, in place of those of the core's packets. Bytes, or the packets of one router, can rise
-    while the packets through the core stay the same, and first copies may load a link but not the
-    core."""
+    """Returns the rows of `annotate_batches`, with `load_omissions` recomputed for this metric
+    instead of the core's packets. For example, bytes can rise during a run while packets do not."""
     keys: list[str] = []
     load = _find_load(metric)
     for index in rows["cell"].unique():
@@ -239,9 +237,9 @@ def mark_metric_omissions(tables: RunTables, rows: pd.DataFrame, metric: str) ->
 
 
 def mark_short_runs(rows: pd.DataFrame) -> pd.DataFrame:
-    """Returns rows of `annotate_batches` in which runs that are too short for a slow timer cast a
-    doubt, even if the user chose their length. A number's bound is about these very rounds, but a
-    law of growth is about the protocol."""
+    """Returns rows of `annotate_batches` in which runs that are too short for a slow timer count as
+    an omission, even if the user chose their length. Growth laws need this: unlike a numeric bound,
+    they are about the protocol and not only the measured rounds."""
     return rows.assign(omissions=rows["omissions"].str.replace("slow_timers", "short"))
 
 
@@ -260,7 +258,7 @@ def estimate_core_rate(rows: pd.DataFrame) -> Estimate:
 
 def select_measured(rows: pd.DataFrame) -> pd.DataFrame:
     """Returns the rows of `annotate_batches` that have a core load, which leaves out those after
-    all hosts fell silent. If the table has no such load, it returns all rows."""
+    all hosts fell silent. If no row has a core load, returns all rows."""
     if _CORE.per_round in rows and (is_measured := rows[_CORE.per_round].notna()).any():
         return rows[is_measured]
     return rows

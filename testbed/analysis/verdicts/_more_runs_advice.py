@@ -38,8 +38,8 @@ def choose_factor(
 
 
 def scale_settings(settings: Mapping[str, int], factor: float) -> dict[str, int]:
-    """Returns the settings times the factor, rounded up to two digits; none if that adds no
-    runs."""
+    """Returns the settings times the factor, rounded up to two significant digits; {} if the factor
+    is at most 1."""
     scaled = {}
     for name, value in settings.items() if factor > 1 else ():
         step = 10 ** max(0, len(str(math.ceil(factor * value))) - 2)

@@ -20,7 +20,7 @@ REACH = "reach at one size"
 
 def judge_reach(claim: Claim, growth: str, arms: Iterable[Arm]) -> list[Finding]:
     """Returns a finding on whether multicasts reach every host, for each arm that has a single size
-    and meets the assumptions of the part `growth`."""
+    and meets the assumptions of the claim's part named by `growth`."""
     part = Part(
         margin=Interval(COMPLETE, math.inf),
         reason="share of the runs that reach every host",

@@ -54,8 +54,8 @@ def reference_time(arm: Arm, nodes: int, law: str) -> Estimate:
 
 
 def list_sources(arm: Arm, nodes: int) -> tuple[int, ...]:
-    """Returns the sorted sources of a script's valid runs of one size; () for an experiment. Runs
-    of an experiment that are pooled with a script's get evenly spaced sources."""
+    """Returns the source host of each valid run of one size, sorted; () if no script chose the
+    sources. Randomly drawn sources among them are replaced by evenly spaced hosts."""
     if "chosen_source" not in arm.rows:
         return ()
     sources = arm.values("chosen_source", nodes)
@@ -140,8 +140,8 @@ def report_time_growth(arm: Arm, law: str) -> dict[str, Any]:
 
 
 def _find_starved_group(arm: Arm) -> str:
-    """Describes the group whose wait for the multicast grows faster than sqrt N under the lecture's
-    choice; "" if there is none.
+    """Describes the group whose wait for the multicast grows faster than sqrt N under
+    topology-aware choice of targets; "" if there is none.
 
     Each group sends b datagrams a round outside, whatever its size. A group that stays small while
     others grow gets an ever smaller share of them.
@@ -173,10 +173,9 @@ def _report_growth_with_starved_group(
     arm: Arm, grown: rules.LogGrowth, predicted: float, usual: float, cause: str
 ) -> dict[str, Any]:
     """Returns the fields of a finding on the time, for a network with a group that rarely gets a
-    datagram from outside. The lecture's protocol is not O(log N) there, so the bounds do not rise.
-    The runs confirm that if their exponent is above the `usual` one of equal subnets. Another
-    protocol may serve the small group better, so this rule judges it only if log N surely does not
-    fit."""
+    datagram from outside. The lecture's protocol is not O(log N) there, and is refuted if its
+    exponent is above `usual`, the exponent on two equal subnets. Another protocol may serve the
+    small group better, so this rule judges it only if log N surely does not fit."""
     fields = grown.report(predicted)
     is_starved = arm.protocol in LAWS or grown.exceeds_log
     if not is_starved or grown.exponent is None or fields["measured"] is not grown.exponent:

@@ -53,8 +53,8 @@ def is_real_time_copy(tables: RunTables) -> bool:
 
 
 def compare(tables: Sequence[RunTables]) -> list[Comparison]:
-    """Compares each cell of the experiment `real_time` with its original, which skipped idle
-    time."""
+    """Returns a comparison of each cell that ran in real time (experiment `real_time`) with the
+    same cell run with idle time skipped."""
     return [
         _compare_cell(real, index, tables)
         for real in filter(is_real_time_copy, tables)
@@ -82,8 +82,7 @@ def _find_originals(
     cell: Conditions, tables: Sequence[RunTables]
 ) -> Iterator[tuple[RunTables, int]]:
     """Yields the directory and index of each healthy cell that skipped idle time, and otherwise has
-    the conditions of this cell. A copy may have a number for the round that is "auto" in its
-    original."""
+    the conditions of this cell. A `round_s` of "auto" matches the round length that it planned."""
     for each in tables:
         for index, other in cell_conditions.read_conditions(each).items():
             differences = cell_conditions.find_differences([cell, other], ["clock"])

@@ -61,8 +61,8 @@ def change_metric(action: str, bound: Bound, metric: str) -> Change:
 def change_to_per_multicast(
     bound: Bound, per_multicast: str, packets: float = 1.0
 ) -> Change | None:
-    """Returns the change from a claim on a rate to one on the metric `per_multicast`; None if the
-    limit cannot be converted. `packets` is the packets a round in one unit of the rate."""
+    """Returns the suggestion to bound the metric `per_multicast` instead of a rate; None if the
+    limit cannot be converted. `packets` converts the rate's unit to packets a round."""
     action, other = "Judge the packets a multicast", replace(bound, metric=per_multicast)
     if has_numeric_limit(bound):
         if not (other.of_mean and 0 < packets < math.inf):
@@ -77,8 +77,8 @@ def change_to_per_multicast(
 def change_to_latency_experiment(
     bound: Bound, per_multicast: str, packets: float = 1.0
 ) -> Change | None:
-    """Returns the change that judges the metric `per_multicast` in the experiment latency, whose
-    runs include the first copies; None if the limit cannot be converted."""
+    """Like `change_to_per_multicast`, but also suggests the experiment `latency`, whose runs
+    include the first copies of a multicast."""
     change = change_to_per_multicast(bound, per_multicast, packets)
     return change._replace(experiment="latency", replaces="") if change else None
 
@@ -97,13 +97,14 @@ def _explain_missing_rate(bound: Bound, cell: Conditions, batches: pd.DataFrame)
 
 
 def get_extra_protocol(tables: RunTables) -> str:
-    """Returns the protocol that the testbed has added beside a program; "" if nothing else ran."""
+    """Returns the baseline protocol that ran for comparison with a user's program; "" if there is
+    none, or if only one protocol ran."""
     extra: str = tables.manifest.get("experiment", {}).get("baseline", "")
     return extra if tables.runs["protocol"].nunique() > 1 else ""
 
 
 def find_obstacle(bound: Bound, tables: RunTables, index: int) -> Obstacle | None:
-    """Returns why a cell cannot decide a claim, however its runs went; None if it can."""
+    """Returns why cell `index` cannot decide a claim, however its runs went; None if it can."""
     cell = cell_conditions.read_conditions(tables)[index]
     extra = tables.manifest.get("experiment", {}).get("baseline", "")
     is_wanted = _cell_choice.is_about(bound, cell, extra) or _cell_choice.is_baseline(bound, cell)

@@ -47,8 +47,9 @@ def _count_runs_and_draws(finding: Finding, tables: Sequence[RunTables]) -> tupl
 
 
 def _widen_interval(finding: Finding, runs: int, draws: int) -> Finding:
-    """Returns the finding as if it had only as many independent runs as `draws`. It is blocked if
-    it is then undecided, or cannot be widened."""
+    """Returns the finding with the interval of `draws` independent samples, because its `runs`
+    shared so few draws of random faults. It is blocked if it is then undecided, or cannot be
+    widened."""
     measured, margin = finding.measured, finding.margin
     if draws == runs or finding.blocks or finding.skipped:
         return finding

@@ -73,8 +73,8 @@ def _merge_arms(arms: Sequence[Arm]) -> Arm:
 
 
 def list_size_blocks(arm: Arm, span: int = 1, sizes: int = rules.LEAST_SIZES) -> tuple[str, ...]:
-    """Returns a reason against a verdict on growth, or (). The verdict needs so many `sizes`, and a
-    largest size of `span` times the smallest."""
+    """Returns a reason against a verdict on growth if the arm has fewer than `sizes` sizes, or its
+    largest is below `span` times its smallest; otherwise ()."""
     if len(arm.sizes) >= sizes and max(arm.sizes) >= span * min(arm.sizes):
         return ()
     largest = f", the largest {span} times the smallest" if span > 1 else ""
@@ -93,8 +93,8 @@ def extend_sizes(sizes: Sequence[int]) -> list[int]:
 
 
 def is_registered_series(arm: Arm) -> bool:
-    """Whether an arm is a series of the shipped `two_subnets`. Its constants are registered for a
-    whole series. On other networks they are judged at whatever sizes there are."""
+    """Whether an arm has several sizes, all on the shipped `two_subnets` with equal subnets. Only
+    then do C11 and C12 require a minimum number of sizes to judge a constant."""
     return len(arm.sizes) > 1 and _is_on_shipped_two_subnets(arm)
 
 
@@ -104,9 +104,9 @@ def _is_on_shipped_two_subnets(arm: Arm) -> bool:
 
 
 def report_too_few_sizes(claim: Claim, part: str, arm: Arm, span: int = 1) -> Finding | None:
-    """Returns the finding on growth if the sizes are too few to show it; otherwise None. On
-    `two_subnets` it stays open. Another network may have no further sizes, so the claim is judged
-    without this part."""
+    """Returns None if the arm has enough sizes to show growth. Otherwise returns a finding that is
+    blocked on the shipped `two_subnets`, and skipped on other networks, which may have no further
+    sizes. `span` is the required ratio of the largest size to the smallest."""
     if not (blocks := list_size_blocks(arm, span)):
         return None
     if _is_on_shipped_two_subnets(arm):
@@ -123,6 +123,6 @@ def report_too_few_sizes(claim: Claim, part: str, arm: Arm, span: int = 1) -> Fi
 def report_unmet_assumption(
     claim: Claim, part: str, arm: Arm, assumed: str, instead: str
 ) -> Finding:
-    """Returns the skipped finding for a series that has `instead` where a part has `assumed`."""
+    """Returns a skipped finding with the reason "it assumes that `assumed` (here: `instead`)"."""
     unmet = assume.Assumption(assumed, lambda _: False, lambda _: instead)
     return claim.outside(part, arm, also=[unmet]) or claim.finding(part, arm, skipped=instead)

@@ -63,7 +63,7 @@ class Standing:
 
     @property
     def own(self) -> str:
-        """The user's protocol that was judged, if there is one."""
+        """The name of the user's protocol that was judged; "" if there is none."""
         return self.rows[0].own
 
     @property
@@ -72,7 +72,8 @@ class Standing:
 
     @property
     def failed(self) -> list[Verdict]:
-        """The deciding verdicts that are refuted, then the open ones. The title's come first."""
+        """The verdicts that count and are refuted, then the inconclusive ones. Within each kind,
+        the parts that the claim's title rests on come first."""
         rows = sorted(self.deciding, key=lambda row: row.part not in self.title_parts)
         return [row for bad in (REFUTED, INCONCLUSIVE) for row in rows if row.verdict == bad]
 
@@ -87,7 +88,7 @@ class Standing:
 
     @property
     def held(self) -> list[Verdict]:
-        """The deciding verdicts that hold, without checks unless the claim has only those."""
+        """The verdicts that count and hold. Checks are left out unless the title rests on them."""
         return _select_held(self.deciding, self.title_parts)
 
 
@@ -190,9 +191,9 @@ def describe_standing(standing: Standing) -> str:
 
 
 def explain_standing(standing: Standing) -> list[str]:
-    """Returns sentences on why a claim does not hold: what the runs showed of the title's refuted
-    or unjudged parts, if each part has one verdict. For an open claim it says what is missing,
-    because the best guess of its runs may well be the claim itself."""
+    """Returns sentences on why a claim does not hold. For an open claim, they say what a verdict
+    still needs. Otherwise they say what the runs showed of the title's refuted or unjudged parts;
+    [] if one of the title's parts has several verdicts."""
     if standing.word == IS_OPEN:
         return [] if standing.fails_a_check else [_describe_missing(standing.failed)]
     rows = [row for row in standing.rows if row.part in standing.title_parts and not row.from_model]
@@ -204,7 +205,8 @@ def explain_standing(standing: Standing) -> list[str]:
 
 
 def _describe_missing(rows: Sequence[Verdict]) -> str:
-    """Says what these open verdicts lack. It names runs only if nothing else stands in the way."""
+    """Returns a clause on what these inconclusive verdicts need to be decided. It blames too few
+    runs only if there is no other obstacle."""
     row = min(rows, key=lambda row: (not row.blocked, bool(row.needs or row.more_runs)))
     if row.blocked and row.reasons:
         return row.reasons[0]
@@ -233,9 +235,9 @@ def _list_title_parts(claim: Claim | None, rows: Sequence[Verdict]) -> list[str]
 
 
 def _counts_for_standing(claim: Claim | None, row: Verdict, runs_are_outside: bool) -> bool:
-    """Whether a verdict has a say in the claim's standing. A model knows nothing of conditions that
-    put the runs outside the assumptions. A user's protocol may differ from the lecture's in its
-    constants. A check of such a protocol counts only by the doubts that it casts on other parts."""
+    """Whether a verdict counts for the claim's overall result. A part that was not run does not,
+    nor does a model's verdict if the runs are outside the assumptions. For a user's protocol,
+    checks do not count, and a part about a constant counts only if it holds."""
     if row.verdict == NOT_RUN or (row.from_model and runs_are_outside):
         return False
     part = claim.parts.get(row.part) if claim else None
@@ -247,8 +249,8 @@ def _counts_for_standing(claim: Claim | None, row: Verdict, runs_are_outside: bo
 def _is_judged(
     part: str, rows: Sequence[Verdict], deciding: Sequence[Verdict], outside: Sequence[Verdict]
 ) -> bool:
-    """Whether a part has a verdict under all conditions that ran. A model counts only for a part
-    that no runs are to judge."""
+    """Whether a part has a verdict under all conditions that ran. A model's verdict counts only if
+    the part has no row from runs."""
     if any(row.part in (ALL, part) for row in outside):
         return False
     needs_runs = any(row.part == part and not row.from_model for row in rows)

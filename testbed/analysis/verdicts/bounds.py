@@ -152,7 +152,8 @@ def _suggest_runs_for_mean(verdict: Verdict) -> Change | None:
 
 
 def _judge_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Change | None]:
-    """Tests the share of a cell's runs that keep a bound. Also returns the remedy if it is open."""
+    """Tests the share of a cell's runs that keep a bound. Returns the finding, and a change to the
+    experiment that would decide it, or None."""
     rows, [nodes] = cell.rows, cell.sizes
     healthy, known, trials = _censoring.mark_missing_reports(bound, cell.healthy, tables), [], 0
     if bound.metric in rows and len(valued := healthy.dropna(subset=bound.metric)):
@@ -300,8 +301,9 @@ def _suggest_runs_for_share(bound: Bound, kept: Proportion, runs: int) -> Change
 def _explain_early_end(
     bound: Bound, rows: pd.DataFrame, short: int, trials: int, tables: RunTables
 ) -> tuple[str, Change]:
-    """Returns the reason that `short` runs ended too early, and the change that makes the runs in
-    `rows` longer. A time is known to be over its limit once a run has lasted that long."""
+    """Returns a message that `short` of `trials` runs ended too early to judge the bound, and a
+    change that makes the runs in `rows` longer. For a bound on a time, just past its limit is
+    enough."""
     run, round_s = (
         cell_conditions.read_conditions(tables)[rows["cell"].iloc[0]].run,
         rows["round_s"].min(),
@@ -338,7 +340,8 @@ def _find_decisive_lateness(
 
 
 def _judge_mean(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Change | None]:
-    """Tests the mean of a load. Also returns the remedy, if more runs alone would not decide it."""
+    """Tests the mean of a load against a bound. Returns the finding, and a change to the experiment
+    if more runs alone would not decide it, or else None."""
     values, place, among = _collect_load_samples(bound.metric, cell, tables)
     unit = display(bound.metric).axis_unit
     least = -math.inf if bound.least is None else bound.least
@@ -417,7 +420,7 @@ def _suggest_load_remedy(
 
 
 def _select_batches(cell: Arm, tables: RunTables) -> pd.DataFrame:
-    """Returns the valid rows of `_load_samples.annotate_batches`."""
+    """Returns the cell's rows of `_load_samples.annotate_batches` that are not voided."""
     batches = _load_samples.annotate_batches(tables)
     return batches[batches["cell"].isin(cell.rows["cell"]) & ~batches["voided"].astype(bool)]
 
@@ -425,8 +428,8 @@ def _select_batches(cell: Arm, tables: RunTables) -> pd.DataFrame:
 def _collect_load_samples(
     metric: str, cell: Arm, tables: RunTables
 ) -> tuple[list[float], str, int]:
-    """Returns the measurements of a load, the name of their place, and the number of places among
-    which it was the busiest."""
+    """Returns the samples of a load, the name of the measured core, link or router, and the number
+    of candidates among which it was the busiest (1 unless the metric is `busiest_*`)."""
     if not metric.startswith("busiest"):
         batches = _select_batches(cell, tables)
         place = "the core" if metric.startswith("core") else "the links between groups"
@@ -459,8 +462,8 @@ def _describe_runs_needed(kept: Proportion, share: float) -> str:
 
 
 def runs_needed(kept: Proportion, share: float) -> int | None:
-    """The total number of runs that decides whether more than this share keeps a bound, if further
-    runs break it as often as these; None for more than `MOST_RUNS`.
+    """Returns the total number of runs needed to decide whether more than `share` of all runs keep
+    a bound, if the proportion `kept` stays the same; None for more than `MOST_RUNS`.
 
     59 runs show that 95% keep it, if none breaks it: 0.95^59 = 0.049.
     """

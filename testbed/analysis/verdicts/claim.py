@@ -148,17 +148,16 @@ class Claim:
 
     @property
     def tests(self) -> int:
-        """The number of its parts that count for Holm's procedure."""
+        """The number of parts that are not checks. Each is one test in Holm's procedure."""
         return sum(not part.check for part in self.parts.values())
 
     def experiments_of(self, part: str) -> tuple[str, ...]:
-        """The experiments whose runs may decide a part. Programs have unregistered parts."""
+        """Returns the experiments whose runs may decide a part: its own, or else the claim's."""
         return (part in self.parts and self.parts[part].experiments) or self.experiments
 
     def outside(self, part: str, *arms: Arm, also: Sequence[Assumption] = ()) -> Finding | None:
-        """Returns a skipped finding that names the first assumption of a part that one of these
-        arms does not meet; None if all hold. For the part `ALL`, only the claim's own assumptions
-        count."""
+        """Checks whether the arms are outside the assumptions of the claim, of the part, or in
+        `also`. Returns a skipped finding that names the first unmet one; None if all hold."""
         own = self.parts[part].requires if part in self.parts else ()
         for assumption in (DATAGRAMS, *self.requires, *also, *own):
             for arm in arms:
@@ -199,10 +198,11 @@ class Claim:
         return findings + outside
 
     def finding(self, part: str, arm: Arm | None = None, **measured: Any) -> Finding:
-        """Returns a finding on one part, with its registered data and the conditions of the arm.
+        """Returns a finding on one part, with the conditions of the arm. The keywords are fields of
+        `Finding`.
 
-        If there is a `measured` number, it is tested against the margin, unless the claim gives its
-        own `p_support` and `p_refute`. If that number pools sizes, `each_size` has theirs, see
+        The keyword `measured` is tested against the part's margin, unless `p_support` and
+        `p_refute` are given. `each_size` may add an estimate for each size, see
         `_each_size.apply_size_tests`. If the arm does not meet the assumptions, the part is not
         judged.
         """
@@ -256,7 +256,7 @@ class Claim:
     ) -> Finding:
         """Returns a finding on the geometric mean of `ratios`, whose keys label them in the notes.
 
-        It states the conditions of the first arm, and is blocked if one of them must not be judged.
+        It states the conditions of the first arm, and is blocked if any arm must not be judged.
         Each ratio is also tested alone, unless theory's `expected` value for it is outside the
         margin, as in very small groups. The geometric mean of these values replaces `predicted`.
         An infinite time refutes the part, if the first arm surely misses hosts too often.
@@ -304,8 +304,8 @@ class Claim:
         evidence: str = "simulated",
         **more: Any,
     ) -> Finding:
-        """Returns a finding that compares an estimate from a model's samples with the part's
-        margin."""
+        """Returns a finding that tests `measured`, an estimate from a model's samples, against the
+        part's margin."""
         return self.finding(
             part,
             conditions={**conditions, "evidence": evidence},

@@ -41,7 +41,7 @@ class ModelSampler:
         self._samples: dict[str, Any] = {}
 
     def runs(self, wanted: int) -> int:
-        """Returns the number of runs that are drawn if a claim asks for `wanted`."""
+        """Returns the number of runs to draw: `wanted` times the sampler's `factor`, at least 2."""
         return max(2, round(wanted * self.factor))
 
     def rounds(self, runs: int, *, keep_nodes: bool = False, **conditions: Any) -> InfectionCurves:
@@ -67,9 +67,9 @@ class ModelSampler:
     def arm(
         self, runs: Mapping[int, int], protocol: str = "push", *, crashed: float = 0.0, **given: Any
     ) -> Arm:
-        """Samples epidemics in synchronous rounds, and returns them as an arm. `runs` has the
-        number of runs for each size, which `rounds` draws. `crashed` is the share of the nodes that
-        are dead from the start."""
+        """Samples epidemics in synchronous rounds, and returns them as an arm. `runs` maps each
+        size to its number of runs, before scaling by `factor`. `crashed` is the share of the nodes
+        that are dead from the start."""
         frames = []
         for nodes, wanted in runs.items():
             asked = {**given, "nodes": nodes, "protocol": protocol}
@@ -141,8 +141,8 @@ def make_conditions(
     retention: str = "forever",
     **more: Any,
 ) -> dict[str, Any]:
-    """Returns the conditions of a finding on samples. Targets may repeat unless stated
-    otherwise."""
+    """Returns the `conditions` of a finding on a model's samples. `replacement` defaults to
+    True."""
     return {
         "protocol": protocol,
         "timing": timing,

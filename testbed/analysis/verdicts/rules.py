@@ -80,8 +80,8 @@ class LogGrowth:
     """Whether log N surely does not fit."""
 
     def report(self, predicted: float, unit: str = "exponent of T in N") -> dict[str, Any]:
-        """The fields of a finding: the exponent with its `unit`, or the share of the runs that
-        reached every node if that decides."""
+        """Returns the fields of a finding on the growth. Its measured value is the exponent, or the
+        share of the runs that reached every node if that share decides the verdict."""
         return {
             "predicted": predicted,
             "measured": self.exponent,
@@ -112,7 +112,7 @@ def assess_log_growth(
     subject: str = "the time",
     rule_out: str = _growth.SQRT,
 ) -> LogGrowth:
-    """Tests whether an arm's time grows like log N. Another `column` needs its own `subject`.
+    """Tests whether an arm's time grows like log N. `subject` names the `column` in messages.
 
     Supported: more than `COMPLETE` of the runs reach every node, see `_each_size.Reach`; the
     exponent is below `EXPONENT_SUPPORTS`; and the means are constant, or log N fits them and beats
@@ -186,8 +186,9 @@ def _list_small_group_blocks(arm: Arm, exponent: estimates.Estimate | None) -> l
 def _report_reach(
     reach: _each_size.Reach, column: str, *, has_exponent: bool, is_too_slow: bool
 ) -> dict[str, Any]:
-    """Returns `LogGrowth.reach`. The share of complete runs becomes the finding's figure if there
-    is no exponent, or if that share is unproven and the exponent does not refute the part."""
+    """Returns a finding's fields on the share of the runs that reach every node. That share becomes
+    the measured value if there is no exponent, or if that share is unproven and the exponent does
+    not refute the part."""
     lacks_reach = reach.unproven and not is_too_slow
     fields: dict[str, Any] = {"further_test": reach.further_test}
     if column == "rounds_to_all":
@@ -204,8 +205,8 @@ def reference_runs(nodes: int) -> int:
 
 
 def has_reference(arm: Arm) -> bool:
-    """Whether the independent reference models an arm: push that never stops, without faults other
-    than lost datagrams."""
+    """Whether the independent reference simulation models an arm: uniform or topology-aware push
+    with unsynchronised timers that never stops, and has no impairment but uniform loss."""
     modelled = arm.meets(
         assume.FREE_TIMING,
         assume.KEEP_GOSSIPING,
@@ -232,8 +233,8 @@ def mean_time(arm: Arm, nodes: int) -> estimates.Estimate:
 def expected_time(
     nodes: int, conditions: Mapping[str, Any], crashed: int = 0
 ) -> estimates.Estimate:
-    """The mean time until push has reached every node but those that `crashed` before the start.
-    It is exact in synchronous rounds, and drawn by the reference otherwise."""
+    """The mean time until push has reached every node but those that `crashed` before the start. It
+    is exact in synchronous rounds, and otherwise estimated by the reference simulation."""
     if conditions["timing"] == "sync":
         time, _ = _solve_push_chain(nodes, crashed, *(conditions[name] for name in _OF_CHAIN))
         return estimates.Estimate(time, 0.0)
@@ -245,7 +246,7 @@ def expected_missing(
     nodes: int, conditions: Mapping[str, Any], times: Floats, crashed: int = 0
 ) -> Floats:
     """Returns the expected number of living nodes without the multicast at these times. It is exact
-    in synchronous rounds, and drawn by the reference otherwise."""
+    in synchronous rounds, and otherwise estimated by the reference simulation."""
     if conditions["timing"] == "sync":
         _, missing = _solve_push_chain(nodes, crashed, *(conditions[name] for name in _OF_CHAIN))
         return np.asarray(missing[times.astype(int)])
@@ -274,7 +275,8 @@ def _solve_push_chain(
 def reference_sample(
     nodes: int, conditions: Mapping[str, Any], *, topology_aware: bool, crashed: int = 0
 ) -> reference.Sample:
-    """Epidemics that the independent reference draws under an arm's conditions."""
+    """Returns push epidemics from the reference simulation, which shares no code with the
+    agents."""
     return reference.sample(
         nodes,
         int(conditions["fan_out"]),
@@ -302,8 +304,8 @@ def pooled_ratio(ratios: Sequence[estimates.Estimate]) -> estimates.Estimate:
 def compute_oracle_ratios(
     arm: Arm, column: str, oracle: Callable[[int], estimates.Estimate]
 ) -> dict[int, estimates.Estimate]:
-    """Returns the ratio of a column's measured mean to the oracle's, for each size in which at
-    least two runs finished."""
+    """Returns the ratio of a column's measured mean to the prediction `oracle(size)`, for each size
+    in which at least two runs finished."""
     ratios = {}
     for nodes in arm.sizes:
         values = arm.values(column, nodes)

@@ -109,8 +109,9 @@ class Arm:
 
     @property
     def unfinished_cells(self) -> list[Conditions]:
-        """The cells of the `unfinished` runs. If a cell's horizon was extended, it is replaced by
-        the length that all its unfinished runs had."""
+        """The cells of the runs that ended before every node had everything. If runs went on past a
+        cell's `horizon_rounds`, that is raised to the length of the shortest such unfinished
+        run."""
         rows, cells = self.unfinished, []
         for cell in self.cells:
             if len(runs := rows[rows["nodes"] == cell.nodes]):
@@ -147,7 +148,7 @@ class Arm:
         return rows[column].take(np.flatnonzero(wanted))
 
     def curves(self, nodes: int) -> NDArray[np.float64]:
-        """Returns a row for each healthy run of a size: the periods after which 1, 2, ... correct
+        """Returns a row for each healthy run of a size: the rounds after which 1, 2, ... correct
         nodes had the multicast. A time is infinite for a node that never had it."""
         of_size = self._select_healthy_column("infected_at", nodes)
         return np.array(of_size.dropna().tolist(), dtype=float)
@@ -188,9 +189,9 @@ class Arm:
 
 
 def _list_free_settings(*arms: Arm) -> set[str]:
-    """Returns the names of the settings that `Arm.matches` leaves out when it compares cells. These
-    are all but the network's file, a script's label, and the settings of `[run]` that change the
-    course of a run."""
+    """Returns the names of the settings in which two arms may differ and still match in
+    `Arm.matches`. These are all but `network`, a script's label, and the settings of `[run]` that
+    change the course of a run."""
     cells = [cell for arm in arms for cell in arm.cells]
     run = {each.name for each in fields(RunSettings)} - {*cell_conditions.WINDOW}
     if hold(INSTANT, cells):  # times are compared in rounds
@@ -313,8 +314,8 @@ def select_saturated_arms(tables: Sequence[RunTables], protocol: str) -> list[Ar
 
 
 def select_spreading_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
-    """Arms with the packets that the core forwarded while multicasts spread from single nodes, or
-    while there were none."""
+    """Returns a protocol's arms that are neither saturated nor streams. There is a row for each
+    part of a batch, with the packets that the core forwarded."""
     return group_into_arms(
         [f[f["sources"] != "all"] for f in _iterate_batch_rows(tables, protocol)], protocol
     )
@@ -334,8 +335,9 @@ def tables_with_protocol(tables: Sequence[RunTables], protocol: str) -> list[tup
 
 
 def arm_rows(frame: pd.DataFrame, tables: RunTables, place: int) -> pd.DataFrame:
-    """Returns the rows of one run directory, with the added columns that an arm needs. `place` is
-    the index of the directory."""
+    """Returns `frame` with the columns that `group_into_arms` needs: each row's conditions,
+    topology parameters and faults, and the directory's evidence and health. `place`, the index of
+    `tables` among the run directories, becomes the column `directory`."""
     # Unexplained datagrams concern all runs, but a script knows and voids those that lost them.
     # Voided runs are counted for each cell.
     unexplained = () if "script" in tables.manifest else tables.health.get("unexplained", ())
@@ -385,7 +387,8 @@ def _get_label(cell: Conditions) -> str:
 
 
 def _split_into_series(rows: pd.DataFrame) -> list[tuple[pd.DataFrame, tuple[Conditions, ...]]]:
-    """Splits rows that agree in their columns by their other conditions, such as `check_ms`.
+    """Splits rows by the conditions that have no column, such as `check_ms`. Returns the rows and
+    the cells of each series of sizes.
 
     In one directory, such rows are one series over the sizes: a setting of `[run]` may change with
     the size, but not otherwise.
@@ -424,8 +427,8 @@ def _are_one_series(
 
 
 def _add_distinguishing_settings(arms: list[Arm]) -> list[Arm]:
-    """Returns the arms, with the settings that have no column but tell them apart added to their
-    `conditions`, and with their `varied_parameters`."""
+    """Returns the arms with `varied_parameters` filled in. If two arms would look equal, the
+    settings in which they differ are added to the `conditions` of all arms."""
     firsts = [arm.cells[0] for arm in arms]
     names = {
         name

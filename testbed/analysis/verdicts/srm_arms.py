@@ -71,13 +71,15 @@ def select_lossy_link_arms(
 
 
 def _add_run_columns(rows: pd.DataFrame, tables: RunTables, place: int) -> pd.DataFrame:
-    """Returns the rows with the columns of their runs that an arm needs."""
+    """Joins each row with its run's row of `arm_rows`, so that the rows can be grouped into arms.
+    `place` is the index of `tables` among the run directories."""
     runs = arm_rows(tables.runs, tables, place).drop(columns=["sources"], errors="ignore")
     return rows.merge(runs, on="run")
 
 
 def has_standard_mechanisms(arm: Arm, *, but: str = "") -> bool:
-    """Whether an arm has fixed timers, and all of SRM's `SWITCHES` on, except that `but` is off."""
+    """Whether an arm runs SRM with fixed timers, and with backoff, suppression and randomness on.
+    If `but` names one of these three, that one must be off."""
     off = {name for name in SWITCHES if not arm.options.get(name, True)}
     return arm.options.get("timers") == "fixed" and off == ({but} if but else set())
 

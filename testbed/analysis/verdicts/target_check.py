@@ -56,15 +56,16 @@ PART = Part(
 
 
 def make_check_part(**choices: Choice) -> Part:
-    """Returns the part that checks targets, for a claim that assumes these choices, by protocol."""
+    """Returns the part of a claim that checks how nodes choose their targets. Each keyword is a
+    protocol, with the choice that the claim assumes for it."""
     return replace(PART, choices=choices)
 
 
 def assess_declared_laws(
     claim: Claim, tables: Sequence[RunTables], protocols: Iterable[str]
 ) -> list[Finding]:
-    """Checks each protocol's targets against the law that the protocol itself declares, separately
-    for hosts and simulation. It is for a claim that assumes no law."""
+    """Returns findings on whether each protocol's targets follow the distribution that it declares,
+    separately for hosts and simulation. It is for claims that assume no distribution."""
     fits = [target_choice.fit_declared_laws(one).assign(evidence=one.evidence) for one in tables]
     if not fits:
         return []
@@ -77,9 +78,9 @@ def assess_declared_laws(
 def target_findings(
     claim: Claim, tables: Sequence[RunTables], stand_in: Mapping[str, str], among: int = 1
 ) -> list[Finding]:
-    """Checks the targets of each protocol, or of its stand-in, against the choice that the claim
-    assumes, separately for hosts and simulation. `among` is the number of such checks in the whole
-    validation."""
+    """Returns findings on whether each protocol chooses its targets as the claim assumes,
+    separately for hosts and simulation. `stand_in` maps a protocol to its replacement. `among` is
+    the number of such checks in the whole validation."""
     findings = []
     for name, choice in claim.parts[CHECK].choices.items():
         for evidence in sorted({each.evidence for each in tables}):
@@ -113,7 +114,8 @@ def _sum_over_directories(rows: pd.DataFrame) -> pd.DataFrame:
 
 
 def _make_check_finding(claim: Claim, rows: pd.DataFrame, evidence: str, among: int) -> Finding:
-    """Returns the check's finding from one protocol's tables of targets, distances and so on."""
+    """Returns the finding on whether one protocol chooses its targets as assumed. `rows` are its
+    chi-square fits, and `among` is the number of checks that share the error rate."""
     counted = rows[rows["table"].isin(COUNTED)]
     sizes = zip(counted["chi_square"], counted["freedom"], counted["draws"], strict=True)
     deviations = [Deviation(*each) for each in sizes]
@@ -143,8 +145,8 @@ def _make_check_finding(claim: Claim, rows: pd.DataFrame, evidence: str, among: 
 
 def with_target_checks(findings: Sequence[Finding], checks: Sequence[Finding]) -> list[Finding]:
     """Returns the findings, followed by the checks. A check that is not passed adds a doubt to the
-    findings on its protocol and evidence. If there are none, that protocol is a baseline, and all
-    findings of the same evidence get the doubt."""
+    findings on its protocol and evidence. If there is no such finding, the protocol is a baseline,
+    and all findings of the same evidence get the doubt."""
     judged = {_get_evidence_and_protocol(each) for each in findings}
     doubts: dict[tuple[str, str], list[str]] = {}
     for each in checks:

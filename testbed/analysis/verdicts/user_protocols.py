@@ -47,9 +47,9 @@ def list_payload_blocks(tables: Sequence[RunTables], protocol: str) -> tuple[str
 
 
 def list_failure_doubts(tables: Sequence[RunTables], protocol: str) -> tuple[str, ...]:
-    """Returns a reason against support if the protocol's errors void one of these experiments;
-    otherwise (). Other experiments may hide its error: in a saturated run, no node has to
-    deliver."""
+    """Returns a reason against support if errors in the protocol's code voided too many runs of one
+    of these experiments; otherwise (). Other experiments may hide its error: in a saturated run, no
+    node has to deliver."""
     for each in tables:
         runs = each.runs[each.runs["protocol"] == protocol]
         has_failed = [FAILED in cause for cause in runs.get("causes", ())]

@@ -270,16 +270,15 @@ def _test_family(
 
 
 def _apply_holm(p_values: Sequence[float], family: int, alpha: float) -> list[estimates.Step]:
-    """Applies Holm's procedure at the level `alpha`. Each p is adjusted so that it is still
-    compared with `ALPHA`."""
+    """Applies Holm's procedure at the level `alpha`, for `family` tests in all. Each adjusted p is
+    rescaled so that it can be compared with `ALPHA`."""
     steps = estimates.holm(p_values, family, alpha)
     return [step._replace(p=min(1.0, step.p * ALPHA / alpha)) for step in steps]
 
 
 def _test_check(finding: Finding, alpha: float) -> tuple[estimates.Step, estimates.Step]:
-    """Returns the results for support and for refutation of a check, which Holm's procedure leaves
-    out. It passes at the level `alpha`. That is the look's level if checks are the only evidence,
-    as for `twins`."""
+    """Returns the test results for support and for refutation of a check, without Holm's
+    correction. Support is tested at the level `alpha`, and refutation at `ALPHA`."""
     support, refute = min(1.0, finding.p_support * (ALPHA / alpha)), finding.p_refute
     return (
         estimates.Step(alpha, support, support <= ALPHA),
@@ -327,7 +326,7 @@ def _make_verdict(
 
 def _estimate_more_runs(finding: Finding, level: float) -> int:
     """Returns how many more runs would take the interval clear of the margin's bounds, if the
-    measured value stays the same. 0 if something else is against a verdict."""
+    measured value stays the same. 0 if more runs would not lead to a verdict."""
     if finding.measured is None or finding.margin is None or not finding.runs:
         return 0
     low, high = finding.measured.interval(level)
@@ -352,7 +351,7 @@ def _estimate_more_runs(finding: Finding, level: float) -> int:
 
 def _suggest_run_length(finding: Finding, more: int, level: float) -> dict[str, int]:
     """Returns the values of `repeats` or `rounds` that are likely to decide a finding; {} if more
-    runs would not help."""
+    runs would not help. `more` is the estimated number of further runs needed."""
     if finding.blocks or finding.skipped or finding.remedy:
         return {}
     interval = finding.measured.interval(level) if finding.measured else None
