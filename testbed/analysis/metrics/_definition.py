@@ -21,7 +21,7 @@ Condition = Callable[[RunTables], bool]
 
 
 def always(tables: RunTables) -> bool:
-    """The condition of a metric that applies to every kind of run."""
+    """Returns True; the default `needs` of a metric, for one that applies to every kind of run."""
     return True
 
 
@@ -70,8 +70,8 @@ def metric(
     better: Better | None = None,
     if_missed: IfMissed | None = None,
 ) -> Callable[[Compute], Metric]:
-    """Makes a metric of a function; `of` says what it gives a number for. The package's docstring
-    explains the other arguments."""
+    """Returns a decorator that makes a metric of a function. `of` says whether the metric has a
+    value per run or per batch. The package's docstring explains the other arguments."""
     display = Display(
         words,
         head,

@@ -63,8 +63,8 @@ def compute_unit_factor(unit: str, shown_as: str) -> float:
 
 
 def parse_ranks(shown_in: ShownIn) -> dict[str, float]:
-    """Returns the rank of a metric in each place that shows it. Raises `ValueError` for an unknown
-    place."""
+    """Returns a metric's position in each kind of table or plot that shows it; infinite (last) if
+    none is given. Raises `ValueError` for an unknown kind."""
     places = (shown_in,) if isinstance(shown_in, str) else shown_in
     for place in places:
         if place not in PLACES:

@@ -33,7 +33,8 @@ _HOLDING = {"pause", "slow", "weather"}
 
 
 def _is_requested(tables: RunTables) -> bool:
-    """Returns whether there are streams, with a Maelstrom node or with a bound on these metrics."""
+    """Returns whether Maelstrom's metrics are wanted: there are streams, and either a Maelstrom
+    node or a bound on one of these metrics."""
     bounds = tables.manifest.get("experiment", {}).get("expect", ())
     named = any(bound["metric"] in _NAMES for bound in bounds)
     return streams.has_streams(tables) and (named or bool(program_runs.list_maelstrom_runs(tables)))
@@ -83,8 +84,8 @@ def max_stable_latency(tables: RunTables) -> pd.Series[float]:
 def median_stable_lateness(tables: RunTables) -> pd.Series[float]:
     """How much of `median_stable_latency` may be the testbed's delay in carrying messages.
 
-    It is estimated from the mean lateness of a hop, and the most hops that the arrivals allow.
-    Only Maelstrom nodes have it, and only if no jitter, queue, fault or TCP delays their messages.
+    It is estimated as the mean lateness of a hop, times an upper bound on the number of hops. Only
+    Maelstrom nodes have it, and only if no jitter, queue, fault or TCP delays their messages.
     """
     return _estimate_lateness(tables, np.mean)
 
@@ -157,9 +158,9 @@ def _tabulate_stale_times(tables: RunTables) -> pd.DataFrame:
 
 
 def _subtract_lateness(tables: RunTables, *, worst: bool) -> pd.DataFrame:
-    """Returns the stale times as if the testbed had carried each message in the network's own time.
-    It lacks the runs in which that time is unknown. With `worst`, one hop is as late as the latest
-    message."""
+    """Returns how long reads would have missed each multicast if the testbed had added no delay to
+    messages. Runs with unknown network delays are left out. With `worst`, one hop is taken to be as
+    late as the latest message."""
     stable = _tabulate_stale_times(tables).sort_values("stale_s")
     parts = [stable[:0]]
     ticks = tables.events[tables.events["event"] == "tick"]
@@ -192,9 +193,9 @@ def _has_fixed_delays(tables: RunTables, cell: Conditions) -> bool:
 
 
 def _count_max_hops(arrivals_s: pd.Series[float], hop_s: float) -> list[int]:
-    """Returns the most hops that can lead to each of a multicast's sorted arrivals. A hop needs an
-    earlier arrival to start from, so a wait without arrivals adds none. Reads blur the arrivals, so
-    half of `hop_s` between two is enough."""
+    """Returns an upper bound on the hops behind each of a multicast's sorted arrival times. One hop
+    takes `hop_s`, and starts from an earlier arrival, so a long gap adds only one hop. Reads blur
+    the times, so a gap of half of `hop_s` may be a hop."""
     hops, level, level_s = [], 0, arrivals_s.iloc[0]
     for at_s in arrivals_s:
         if at_s - level_s >= hop_s / 2 and round((at_s - arrivals_s.iloc[0]) / hop_s) > level:
@@ -214,8 +215,9 @@ def _estimate_lateness(
 def _compute_stable_latency(
     tables: RunTables, stable: pd.DataFrame, combine: Callable[[Any], Any]
 ) -> pd.Series[float]:
-    """Returns, by run, the time t at which the combined probabilities of a latency of at most t are
-    1/2."""
+    """Returns, by run, the median of a stable latency in seconds, from the stale times `stable`.
+    `combine` joins the multicasts' probabilities: `np.mean` for the median latency, and `np.prod`
+    for the maximum."""
     runs = streams.select_streams(tables).set_index("run")
     sources = streams.count_planned_multicasts(runs) / runs["messages"]
     reads_per_s = (sources / runs["nodes"] / runs["interval_s"].clip(lower=1e-9)).to_dict()

@@ -48,8 +48,8 @@ class Added:
 
 def subtract_idle_traffic(tables: RunTables, cell: int, counts: Floats) -> Added:
     """Returns the packets that a cell's multicasts added to its idle traffic. `counts` has the
-    packets for each row of `batches` and each place. The places are judged together; at a single
-    one, chance may leave less than nothing, which counts as 0."""
+    packets of each row of `batches`, with a column for each router or link. The test against noise
+    uses the sum of the columns; a single negative result counts as 0."""
     batches, idle = tables.batches, find_idle_rows(tables, cell)
     lengths = (batches["rounds"] * batches["runs"]).to_numpy(float)
     own = (
@@ -122,7 +122,8 @@ def get_unmeasurable_reason(tables: RunTables, cell: int) -> str:
 
 
 def explain_reason(reason: str, has_period: bool) -> str:
-    """Returns a key of `REASONS` in words, with the remedies that are left."""
+    """Returns why a program's load is not measurable, and the remedy. `reason` is a key of
+    `REASONS`. With `has_period`, the remedy does not ask to set `period_s`."""
     period = "period_s to the period of the heartbeats and "
     return REASONS[reason].format(period="" if has_period else period)
 

@@ -53,8 +53,8 @@ def tabulate_arrivals(tables: RunTables) -> pd.DataFrame:
 
 
 def split_arrivals_by_run(tables: RunTables) -> Iterator[tuple[int, NDArray[np.float64], int]]:
-    """Yields each run with a multicast, its sorted arrival times, and the number of arrivals that
-    were due."""
+    """Yields, for each run with a multicast: its number, its sorted arrival times in seconds, and
+    the number of arrivals if every correct node got every multicast."""
     arrivals = tabulate_arrivals(tables)
     run, seconds = arrivals["run"].to_numpy(), arrivals["seconds"].to_numpy()
     due = (count_multicasts(tables) * get_run_column(tables, "survivors")).dropna()
@@ -64,8 +64,8 @@ def split_arrivals_by_run(tables: RunTables) -> Iterator[tuple[int, NDArray[np.f
 
 
 def compute_seconds_to_reach(tables: RunTables, percent: int | Fraction) -> pd.Series[float]:
-    """Returns the time by which this share of the due arrivals has happened, their number rounded
-    up; infinite if fewer happened, and missing if none was due."""
+    """Returns, by run, the seconds until `percent` of the due arrivals (rounded up) have happened;
+    infinite if fewer happened, and NaN if none was due."""
     of_runs = {}
     for run, seconds, due in split_arrivals_by_run(tables):
         place = -(-percent * due // 100)

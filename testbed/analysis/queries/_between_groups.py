@@ -31,8 +31,8 @@ def lacks_core(tables: RunTables) -> bool:
 
 @cached_frame
 def compute_batch_loads(tables: RunTables) -> pd.DataFrame:
-    """Returns the load in each row of `batches` with which a measurement ends; NaN in all other
-    rows."""
+    """Returns the packets and bytes between top-level groups for each row of `batches`; NaN unless
+    a measurement ends with that row."""
     columns = ["packets_per_round", "bytes_per_round", "packets_per_multicast"]
     values = np.full((len(tables.batches), len(columns)), np.nan)
     for links in loads.read_cell_loads(tables, "link"):
@@ -44,8 +44,8 @@ def compute_batch_loads(tables: RunTables) -> pd.DataFrame:
 
 
 def _exclude_transit_packets(tables: RunTables, links: loads.CellLoad) -> loads.CellLoad | None:
-    """Returns a cell's links without the packets in transit. None if the cell has a core or a
-    single group, or if its counts cannot tell these packets from the others."""
+    """Returns a cell's link loads with each packet counted only on its first link. None if the cell
+    has a core or a single group, or if its counts cannot tell a first link from a later one."""
     cell = cell_conditions.read_conditions(tables)[links.cell]
     graph, table = cell.graph, links.table
     if graph.cores or len({subnet.router for subnet in graph.subnets}) < 2:

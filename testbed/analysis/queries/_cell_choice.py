@@ -36,7 +36,7 @@ def parse_choice(text: str) -> dict[str, list[str]]:
 
 
 def list_unmet_settings(text: str, cell: Conditions) -> list[str]:
-    """Returns the settings of a text in which the cell has none of the named values."""
+    """Returns the settings in a choice such as `push, nodes=16,64` that the cell does not match."""
     return [
         key
         for key, values in parse_choice(text).items()
@@ -45,8 +45,8 @@ def list_unmet_settings(text: str, cell: Conditions) -> list[str]:
 
 
 def is_about(bound: Bound, cell: Conditions, extra_protocol: str = "") -> bool:
-    """Returns whether a claim is about a cell. It is not about its baseline, nor about the protocol
-    that the testbed has added beside a program, unless it names that."""
+    """Returns whether a claim applies to a cell. It never applies to its own baseline. It applies
+    to `extra_protocol`, which the testbed adds beside a program, only if the claim names it."""
     if cell.protocol == extra_protocol and PROTOCOL not in parse_choice(bound.cells):
         return False
     return not (list_unmet_settings(bound.cells, cell) or is_baseline(bound, cell))

@@ -27,8 +27,8 @@ _TRACE_ERROR = 0.02
 
 @cached_frame
 def count_crossings(tables: RunTables) -> pd.DataFrame:
-    """Counts, by run, the datagrams sent to another subnet: `all` of them, and those up `to_last`
-    infection."""
+    """Counts, by run, the datagrams sent to another subnet. The column `all` covers the whole run,
+    and `to_last` ends at the last infection."""
     run, time_ns, host, peer = select_event_columns(
         tables, "send", "run", "time_ns", "host", "peer"
     )
@@ -106,8 +106,8 @@ def _crosses_core(
 
 
 def confirms_crossings(tables: RunTables, runs: pd.DataFrame, batches: pd.DataFrame) -> bool:
-    """Returns whether the core counted the datagrams that some runs sent to other subnets, and no
-    others.
+    """Returns whether the core's packet counts in `batches` match the datagrams that `runs` sent to
+    other subnets.
 
     The counts are of whole runs. All of a difference may be from before the last infection, so it
     must be small beside the datagrams until then.

@@ -24,8 +24,8 @@ def find_busier_than_core(tables: RunTables, cell: int, graph: Graph, *, spares_
     """Returns the label of the router or ring that carried most packets between subnets, if these
     are clearly more than the core's; otherwise "".
 
-    A core between equal branches has no rival in them, although the top of each may be busier. That
-    router is still named if the core was idle, or if the protocol `spares_core` by design.
+    If the core joins equal branches, single routers are considered only if the core was idle, or if
+    the protocol avoids the core by design (`spares_core`).
     """
     routers, links = (
         frame[frame["cell"] == cell]
@@ -54,15 +54,16 @@ def find_busier_than_core(tables: RunTables, cell: int, graph: Graph, *, spares_
 
 
 def _join_rings_at_core(graph: Graph, rings: list[Routers]) -> list[Routers]:
-    """Returns the backbone of several rings that the core only connects, if there is one."""
+    """Returns a list with the union of the core and the rings that touch it. It is empty unless
+    several rings touch the core and none lies wholly within it."""
     own = [ring for ring in rings if ring & graph.cores]
     is_joint = len(own) > 1 and not any(ring <= graph.cores for ring in own)
     return [frozenset(graph.cores).union(*own)] if is_joint else []
 
 
 def _has_equal_branches(graph: Graph, used: nx.Graph) -> bool:
-    """Returns whether the branch with most hosts has a twin, whose routers have as many links and
-    hosts. A subnet may differ by one host, because hosts seldom divide evenly."""
+    """Returns whether the largest branch off the core has the same shape as another branch. Their
+    subnets may differ by one host, because hosts seldom divide evenly."""
 
     def count_links_hosts_subnets(router: str) -> tuple[int, int, int]:
         sizes = [len(graph.span(subnet.name)) for subnet in graph.subnets_of(router)]
@@ -97,8 +98,9 @@ def _count_router_packets(
 def _count_ring_packets(
     graph: Graph, ring: Set[str], routers: pd.DataFrame, links: pd.DataFrame, core_packets: float
 ) -> float:
-    """Returns the packets that left a ring. If they include those within routed LANs, or routes
-    enter the core twice, they count only as far as the ring has more routes than the core."""
+    """Returns the packets that left a ring of routers. If routed LANs or a route that re-enters the
+    core may inflate that count, it is capped at `core_packets` times the ratio of the ring's routes
+    to the core's."""
     inner = links["packets"][links["source"].isin(ring) & links["target"].isin(ring)]
     packets = float(routers["packets"][routers["router"].isin(ring)].sum() - inner.sum())
     has_routed_lans = graph.lan == "routed" and any(map(graph.subnets_of, ring))

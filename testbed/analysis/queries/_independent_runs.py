@@ -41,8 +41,8 @@ def number_samples(tables: RunTables) -> pd.Series[Any]:
 
 
 def make_samples(tables: RunTables, rows: ArrayLike, values: ArrayLike) -> Floats:
-    """Returns a value for each independent run, from the `values` at these positions of `batches`.
-    Missing values are left out. A single run has nothing but its rounds, so these are returned."""
+    """Returns one sample for each independent run. `values` belong to the positions `rows` of
+    `batches`; NaN is left out. If there is only one run, its values are returned unmerged."""
     measured: Floats = np.asarray(values, float)
     is_known = ~np.isnan(measured)
     measured = measured[is_known]
@@ -57,8 +57,8 @@ def make_samples(tables: RunTables, rows: ArrayLike, values: ArrayLike) -> Float
 
 
 def merge_draws(tables: RunTables, runs: ArrayLike, values: ArrayLike) -> Floats:
-    """Returns the independent samples among the `values` of these run numbers: runs that shared
-    their random faults give one. The mean stays the same, and missing values are left out."""
+    """Merges the `values` of runs that shared their random faults into one sample each. `runs` has
+    the run number of each value. The mean stays the same, and NaN is left out."""
     measured: Floats = np.asarray(values, float)
     is_known = ~np.isnan(measured)
     measured, known_runs = measured[is_known], np.asarray(runs)[is_known]
@@ -84,8 +84,9 @@ def compute_run_rates(counts: ArrayLike, lengths: ArrayLike, runs: ArrayLike) ->
 
 
 def list_interval_omissions(tables: RunTables, cell: int, batches: pd.DataFrame) -> list[str]:
-    """Returns what the intervals of a cell leave out; see `interval_omits` in
-    docs/reference/json.md. `batches` are the cell's valid rows of `metrics.per_batch`."""
+    """Returns the sources of error that a cell's confidence intervals leave out; see
+    `interval_omits` in docs/reference/json.md. `batches` are its valid rows of
+    `metrics.per_batch`."""
     conditions = cell_conditions.read_conditions(tables)[cell]
     runs = number_samples(tables).to_numpy()[batches.index]
     is_concurrent = (conditions.run.concurrent or 1) > 1 and not conditions.skips_idle_time

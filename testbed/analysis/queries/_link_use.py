@@ -82,8 +82,9 @@ def _compute_transmission_s(link: Impairment, frame_bytes: float) -> float:
 def tabulate_sends(
     sends: pd.DataFrame, round_s: float, start_ns: npt.NDArray[Any] | None = None
 ) -> pd.DataFrame:
-    """Adds packets and frames to events of the kind "send". It also numbers each `half_round`.
-    Runs share these numbers, and so the links, only if each send has the `start_ns` of its run."""
+    """Returns the send events with the columns `packets`, `frame_bytes` and `half_round`, the index
+    of the half round in which each falls. With `start_ns`, the start of each send's run, all runs
+    are on one time axis and so share the links; without it, no two runs overlap."""
     half_ns = 1e9 * round_s / 2
     if start_ns is None:
         half_round = sends["time_ns"] // half_ns + sends["run"] * 2.0**32
@@ -95,9 +96,9 @@ def tabulate_sends(
 
 
 def estimate_longest_wait_ms(sends: pd.DataFrame, graph: Graph) -> float:
-    """Returns the sum of the longest waits behind other packets of the same run: on the way out of
-    a host, between routers, and on the way into a host. Packets queue at the times of their
-    sending.
+    """Estimates the longest queueing delay of a packet: the sum of the longest waits on the way out
+    of a host, between routers, and into a host. Only packets of the same run queue together, each
+    at the time of its sending.
 
     Ten frames of 125 bytes at once make the last one wait 0.9 ms at 10 Mbit/s.
     """
@@ -143,7 +144,7 @@ def _is_routed(sends: pd.DataFrame, graph: Graph) -> pd.Series[bool]:
 def _find_peak_loads(
     sends: pd.DataFrame, graph: Graph
 ) -> Iterator[tuple[Impairment, float, float]]:
-    """Yields each direction of each link, with the most packets and bytes of a round."""
+    """Yields each direction of each link, with its peak packets and peak bytes in one round."""
 
     def sum_by_round(rows: pd.DataFrame, *keys: str) -> pd.DataFrame:
         sums: pd.DataFrame = rows.groupby(["period", *keys])[["packets", "frame_bytes"]].sum()

@@ -56,7 +56,8 @@ def has_trend(
 
 
 def is_changing(runs: Sequence[Floats]) -> bool:
-    """Returns whether the load surely changes. Each run has its load in successive rounds."""
+    """Returns whether the load differs significantly between the first and the last rounds. Each
+    element of `runs` has one run's load in successive rounds."""
     runs = [loads for loads in runs if len(loads) >= _BLOCKS]
     if len(runs) < 2:
         return False

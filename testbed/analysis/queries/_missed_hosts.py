@@ -59,8 +59,8 @@ def describe_by_cell(tables: RunTables) -> dict[int, dict[str, int | str]]:
 
 
 def describe_pattern(pattern: Mapping[str, Any], which: str) -> str:
-    """Returns a pattern as a sentence: `each of the 9 failed runs of push missed only
-    h8`, if `which` is " of push"."""
+    """Returns a pattern of missed hosts as a sentence: `each of the 9 failed runs of push missed
+    only h8`, if `which` is " of push"."""
     count, words = pattern["runs"], pattern["words"]
     if count == 1:
         return f"the failed run{which} {words.replace('their misses', 'its misses')}"
@@ -99,14 +99,14 @@ class Misses:
     missed: Mask
 
     def describe(self, alpha: float) -> str:
-        """Returns the most telling pattern whose probability by chance is below `alpha`; "" if none
-        is."""
+        """Describes what the missed hosts have in common, as in "missed whole subnets"; "" if no
+        pattern is significant at level `alpha`."""
         limit = math.log(alpha / _KINDS)
         return next((words for words, log_p in self._list_patterns() if log_p < limit), "")
 
     def _list_patterns(self) -> Iterator[tuple[str, float]]:
-        """Yields true statements on the missed hosts, each with the natural logarithm of its
-        probability by chance. That is multiplied by the number of statements of its kind."""
+        """Yields each pattern of the missed hosts in words, with the natural logarithm of its
+        p-value. The p-value is multiplied by the number of patterns of its kind (Bonferroni)."""
         graph = self.graph
         subnets = [span for each in graph.subnets if (span := graph.span(each.name))]
         groups = {group for span in subnets for group in graph.groups(span.start)}

@@ -49,8 +49,8 @@ class _PlayedRun:
         return state
 
     def count_unplayed_faults(self) -> int:
-        """Counts the faults that had not begun when the run ended, except those that chance left
-        out of it."""
+        """Counts the faults that had not begun when the run ended. Random faults that were not
+        drawn for this run do not count."""
         due = {step["fault"] for step in self.timeline["steps"]}
         due |= {place for place, fault in enumerate(self.cell.faults) if not fault.by_chance}
         return len(due - {step.fault for step in self.steps})
@@ -77,8 +77,8 @@ def _replay_runs(tables: RunTables) -> Iterator[_PlayedRun]:
 
 
 def compute_step_time_s(tables: RunTables, run: int, step: Mapping[str, Any]) -> float:
-    """Returns the time at which a planned step was due in a run; infinite if it waited for infected
-    hosts in vain."""
+    """Returns the time at which a step of a fault was due in a run; infinite if it waited for a
+    share of infected hosts that was never reached."""
     at_s = float(step.get("at_s", 0))
     if "infected" not in step:
         return at_s
@@ -120,8 +120,8 @@ def count_fault_effects(tables: RunTables) -> pd.DataFrame:
 
 
 def find_late_faults(tables: RunTables) -> Iterator[tuple[int, str, str]]:
-    """Yields the run, the kind of fault and the way in which it was late, for
-    `outcomes.tabulate_late_faults`."""
+    """Yields (run, kind of fault, reason) for each kind of fault that came too late for a run. The
+    reason is "after_end", "after_delivery", "absent" or "partly"."""
     for played in _replay_runs(tables):
         delivered_s = _find_completion_times_s(tables).get(played.run, math.inf)
         began_s = {step.fault: step.at_s for step in reversed(played.steps)}
@@ -173,8 +173,8 @@ def count_cut_off_in_streams(tables: RunTables, whole: pd.DataFrame) -> pd.Serie
 
 
 def may_return(tables: RunTables) -> pd.Series[bool]:
-    """Returns, for each run, whether a fault holds up a host at the end, and might release it
-    later."""
+    """Returns, for each run, whether a host that is stopped at the end might come back later,
+    because its fault is temporary or recurs."""
     returns = pd.Series(False, get_run_column(tables, "run").index)
     for played in _replay_runs(tables):
         faults, state = played.cell.faults, played.replay_agent_steps()

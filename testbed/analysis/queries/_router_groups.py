@@ -20,8 +20,8 @@ MEASURES: Mapping[str, Callable[[CellLoad], Floats]] = {
 
 
 def count_returns_by_cell(tables: RunTables) -> dict[int, CellLoad]:
-    """Returns, by cell, the packets that each router sent back to the core, as its load. Empty
-    without such counts."""
+    """Returns, by cell, a `CellLoad` of the packets that each router sent back to the core; empty
+    if these were not counted."""
     if "returned_packets" not in tables.routers:
         return {}
     counts = {unit: tables.routers[f"returned_{unit}"].fillna(0) for unit in ("packets", "bytes")}
@@ -32,8 +32,8 @@ def count_returns_by_cell(tables: RunTables) -> dict[int, CellLoad]:
 def measure_group_load(
     metric: str, group: Set[str], routers: CellLoad, links: CellLoad | None
 ) -> Floats:
-    """Returns the group's load in each measurement of a cell. `links` is None in a network without
-    any."""
+    """Returns the load of a group of routers in each measurement of a cell. A packet counts only
+    where it leaves the group. `links` is None if the network has no links between routers."""
     members = [name in group for name in routers.names("router")]
     load: Floats = MEASURES[metric](replace(routers, rows=routers.rows[:, members])).sum(axis=1)
     if links is not None and len(group) > 1:

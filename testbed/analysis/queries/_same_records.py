@@ -51,7 +51,8 @@ def compare_records(hosts: RunTables, simulated: RunTables) -> RecordComparison:
 
 
 def _list_record_tables(tables: RunTables, run_on_hosts: pd.Series[int]) -> Iterator[pd.DataFrame]:
-    """Yields the tables to compare. Their first column is the number that a run has on hosts."""
+    """Yields the events, router counts, link counts and run endings to compare. Runs are renumbered
+    by `run_on_hosts`, which maps each seed to the number of its run on hosts."""
     numbers = tables.runs.set_index("run")["seed"].map(run_on_hosts).dropna().astype(int)
 
     def renumber(table: pd.DataFrame) -> pd.DataFrame:

@@ -25,8 +25,8 @@ def _is_over_tcp(tables: RunTables) -> pd.Series[bool]:
 def count_link_bytes(
     tables: RunTables, direction: str, datagrams: pd.Series[float]
 ) -> pd.Series[float]:
-    """Returns the bytes of all hosts in each run over TCP. Other runs have their value in
-    `datagrams`."""
+    """Returns, by run, the bytes on all hosts' links in a `direction`, such as sent or received.
+    Runs over TCP use their TCP counters; other runs keep their value in `datagrams`."""
     over_tcp = _is_over_tcp(tables)
     if not over_tcp.any():
         return datagrams

@@ -156,7 +156,7 @@ class Conditions:
         return {name: self.settings[name] for name, _ in _list_fault_fields(self)}
 
     def counts(self, setting: str) -> bool:
-        """Returns whether a setting can change the result of these runs."""
+        """Returns whether the setting of that name can change the result of this cell's runs."""
         match setting:
             case "round_s":
                 return self._depends_on_round_length
@@ -178,8 +178,8 @@ class Conditions:
 
     @cached_property
     def has_default_warm_up(self) -> bool:
-        """Returns whether these are saturated runs whose warm-up follows from the network or from
-        a timer."""
+        """Returns whether the runs are saturated, and `warmup_rounds` equals the default for their
+        network, or that plus the warm-up of a protocol's timer."""
         if self.run.kind != "saturated":
             return False
         rounds = (
@@ -391,8 +391,8 @@ class Conditions:
 
     @property
     def _runs_interfere(self) -> bool:
-        """Returns whether runs that share the links change each other's result; see
-        `link_state`."""
+        """Returns whether concurrent runs on the same links change each other's result, as with
+        large messages or links that keep state."""
         return (
             self.run.payload_bytes > MAX_SMALL
             or _effects.any_has_effect(self.impairments, *_effects.STATE)
@@ -472,7 +472,7 @@ def read_conditions(tables: RunTables) -> Mapping[int, Conditions]:
 
 
 def _collect_routers_counting_returns(tables: RunTables) -> dict[int, frozenset[str]]:
-    """Returns `Conditions.counting_returns` for each cell that has counts."""
+    """Returns, by cell, the routers that counted the packets which they sent back to the core."""
     by_cell = dict.fromkeys(tables.batches.get("cell", ()), frozenset[str]())
     if "returned_packets" in tables.routers:
         counted = tables.routers[tables.routers["returned_packets"].notna()]

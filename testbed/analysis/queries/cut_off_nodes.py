@@ -34,7 +34,8 @@ def find_first_kills(tables: RunTables) -> dict[int, tuple[int, tuple[int, ...]]
 
 
 def kills_source(tables: RunTables, runs: pd.DataFrame) -> pd.Series[bool]:
-    """Returns whether the faults of each of these runs kill its source, not only nodes after it."""
+    """Returns, for each of these runs, whether it has a fault `kill` that is aimed at the
+    source."""
     hit = {
         cell: any(fault.kind == "kill" and fault.nodes == "source" for fault in its)
         for cell, its in faults.read_faults_by_cell(tables).items()

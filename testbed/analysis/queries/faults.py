@@ -14,7 +14,7 @@ KNOWN = {field.name for field in fields(Fault)}
 
 
 def read_faults_by_cell(tables: RunTables) -> dict[int, tuple[Fault, ...]]:
-    """Returns the faults of each cell of the manifest; their `source` is filled in."""
+    """Returns the faults of each cell of the manifest, by cell index."""
     cells = tables.manifest.get("experiment", {}).get("cells", ())
     return {cell["index"]: read_cell_faults(cell) for cell in cells}
 

@@ -67,7 +67,8 @@ class CellLoad:
     """For a program: the packets until its traffic was idle again, less the idle ones."""
 
     def names(self, column: str) -> list[str]:
-        """Returns the text in a column for each router or link."""
+        """Returns a text column of the table, such as "label", with one entry per router or
+        link."""
         return list(self.table[column].array[self.rows[0]])
 
     def values(self, column: str) -> Floats:
@@ -86,12 +87,13 @@ class CellLoad:
         return self.added if column == "packets" and self.added is not None else self.values(column)
 
     def per_multicast(self, column: str) -> Floats:
-        """Returns the counts of a column for each multicast. NaN if none was sent, and in saturated
-        runs."""
+        """Returns the counts in a column divided by the multicasts sent; NaN if none was sent, and
+        in saturated runs."""
         return self._get_cost_counts(column) / np.where(self.multicasts, self.multicasts, np.nan)
 
     def per_round(self, column: str) -> Floats:
-        """Returns the counts of a column for each round and run. NaN outside the window."""
+        """Returns the counts in a column as rates per round and run. NaN for measurements outside
+        the time over which rates are taken."""
         rounds = np.maximum(self.values("rounds"), self.least_rounds) * self.measured
         return self.values(column) / np.where(rounds > 0, rounds, np.nan)
 
@@ -131,8 +133,8 @@ def read_cell_loads(tables: RunTables, kind: Kind) -> Iterator[CellLoad]:
 def _compute_added_packets(
     tables: RunTables, load: CellLoad, ends: npt.NDArray[np.intp]
 ) -> Floats | None:
-    """Returns the packets that a program's multicasts add to its idle traffic; None unless the
-    cell's batches have tails. `ends` has the row of `batches` for each row of the load's table."""
+    """Returns the packets that a program's multicasts add to its idle traffic; None unless packets
+    were also counted after the runs ended. `ends` maps the load's rows to `batches`."""
     own = tables.batches["cell"].to_numpy() == load.cell
     if not program_runs._tails(tables).to_numpy()[own].any():
         return None
@@ -143,8 +145,8 @@ def _compute_added_packets(
 
 
 def _compute_window_shares(tables: RunTables, load: CellLoad) -> Floats:
-    """Returns the share of each measurement that lies in the window for rates. A measurement covers
-    the rows of its batch since the previous one."""
+    """Returns the share of each measurement that lies in the time over which rates are taken. A
+    measurement covers the rows of its batch since the previous measurement."""
     batch, inside = (
         tables.batches["batch"].to_numpy(int),
         outcomes.is_in_rate_window(tables).to_numpy(),
@@ -177,13 +179,13 @@ def _compute_carried_shares(tables: RunTables, load: CellLoad) -> Floats | float
 
 
 def tabulate_routers(tables: RunTables) -> pd.DataFrame:
-    """Returns a row for each cell and router: its mean rates, and the sums of `AMOUNTS`."""
+    """Returns a row for each cell and router, with mean rates and total packets and bytes."""
     return _tabulate_mean_loads(tables, "router")
 
 
 def tabulate_links(tables: RunTables) -> pd.DataFrame:
-    """Returns a row for each cell and each direction of a link between routers: its mean rates, and
-    the sums of `AMOUNTS`."""
+    """Returns a row for each cell and each direction of a link between routers, with mean rates and
+    total packets and bytes."""
     return _tabulate_mean_loads(tables, "link")
 
 

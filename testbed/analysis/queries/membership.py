@@ -110,7 +110,8 @@ def _find_absences(
 def _find_affected_nodes(
     step: Mapping[str, Any], sides: Mapping[str, Sequence[Sequence[int]]], nodes: int
 ) -> Iterator[tuple[int, frozenset[int] | None]]:
-    """Yields the nodes that a step takes away or brings back, each with its `Away.apart`."""
+    """Yields each node that a step takes away or brings back, with the nodes on the other sides of
+    its partition; None if the step is no partition."""
     if step["do"] not in ("cut", "join") and step["nodes"]:
         yield from ((node, None) for node in step["nodes"])
         return
@@ -254,8 +255,8 @@ class _RunHistory:
     """Whether the run's nodes write the note JOINED."""
 
     def detect(self, absence: Away, name: str) -> Detection | None:
-        """Measures how the nodes reported an absence, or its end if `name` is JOINED. None if no
-        node had to."""
+        """Returns how many nodes reported an absence with the note `name`, and how soon; for
+        JOINED, the end of the absence. None if no node had to report it."""
         next_absence_ns = self._find_next_absence_ns(absence)
         if name == JOINED:
             event_ns, deadline_ns = absence.until_ns, next_absence_ns
@@ -313,8 +314,8 @@ class _RunHistory:
     def _find_first_reports(
         self, absence: Away, name: str, event_ns: float, until_ns: float
     ) -> dict[Any, float]:
-        """Returns the time of each node's first report. A node that had convicted the absent node
-        beforehand has nothing new to report, and counts from the event on."""
+        """Returns, by node, the time of its first note `name` about an absence, between `event_ns`
+        and `until_ns`. A node that already took the absent node for dead gets `event_ns`."""
         reports = self._select_reports(name, absence, event_ns, until_ns)
         first_ns: dict[Any, float] = reports.groupby("host")["time_ns"].min().to_dict()
         if name != FAILED:
@@ -376,9 +377,9 @@ def compute_seconds_waited(tables: RunTables, name: str) -> pd.Series[float]:
 
 
 def summarize_detections(tables: RunTables, *, pauses: bool = False) -> pd.DataFrame:
-    """Returns, for each run, how its deaths or `pauses` were detected: the `share` of the nodes
-    that reported one, and the mean times to the first report (`first_s`) and to the last
-    (`seconds`)."""
+    """Returns, by run, how deaths were detected, or with `pauses` how pauses were. The columns are
+    the `share` of the due reports that were made, and the mean seconds to the first report
+    (`first_s`) and to the last (`seconds`)."""
     reporting = _find_reporting_runs(tables, FAILED)
     detected = pd.DataFrame(columns=Detection._fields)
     if reporting.any():
@@ -402,7 +403,7 @@ def count_false_convictions(tables: RunTables, from_ns: float = -math.inf) -> pd
 def _count_convictions(
     tables: RunTables, kind: str, from_ns: float = -math.inf
 ) -> pd.Series[float]:
-    """Returns the number of failure reports of one class, by run."""
+    """Counts, by run, the failure reports of one `kind`: "true", "pause" or "false"."""
     reporting = _find_reporting_runs(tables, FAILED)
     if not reporting.any():
         return reporting.where(reporting).astype(float)
@@ -413,8 +414,8 @@ def _count_convictions(
 
 
 def count_convictions_during(tables: RunTables, kind: str) -> pd.Series[float]:
-    """Returns the number of "true" or "pause" reports by run; NaN in cells without such an
-    absence."""
+    """Counts, by run, the failure reports about nodes that were dead or unreachable (`kind` "true")
+    or paused ("pause"); NaN in cells without such a node."""
     runs = {
         absence.run
         for absence in list_absences(tables, overlapping=True)
@@ -426,7 +427,7 @@ def count_convictions_during(tables: RunTables, kind: str) -> pd.Series[float]:
 
 @cached_frame
 def _classify_convictions(tables: RunTables) -> pd.DataFrame:
-    """Returns the failure reports, with their class in the column `kind`."""
+    """Returns the failure reports with a column `kind`: "true", "pause" or "false"."""
     reports = select_reports(tables, FAILED)
     run, host, other, time_ns = (reports[c].to_numpy() for c in ("run", "host", "other", "time_ns"))
     kinds = np.full(len(reports), "false", object)

@@ -39,8 +39,8 @@ def rebuild_graph(cell: Mapping[str, Any]) -> Graph:
 
 
 def get_impairment_rule(cell: Mapping[str, Any]) -> int:
-    """Returns the version of the rule for impairments under which a cell ran. Version 2 is as old
-    as the setting `max_horizon_rounds`, and older than the manifest's field for the version."""
+    """Returns the version of the rules by which a cell's settings became link impairments. If the
+    manifest lacks it, it is 2 for a cell with `max_horizon_rounds`, and otherwise 1."""
     return int(cell.get("impairment_rule", 2 if "max_horizon_rounds" in cell.get("run", ()) else 1))
 
 

@@ -28,7 +28,7 @@ def named(events: pd.DataFrame, name: str) -> pd.DataFrame:
 
 
 def encode_name(name: str) -> dict[str, int]:
-    """Returns the value in each of the `COLUMNS` for a note of that name."""
+    """Packs a note's name into the integer columns of `events` that store it, by column name."""
     return dict(zip(COLUMNS, OVER.unpack(name.encode().ljust(OVER.size, b"\0")), strict=True))
 
 

@@ -92,7 +92,8 @@ def tabulate_outcomes(tables: RunTables) -> pd.DataFrame:
       up, but has no path from a source; in a stream it also lacks a multicast. Of the other hosts,
       those with every multicast are reached. Failure detection alone reaches and misses none.
     - `multicasts`: how many were really sent.
-    - `ended`: one of the five constants above. `censored` and `died_out` say the same as 1 or 0.
+    - `ended`: "complete", "died_out", "horizon", "no_multicast" or "fixed" (a set length).
+      `censored` is 1 for "horizon", and `died_out` for "died_out"; otherwise they are 0.
     - `rounds`: the length of the run from its first multicast.
     - `window_rounds`: the time over which a rate is taken; 0 if the run has no rates per round.
     - `faults_unplayed`: how many of its faults had not begun when the run ended.
@@ -116,7 +117,8 @@ def tabulate_outcomes(tables: RunTables) -> pd.DataFrame:
 @cached_frame
 def tabulate_late_faults(tables: RunTables) -> pd.DataFrame:
     """Returns a row (`run`, `fault`, `when`) for each kind of fault that began too late to affect a
-    run. The values of `when` are the keys of `tabulate_late_faults` in docs/reference/json.md."""
+    run. `when` is "after_end", "after_delivery", "absent" or "partly"; see `late_faults` in
+    docs/reference/json.md."""
     return pd.DataFrame(_played_faults.find_late_faults(tables), columns=["run", "fault", "when"])
 
 

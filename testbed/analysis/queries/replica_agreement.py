@@ -31,8 +31,8 @@ def tabulate_states(tables: RunTables) -> pd.DataFrame:
 
 
 def _select_state_changes(tables: RunTables) -> pd.DataFrame:
-    """Returns the `tabulate_states` of correct nodes without repeats: a restarted node notes its
-    stored state."""
+    """Returns the state notes of correct nodes, without those that repeat the node's previous
+    state, as after a restart."""
     rows = select_correct_nodes(tables, tabulate_states(tables))
     return rows[rows["state"] != rows.groupby(["run", "host"])["state"].shift()]
 
@@ -121,8 +121,8 @@ def count_states_at(tables: RunTables, run: int, times_ns: Times) -> Times:
 
 
 def count_states_at_heal(tables: RunTables) -> pd.Series[float]:
-    """Returns how many different states there are when a partition ends; NaN for runs without
-    one."""
+    """Returns, by run, how many different states the replicas have when the partition ends; NaN
+    without a partition."""
     distinct = {
         run: count_states_at(tables, run, np.array([step["at_s"] * 1e9]))[0]
         for timeline in tables.manifest.get("timelines", ())
@@ -134,8 +134,8 @@ def count_states_at_heal(tables: RunTables) -> pd.Series[float]:
 
 
 def compute_wrong_share_curve(tables: RunTables, run: int, times_ns: Times, right: float) -> Times:
-    """Returns the share of the nodes, faulty ones too, with another state than `right`, at each
-    time."""
+    """Returns, at each of the times, the share of all nodes whose state differs from the checksum
+    `right`. Faulty nodes count too."""
     rows = tabulate_states(tables)
     rows = rows[rows["run"] == run]
     wrong = (rows["state"] != right).astype(int)

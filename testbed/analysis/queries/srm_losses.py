@@ -30,7 +30,7 @@ DELAY = "request_delay"
 
 @cached_frame
 def tabulate_losses(tables: RunTables) -> pd.DataFrame:
-    """Returns a row for each loss, with `COLUMNS`.
+    """Returns a row for each multicast for which an SRM node requested a repair.
 
     `missed` counts the nodes that did not get the first copy. `requests` counts the requests before
     any backoff, and `peak` is the most of them within one delay. `late` counts the requests that
@@ -74,9 +74,9 @@ def tabulate_losses(tables: RunTables) -> pd.DataFrame:
 
 
 def tabulate_multicasts(tables: RunTables) -> pd.DataFrame:
-    """Returns a row for each multicast. Its columns are those of `NAME`; `asked`, 1 if a node
-    requested a repair; `heard`, how often any node received a request or a repair; and `listeners`,
-    the mean number of receivers of one request or repair (NaN if none was sent)."""
+    """Returns a row for each multicast. Its columns are run, origin and sequence; `asked`, 1 if a
+    node requested a repair; `heard`, how often any node received a request or a repair; and
+    `listeners`, the mean number of receivers of one request or repair (NaN if none was sent)."""
     events = _select_srm_events(tables)
     if events.empty:
         return pd.DataFrame(columns=[*NAME, "asked", "heard", "listeners"], dtype=float)
@@ -111,8 +111,8 @@ def average_per_run(tables: RunTables, column: str) -> pd.Series[float]:
 
 
 def list_request_times(tables: RunTables, loss: Sequence[int]) -> NDArray[np.float64]:
-    """Returns the times of the requests for one loss, given by its `NAME`, in delays since the
-    first request."""
+    """Returns the times of the requests for one loss, in one-way delays since the first request.
+    `loss` is (run, origin, sequence)."""
     run, origin, sequence = loss
     events = tables.events[tables.events["run"] == run]
     sent = events[events["event"] == "send"]
@@ -137,8 +137,8 @@ def _select_srm_events(tables: RunTables) -> pd.DataFrame:
 def _time_first_copies(
     events: pd.DataFrame, sent: pd.DataFrame, kinds: Sequence[int]
 ) -> pd.DataFrame:
-    """Returns each receipt of a message of these types, with the columns of `NAME` and its delay in
-    `took_ns`."""
+    """Returns each receipt of a message of these types, with its run, origin, sequence, and its
+    delay in `took_ns`."""
     data = sent[sent["type"].isin(kinds)][[*NAME, "time_ns"]]
     received = events["event"].isin(["receive", "duplicate"]) & events["type"].isin(kinds)
     heard = events[received][[*NAME, "time_ns"]].merge(data, on=NAME, suffixes=("", "_sent"))

@@ -40,8 +40,8 @@ def has_streams(tables: RunTables) -> bool:
 
 @cached_frame
 def is_detection_only(tables: RunTables) -> pd.Series[bool]:
-    """Returns, by run, whether it is about failure detection alone: it has no multicasts, or its
-    program knows none."""
+    """Returns, by run, whether it measures only failure detection: no multicast was planned, or its
+    program only detects failures."""
     planned = get_run_column(tables, "messages") == 0
     if not program_runs.get_programs(tables):
         return planned
@@ -131,9 +131,9 @@ def count_per_multicast(
     stream.
 
     `data` selects message types with data (`Message.DATA`) or without. `by_sources` counts only
-    events at sources. `sending` counts only events `select_while_sending`, and gives NaN if there
-    is a single multicast. A send to a group counts once. Events while the protocol warms up do not
-    count.
+    events at sources. `sending` counts only events from the first multicast to the last, and gives
+    NaN if there is a single multicast. A send to a group counts once. Events while the protocol
+    warms up do not count.
     """
     sent = tabulate_multicasts(tables)
     if sent.empty:
@@ -155,8 +155,8 @@ def count_per_multicast(
 
 
 def count_exchanged_messages(tables: RunTables) -> pd.Series[float]:
-    """Returns the messages between nodes for each multicast; NaN for programs but Maelstrom
-    nodes."""
+    """Returns, by run, the messages between nodes per multicast. NaN for programs other than
+    Maelstrom nodes."""
     sent = notes.sum_notes(tables, EXCHANGED)
     carried = (sent / tabulate_multicasts(tables).groupby("run").size().reindex(sent.index)).where(
         sent > 0
@@ -187,8 +187,8 @@ def select_source_events(events: pd.DataFrame, sent: pd.DataFrame) -> pd.DataFra
 def count_control_received(
     tables: RunTables, *, by_sources: bool = False, sending: bool = False
 ) -> pd.Series[float]:
-    """Returns the number of datagrams without data that arrived for each multicast, at all nodes or
-    at sources."""
+    """Returns, by run, the datagrams without data that nodes received per multicast. `by_sources`
+    counts only at sources, and `sending` only from the first multicast to the last."""
     heard = [
         count_per_multicast(tables, event, data=False, by_sources=by_sources, sending=sending)
         # An ACK names a multicast that its receiver has already.
@@ -198,8 +198,9 @@ def count_control_received(
 
 
 def count_control_per_member(tables: RunTables, *, sending: bool = False) -> pd.Series[float]:
-    """Returns the datagrams without data that a node receives for each multicast, averaged over all
-    nodes but the sources; NaN if all nodes are sources."""
+    """Returns, by run, the mean datagrams without data that a non-source node receives per
+    multicast; NaN without such a node. `sending` counts only from the first multicast to the
+    last."""
     heard, at_sources = (
         count_control_received(tables, by_sources=by_sources, sending=sending)
         for by_sources in (False, True)

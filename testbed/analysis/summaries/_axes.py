@@ -104,8 +104,8 @@ class Grid:
     def rivals(
         self, cells: Sequence[TableCell], lacks: Callable[[TableCell], int]
     ) -> Iterator[list[TableCell]]:
-        """Yields pairs of a reference cell and each rival under the same conditions. The reference
-        is the first cell that `lacks` the fewest measures."""
+        """Yields [reference, rival] for cells that ran under the same conditions. The reference is
+        the first cell with the fewest untestable measures, which `lacks` counts."""
         shared = self.shared_by(RIVALS)
         levels = group_by(cells, lambda cell: cell.values(shared))
         ordered = [
@@ -121,8 +121,8 @@ class Grid:
                     yield [first, cell]
 
     def shared_by(self, name: str) -> list[str]:
-        """Returns the settings in which cells must agree to be compared across the values of the
-        setting `name`."""
+        """Returns the settings that must be equal in two cells for a fair comparison of different
+        values of the setting `name`."""
         shared = [*_SIZE_AND_LOSS, *(axis for axis in self.axes if self._is_shared(axis, name))]
         return [axis for axis in shared if axis != name]
 
@@ -131,8 +131,8 @@ class Grid:
         return len({frozenset(cell.settings.get(axis) for cell in own) for own in rivals}) == 1
 
     def is_held(self, cells: Sequence[TableCell]) -> bool:
-        """Returns whether each numeric axis in which the cells agree has its typical value: the
-        largest size, and the middle value of any other setting."""
+        """Returns whether the numeric settings that these cells share are at their typical values:
+        the largest size, and the middle value of any other setting."""
         own = [cell for cell in self.cells if cell.row["protocol"] == cells[-1].row["protocol"]]
         for axis in {*self._list_common_settings(cells)} & {*self.axes} & {*self.numeric}:
             positions = sorted({cell.position(axis) for cell in own if axis in cell.settings})
@@ -219,7 +219,7 @@ def _describe_span(
     name: str, cells: Sequence[TableCell], *, is_axis: bool, variant: str = ""
 ) -> str:
     """Describes the range of a setting: `from fan_out = 0 to 8`, or `0 via 300 to 8` if the middle
-    does not lie between the ends. The `variant` of the first cell follows its value."""
+    does not lie between the ends. `variant` follows the first value in parentheses."""
     if name in _SIZE_AND_LOSS:
         return describe_axis_values(name, [cells[0], cells[-1]], " to ", preposition="from")
     values = [cell.settings[name] for cell in cells if name in cell.settings]

@@ -16,9 +16,9 @@ from testbed.analysis.summaries._axes import RIVALS, Grid, TableCell, group_by
 def find_pairs(
     grid: Grid, cells: Sequence[TableCell], lacks: Callable[[TableCell], int]
 ) -> list[list[TableCell]]:
-    """Returns [baseline, cell] for each cell that has a baseline under the same conditions. Of
-    several protocols, the baseline is that of a claim, or else the first one that ran most often
-    and `lacks` the fewest measures."""
+    """Returns [baseline, cell] for each cell that has a baseline under the same conditions. Among
+    protocols, the baseline is that of a claim, or else the one with the most cells, and then with
+    the fewest untestable measures, which `lacks` counts."""
     unordered = (
         axis
         for axis in grid.axes

@@ -47,5 +47,6 @@ def as_caveat(text: str) -> Caveat:
 
 
 def select_by_place(texts: Iterable[str], *places: Place) -> list[str]:
-    """Returns the distinct texts whose place, unless they become footnotes, is one of `places`."""
+    """Returns the distinct caveats that go to one of these `places` on the screen, such as the
+    details, if they are not shown as footnotes."""
     return [*dict.fromkeys(text for text in texts if as_caveat(text).otherwise in places)]

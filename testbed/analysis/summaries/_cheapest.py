@@ -109,7 +109,8 @@ def find_cheapest(rivals: Mapping[str, Row], shown: Figures) -> tuple[Row, str] 
 
 
 def _choose_load(rows: Sequence[Row], shown: Figures) -> Measure | None:
-    """Returns the load at the core or between the groups, if all rows have it on equal terms."""
+    """Returns the measure of the load at the core or between groups; None unless the rows are
+    comparable in it."""
     if (figure := _loads.choose_core_load(rows) or _loads.choose_load_between_groups(rows)) is None:
         return None
     load = make_load_measure(figure, shown)

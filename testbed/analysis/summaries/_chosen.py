@@ -93,8 +93,7 @@ def choose_columns(rows: Sequence[Row], shown: Figures, usual: list[Measure]) ->
     """Returns the columns of a table: the chosen metrics and the coverage, or else the `usual`
     ones. The metrics of claimed laws join them.
 
-    A usual measure keeps its error rate, so the choice changes none of its tests. The other
-    metrics share the rest.
+    A usual measure keeps its significance level; the other metrics share what is left of the 5%.
     """
     known = {each.figure.metric: each for each in usual if each.kind != COVERAGE}
     chosen, claimed = list_available_metrics(rows), list_claimed(rows)
@@ -160,7 +159,8 @@ def describe_omission(measure: Measure, row: Row) -> str:
 
 
 def describe_missing(rows: Sequence[Row], chosen: Sequence[Measure]) -> Iterator[str]:
-    """Names the chosen metrics that get no column."""
+    """Yields a sentence on the user's chosen metrics that no row has, and on each that has no
+    mean."""
     rows = [*filter(figures.has_result, rows)]
     lacking = [
         name for name in list_chosen_metrics(rows) if name not in list_available_metrics(rows)

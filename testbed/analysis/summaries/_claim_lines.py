@@ -17,9 +17,8 @@ ONE_SIZE = "one size cannot show growth"
 
 
 def describe_standing(standing: Standing, *, brief: bool = False) -> str:
-    """Returns the line that states the verdict on a claim. Unless the claim is judged as a whole,
-    it says what was shown in place of the title. A `brief` line leaves out the assumption that
-    fails, which has a line of its own."""
+    """Returns the line that states the verdict on a claim. For a claim that was judged only in
+    part, it says what was shown, and why the rest was not; `brief` omits most such reasons."""
     if standing.holds or standing.failed:
         text = "; ".join(_standing.explain_standing(standing)) or format_title(standing)
     else:
@@ -131,8 +130,8 @@ def list_detail_lines(standing: Standing) -> list[str]:
 
 
 def list_findings(standing: Standing, rows: Sequence[Verdict]) -> list[str]:
-    """Returns sentences on what these verdicts showed. If a part fails only under some conditions,
-    the others are named."""
+    """Returns sentences on what these verdicts showed. For a part that fails only under some
+    conditions, they also say under which it holds."""
     failed = {row.part for row in standing.failed}
     held = [row for row in rows if row.part in failed and row in standing.held]
     return [
@@ -158,9 +157,9 @@ def describe_other_constants(standing: Standing) -> list[str]:
 
 
 def suggest_remedy(standing: Standing, *, of_validation: bool = True) -> str:
-    """Returns what the user can do about a claim that is refuted or open; "" if the reasons say it
-    all. It asks for more runs only if nothing else stands in the way. Only a validation's remedy
-    spells the option, because the runs of an experiment may come from a script."""
+    """Returns what the user can do about a refuted or open claim; "" if there is no advice. More
+    runs are suggested only if nothing else blocks a verdict. With `of_validation`, the advice
+    spells out the option to type."""
     if not (failed := standing.failed):
         return ""
     first = failed[0]

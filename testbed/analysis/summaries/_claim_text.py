@@ -38,7 +38,8 @@ _COMPARATIVES = {"under": "below", "over": "above"}
 
 
 def describe_claim(verdict: Verdict) -> str:
-    """Returns the claim of a verdict in full. An older version has stored fewer of its terms."""
+    """Returns the user's claim that a verdict judges, in words. Verdicts stored by older versions
+    give less detail."""
     about = verdict.details[0] if verdict.details else {}
     sizes = verdict.conditions.get("sizes", ())
     if "claim" in about:
@@ -50,8 +51,8 @@ def describe_claim(verdict: Verdict) -> str:
 
 
 def word_claim(scopes: Sequence[Mapping[str, Any]], sizes: Sequence[int] = ()) -> str:
-    """Returns one claim in words. `scopes` has its `describe_scope` of each judged cell, and
-    `sizes` are those over which a law was judged."""
+    """Returns one claim in words. `scopes` has, for each judged cell, the claim and how it was
+    measured (see `describe_scope`). `sizes` are the host counts over which a law was judged."""
     bound = Bound(**scopes[0]["claim"])
     terms = [*_list_terms(scopes)]
     if bound.metric in FROM_SENDERS:
@@ -118,7 +119,7 @@ def _describe_comparison(bound: Bound) -> str:
 
 
 def _name_subject(bound: Bound) -> str:
-    """Returns the metric and the cells of a law or a comparison. Neither has a unit."""
+    """Names the metric and the cells that a claimed law or comparison is about, without a unit."""
     head = _name_metric(bound)
     if bound.grows and bound.metric in _HEADS and bound.metric not in figures.BUSIEST.values():
         head = figures.figure(bound.metric).head

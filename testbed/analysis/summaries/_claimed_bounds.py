@@ -42,8 +42,8 @@ def add_remedies(verdicts: Sequence[Verdict], rows: Sequence[Row], advise: Advis
 
 
 def summarize_bounds(rows: Sequence[Row], verdicts: Sequence[Verdict]) -> Iterator[BoundSummary]:
-    """Yields a summary of each bound. A sweep has no `verdicts`. Those of a stored result overrule
-    its rows, which are judged anew."""
+    """Yields a summary of each bound over its cells. Stored `verdicts` overrule those in the rows;
+    a sweep has none."""
     entries = [each for row in rows for each in row.get("bounds", ())]
     for name in dict.fromkeys([*(v.part for v in verdicts), *(each["bound"] for each in entries)]):
         cells = [each for each in entries if each["bound"] == name]
@@ -61,8 +61,8 @@ def summarize_bounds(rows: Sequence[Row], verdicts: Sequence[Verdict]) -> Iterat
 def _describe_remedy(
     cells: Sequence[Mapping[str, Any]], rows: Sequence[Row], advise: Advise
 ) -> str:
-    """Joins the changes that the cells of a bound need. More runs come last, because they help
-    only if nothing else stands in the way."""
+    """Returns one remedy that joins the changes which would decide a bound in its cells; "" if
+    there are none. More runs come last, because they help only if nothing else blocks a verdict."""
     changes = [Change(**each["change"]) for each in cells if each.get("change")]
     if not changes:
         return ""

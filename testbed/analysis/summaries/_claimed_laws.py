@@ -70,7 +70,8 @@ def _find_entry(row: Row, law: str) -> Mapping[str, Any]:
 
 
 def split_series(grid: Grid) -> Iterator[tuple[dict[str, Any], list[Row]]]:
-    """Yields the settings that tell each series of sizes from the others, and its rows by size."""
+    """Splits the cells into series that differ only in size. Yields the settings that identify each
+    series, and its rows sorted by size."""
     axes = ["protocol", *_list_series_axes(grid)]
     for cells in group_by(grid.cells, partial(TableCell.values, names=axes)):
         settings = {axis: cells[0].settings[axis] for axis in axes if axis in cells[0].settings}
@@ -181,7 +182,8 @@ def _format_mean(value: float) -> str:
 
 
 def _find_obstacles(cells: Sequence[Evidence]) -> Iterator[Obstacle]:
-    """Yields the reasons why the means of a series decide nothing. Only the first one is valid."""
+    """Yields the reasons why a series of sizes cannot decide a growth law. Use only the first: each
+    check relies on those before it."""
     yield from _obstacles.find_obstacles(cells)
     sizes = [cell.row["nodes"] for cell in cells]
     if len({*sizes}) < len(sizes):
@@ -195,8 +197,9 @@ def _find_obstacles(cells: Sequence[Evidence]) -> Iterator[Obstacle]:
 def _choose_more_runs_or_size(
     rows: Sequence[Row], means: _laws.Means, law: str, decision: _laws.Decision
 ) -> Change:
-    """Returns the change that is likely to decide an open law: more runs if half of them would
-    decide it with the same means, or else a larger size."""
+    """Returns the change that is likely to decide an open law: more runs if up to 8 times as many
+    would decide it with the same means, or else a larger size. The runs are doubled as a
+    reserve."""
     runs = {row["nodes"]: row["runs"] for row in rows}
     for factor in () if decision.hosts else (2, 4, 8):
         wanted = factor * min(runs.values())

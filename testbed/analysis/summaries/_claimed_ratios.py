@@ -203,8 +203,8 @@ def make_side(mean: figures.Mean) -> Side:
 
 
 def _is_clear_in_table(metric: str, pair: Sequence[Row], table: Sequence[Row]) -> bool:
-    """Returns whether the table shows the factor of two rows without parentheses, at its
-    strictest."""
+    """Returns whether the two rows of `pair` differ significantly in a metric by the table's own
+    test, corrected for the number of pairs in `table`."""
     shown = figures.of(table)
     usual = _measures.choose_measures(table, shown, has_misses=False)
     measures = (
@@ -215,7 +215,8 @@ def _is_clear_in_table(metric: str, pair: Sequence[Row], table: Sequence[Row]) -
 
 
 def _judge_protocol(pairs: Sequence[_Pair], among: int, kind: str) -> tuple[Verdict, Change | None]:
-    """Returns the verdict on the pairs of one protocol, and the change that would decide it."""
+    """Returns the verdict on one protocol's comparisons with the baseline, and the change that
+    would decide it. `among` counts the pairs of all protocols; `kind` names the kind of run."""
     cells = [*{id(cell.row): cell for pair in pairs for cell in pair.cells}.values()]
     first, bound = pairs[0].cells[0], Bound(**cells[0].entry["claim"])
     [(_, factor)] = list_limits(bound)
@@ -268,8 +269,8 @@ def _judge_protocol(pairs: Sequence[_Pair], among: int, kind: str) -> tuple[Verd
 def _split_pairs(
     pairs: Sequence[_Pair], among: int
 ) -> tuple[list[_Pair], list[_Pair], list[_Pair]]:
-    """Returns the pairs that support the claim, those that refute it, and the failing ones. These
-    are the refuting pairs, or without any, all that do not support it."""
+    """Returns three lists: the pairs that support the claim, those that refute it, and the failing
+    ones. Failing are the refuting pairs or, if there are none, all that do not support it."""
     held = [pair for pair in pairs if _ratios.join_tests([pair.test], among).p_support <= ALPHA]
     refuting = [pair for pair in pairs if _ratios.join_tests([pair.test], among).p_refute <= ALPHA]
     return held, refuting, refuting or [pair for pair in pairs if pair not in held]
@@ -288,8 +289,8 @@ def _describe_ratio(ratio: float, interval: Interval, limit: float, where: str) 
 
 
 def _choose_more_runs(pairs: Sequence[_Pair], factor: float) -> Change | None:
-    """Returns the runs that are likely to decide these open pairs; None if one of them is so close
-    to the limit that no sensible number would."""
+    """Returns a change of `repeats` that is likely to decide these open pairs; None if a ratio is
+    so close to the claimed `factor` that no sensible number of runs would."""
     repeats = 0
     for pair in pairs:
         assert pair.ratio is not None

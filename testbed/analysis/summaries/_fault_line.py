@@ -57,15 +57,16 @@ class _Variant(NamedTuple):
 
 
 def describe_runs(tables: Iterable[RunTables]) -> list[str]:
-    """Returns the `faults:` line of stored runs in a list, which is empty without faults."""
+    """Returns a list with the `faults:` line that describes the faults of these run directories;
+    empty without faults."""
     return describe_cells(
         [cell for each in tables for cell in cell_conditions.read_conditions(each).values()]
     )
 
 
 def describe_cells(cells: Sequence[Conditions]) -> list[str]:
-    """Returns the `faults:` line of some cells in a list, which is empty without faults. It breaks
-    after each fault."""
+    """Returns a list with the `faults:` line of some cells; empty without faults. The text has a
+    line break between faults."""
     by_fault: defaultdict[object, list[_Variant]] = defaultdict(list)
     for cell in cells:
         seen: Counter[object] = Counter()
@@ -151,8 +152,8 @@ def _describe_fault(variants: Sequence[_Variant]) -> str:
 
 
 def _fill_blanks(variants: Sequence[_Variant], values: dict[str, str]) -> dict[str, str]:
-    """Returns the words for the blanks in a fault's sentence. `values` has its formatted
-    numbers."""
+    """Returns the text for each placeholder in a fault's sentence template. `values` has the
+    fault's formatted numbers."""
     first = variants[0].fault
     hosts, is_single = _name_targets(variants)
     if first.each_round is not None:

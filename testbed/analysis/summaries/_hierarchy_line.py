@@ -17,7 +17,7 @@ def describe_hierarchies(networks: Iterable[tuple[str, Graph, frozenset[str] | N
     """Returns a line on the core and the groups of each network, and another one if the core counts
     some packets more than once. A radio field gets none.
 
-    A network is its name, its graph, and its `Conditions.counting_returns`.
+    A network is its name, its graph, and the routers that count returns to the core (None: all).
     """
     graphs = defaultdict(list)
     for name, graph, counting_returns in networks:

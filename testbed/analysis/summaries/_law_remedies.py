@@ -19,7 +19,8 @@ Advise = Callable[[Change, Sequence[Row]], str]
 
 
 def describe_remedy(change: Change, rows: Sequence[Row]) -> str:
-    """Returns the remedy for a series whose command is not known, as in a sweep or a script."""
+    """Returns, as advice, a change that may decide an open claim. It is for results whose command
+    line is not known, such as those of a sweep or a script."""
     sizes, is_live = change.settings.get("nodes"), rows[0].get("live")
     if sizes and (is_live or has_size_in_parameters(rows)):
         remedy = f"{change.action}: also run with {_spelling.join_words(map(str, sizes))} hosts"
@@ -43,8 +44,8 @@ def has_size_in_parameters(rows: Sequence[Row]) -> bool:
 
 
 def merge_sizes(change: Change, rows: Sequence[Row], *, always: bool = False) -> dict[str, Any]:
-    """Returns the settings of a change. If it adds sizes, or `always`, `nodes` includes those of
-    the rows."""
+    """Returns the settings of a change, with the rows' sizes added to its `nodes`. If it has no
+    `nodes`, they are added only with `always`."""
     settings = {**change.settings}
     if always or "nodes" in settings:
         settings["nodes"] = sorted({*(row["nodes"] for row in rows), *settings.get("nodes", ())})

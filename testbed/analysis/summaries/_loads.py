@@ -125,9 +125,9 @@ def choose_busiest_load(rows: Sequence[Row]) -> Load | None:
 def _choose_load_metric(
     units: dict[str, str], rows: Sequence[Row], head: str, place: Place
 ) -> Load | None:
-    """Returns a load for the first of the metrics in `units` that most rows have; None if no row
-    has one. A rate per round says nothing about protocols that forward at once, or about programs,
-    whose periods differ."""
+    """Returns a `Load` for the metric in `units` that the most rows have; None if no row has one.
+    Rates per round are skipped where rounds mean little: for streams, programs, and protocols that
+    forward at once."""
     has_streams = any(map(_row.is_stream, rows))
     has_rounds = not (has_streams or figures.has_programs(rows) or all(map(is_shown_in_ms, rows)))
     has_rounds |= figures.is_saturated(rows) or figures.has_detection_only(rows)

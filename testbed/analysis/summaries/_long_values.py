@@ -49,8 +49,8 @@ def replace_digests(
 
 def find_varied_number(texts: Sequence[Any]) -> tuple[str, list[float]] | None:
     """Returns the name and the values of the one number in which the texts differ; None if they
-    differ in more. A name is, for example, `r0-r1,r0-r2 loss_ratio`. The number may stand at
-    several places."""
+    differ in more. A name is, for example, `r0-r1,r0-r2 loss_ratio`. The number may apply to
+    several links."""
     fields = [each.partition("=") for each in _describe_differences(texts)]
     names, numbers = {name for name, _, _ in fields}, [number for *_, number in fields]
     if len(names) != 1 or not all(re.fullmatch(r"\d*\.?\d+", number) for number in numbers):
@@ -80,7 +80,8 @@ def _name_texts(texts: Sequence[Any]) -> list[str]:
 
 
 def _describe_differences(texts: Sequence[Any]) -> list[str]:
-    """Returns, for each text, the fields that not all texts have, each after its places."""
+    """Returns, for each text, the fields that not all texts have, each after the links that it
+    applies to: `r0-r1 loss_ratio=0.3`."""
     fields = [_split_fields(text) if isinstance(text, str) else [] for text in texts]
     shared = set.intersection(*map(set, fields or [[]]))
     descriptions = []
@@ -94,7 +95,7 @@ def _describe_differences(texts: Sequence[Any]) -> list[str]:
 
 
 def _split_fields(text: str) -> list[tuple[str, str]]:
-    """Splits a text into pairs of place and field: `a-b x=1,y=2` gives ("a-b", "x=1") and ("a-b",
+    """Splits a text into pairs of link and field: `a-b x=1,y=2` gives ("a-b", "x=1") and ("a-b",
     "y=2")."""
     return [
         (_FIELD.sub("", part).strip(" ,"), field[0])

@@ -94,9 +94,9 @@ def join_remedies(cells: Sequence[Evidence]) -> Change | None:
 def _check_runs(
     cell: Evidence, bound: Bound, measure: _measures.Measure, rows: Sequence[Row]
 ) -> Iterator[Obstacle]:
-    """Yields the obstacles in one cell's runs, such as missed hosts or an early end. A cell that
-    missed hosts would seem fast or cheap for that reason. Only a comparison of the hosts that were
-    reached may rest on it."""
+    """Yields the reasons why one cell's runs cannot decide a claim, such as missed hosts or an
+    early end. Missed hosts make a cell seem fast or cheap, but do not block a comparison of
+    shares."""
     (row, entry, where), metric, shown = cell, bound.metric, measure.shown
     is_on_misses = bool(bound.baseline) and traits(metric).is_share and not display(metric).cost
     is_stopped = figures.stopped(row) and not row.get("stalled_rounds")

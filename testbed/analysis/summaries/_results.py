@@ -36,7 +36,8 @@ def choose_figures(rows: Sequence[Row]) -> Figures:
 
 
 def has_figures(row: Row, shown: Figures) -> bool:
-    """Returns whether the figures of a row can be understood without the table."""
+    """Returns whether a row has a result that a sentence can state without the table. It has none
+    if, for example, faults left no receiver."""
     if _row.is_detector(row) or shown.topic is None:
         return _row.is_detector(row)
     is_of_minority = 2 * figures.figure(shown.topic.metric).mean(row).runs <= healthy(row)
@@ -97,8 +98,8 @@ def states_size(row: Row, shown: Figures) -> bool:
 
 
 def has_cause(row: Row, shown: Figures, among: Sequence[Row]) -> bool:
-    """Returns whether the end of its runs can explain why a row fell short. It explains neither
-    flipped bits, nor outdated replicas in runs that missed no delivery."""
+    """Returns whether the way in which a row's runs ended can explain its misses. It never explains
+    bit flips, nor outdated replicas in runs that missed no delivery. `among` is the whole table."""
     if shown.topic is figures.MEMBERS:
         return bool(row.get("runs_with_reports_due"))
     if shown.topic is figures.REPLICAS:
@@ -207,8 +208,8 @@ def describe_no_load(topic: figures.Topic, rows: Sequence[Row]) -> str:
 
 
 def waits_for_first_round(row: Row) -> bool:
-    """Returns whether the sources sent only messages without a payload, and the timing gave the
-    other hosts no round. A protocol in which these must ask, such as pull, then never spreads."""
+    """Returns whether no payload was sent, only control messages, under a timing in which hosts
+    start their rounds on their first payload. A protocol such as pull then never spreads."""
     if row.get("timing") not in ("restart", "immediate") or _row.is_program(row):
         return False
     if _row.is_stream(row):

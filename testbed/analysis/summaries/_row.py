@@ -151,7 +151,7 @@ def get_swept(row: Row, key: str, default: Any = None) -> Any:
 
 
 def add_point(row: Mapping[str, Any], point: Mapping[str, Any]) -> Row:
-    """Returns the row of a cell as a row of a sweep."""
+    """Returns a copy of a cell's row with `point`, the value of each swept key, attached."""
     return merge(row, {"_point": point})
 
 
@@ -159,7 +159,7 @@ def flatten(row: Mapping[str, Any], names: Collection[str] = ()) -> dict[str, An
     """Returns a row as users get it, with the swept keys among its fields.
 
     A metric or a field of version 0.4.0 replaces a swept key of its name: `protocol` is a name, not
-    a path. A later field is left out if a swept key or one of the user's `names` has its name.
+    a path. A newer field is left out if its name is a swept key or among the user's `names`.
     """
     point = row.get("_point", {})
     left_out = {"_point", *_LATER_FIELDS.intersection([*point, *names])}
@@ -173,8 +173,8 @@ def merge(*parts: Mapping[str, Any]) -> Row:
 
 
 def unflatten(row: Row, swept: Collection[str]) -> Row:
-    """Returns the row without the `swept` keys that `flatten` has put in place of later fields.
-    They go back to `_point`."""
+    """Undoes `flatten` for the `swept` keys that share their name with a field added after version
+    0.4.0: it moves them back to `_point`."""
     point = {key: get_field(row, key) for key in _LATER_FIELDS.intersection(swept) if key in row}
     if "_point" in row or not point:
         return row

@@ -47,8 +47,8 @@ def _name_method(row: Row) -> str:
 
 
 def _describe_fan_out(rows: Sequence[Row], *, is_named: bool) -> str:
-    """Returns `fan-out 2`, or `fan-out 2 for push` if other protocols have none. Unequal fan-outs
-    are in a column or in the line `settings:`, so they give ""."""
+    """Returns `fan-out 2`, or `fan-out 2 for push` if other protocols have none; "" if the fan-outs
+    differ, or if the caption already names them (`is_named`)."""
     own = [row for row in rows if isinstance(row.get("fan_out"), int | float)]
     values = {_settings.format_value(row["fan_out"]) for row in own}
     if len(values) != 1 or is_named:

@@ -282,8 +282,8 @@ def describe_loss(rows: Sequence[Row]) -> str:
 
 
 def describe_shared_loss(rows: Sequence[Row], grid: Sequence[Row]) -> str:
-    """Returns the loss of some rows of a grid in words; "" if they differ in it, or if no cell has
-    any."""
+    """Returns the loss that `rows` share in words; "" if they differ in it, or if nothing is lost.
+    `grid` has all rows of the table."""
     if not any(row["loss_ratio"] for row in grid):
         return "on lossy links" if all(map(_has_lossy_links, rows)) else ""
     return describe_loss(rows) if len({row["loss_ratio"] for row in rows}) == 1 else ""
@@ -345,8 +345,8 @@ def _qualify_parameters(rows: Sequence[Row], settings: Sequence[dict[str, Any]])
 
 
 def _split_impairments(rows: Sequence[Row], settings: Sequence[dict[str, Any]]) -> None:
-    """Makes a setting of each number, such as `links r0-r1 rate_mbit`, if texts such as
-    `r0-r1 rate_mbit=10` differ only in their numbers."""
+    """Splits impairment texts such as `r0-r1 rate_mbit=10` into numeric settings such as
+    `links r0-r1 rate_mbit`, in place, if the rows' texts differ only in their numbers."""
     for name in list_differing(settings):
         texts = [row.get("parameters", {}).get(name, "") for row in rows]
         if not all(isinstance(text, str) and _NUMERIC_FIELD.search(text) for text in texts):

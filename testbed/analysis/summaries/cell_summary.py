@@ -210,8 +210,8 @@ def _add_polling_delays(row: dict[str, Any], tables: RunTables, waits: pd.DataFr
 
 
 def _remove_false_rate_scatter(row: dict[str, Any]) -> None:
-    """Shrinks a detector's interval of `false_conviction_rate` to its mean, if all runs have the
-    same count."""
+    """Shrinks a detector's interval of `false_conviction_rate` to its mean, if all runs made
+    equally many false convictions."""
     false_conviction_rate = row.get("false_conviction_rate")
     if false_conviction_rate and row["only_detects"] and row["false_convictions"]["sd"] == 0:
         # All runs have the same count, so the rates differ only by the runs' lengths. An

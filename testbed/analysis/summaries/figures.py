@@ -256,8 +256,8 @@ class Figures:
 
 
 def of(rows: Sequence[Row]) -> Figures:
-    """Returns the topic, time and cost that describe the rows. Rows without a result are
-    ignored."""
+    """Returns the metrics that sum up the rows: their success, time and cost. Rows without a result
+    are ignored."""
     rows = [row for row in rows if has_result(row)]
     if is_saturated(rows):
         return Figures(_choose_load_topic(rows), None, None)
@@ -328,8 +328,8 @@ def _choose_load_topic(rows: Sequence[Row]) -> Topic | None:
 
 
 def columns(rows: Sequence[Row], shown: Sequence[str]) -> list[Figure]:
-    """Returns the figures of a table: the hosts if not all were reached, and the metrics that are
-    `shown` together with those of the headline. Only those that some row has."""
+    """Returns the columns of a table: counts of hosts if not all were reached, the metrics in
+    `shown`, and those of the headline. A column that no row has is left out."""
     stated = of(rows)
     by_metric = {name: figure(name) for name in shown}
     if LOAD in by_metric and any("added_core_packets" in row and LOAD not in row for row in rows):
@@ -373,13 +373,14 @@ def has_receiver(row: Row) -> bool:
 
 
 def vary(states: Iterable[str], rows: Sequence[Row]) -> bool:
-    """Returns whether the runs of a row differ in the number of hosts with one of these states."""
+    """Returns whether, in any row, the runs differ in their number of hosts in one of these states,
+    such as "dead" or "cut_off"."""
     return any(_row.get_entry(row, f"hosts_{state}").get("sd") for state in states for row in rows)
 
 
 def dead(rows: Sequence[Row], *, dropping: str = "dropping") -> str:
     """Returns the word for the hosts that count as dead, such as "dead", "paused" or "dead or
-    dropping"."""
+    dropping". `dropping` is the word for hosts that drop packets."""
     alive = {"paused": "paused", "dropping": dropping}
     killed = any(hosts("dead", r) - sum(hosts(state, r) for state in alive) > 1e-9 for r in rows)
     states = [word for state, word in alive.items() if any(hosts(state, row) for row in rows)]
@@ -387,17 +388,16 @@ def dead(rows: Sequence[Row], *, dropping: str = "dropping") -> str:
 
 
 def stopped(row: Row, among: Sequence[Row] = ()) -> int:
-    """Counts the runs that were stopped at their horizon. In streams about membership, a dead host
-    is not meant to get the multicasts of that time. So they count only `among` rows that are about
-    something else."""
+    """Counts the runs of a row that were stopped at their horizon. Returns 0 if the row and its
+    table (`among`) are about failure detection, where a dead host is meant to miss multicasts."""
     of_members = all(MEMBERS.metric in each and _row.is_stream(each) for each in (row, *among))
     of_members |= MEMBERS.metric in row and has_detection_only(among)
     return 0 if of_members else int(row.get("stopped_runs", 0))
 
 
 def horizon(row: Row, factor: float = 1.0) -> str:
-    """Returns the rounds after which the first run of a row was stopped, times a factor. It is
-    rounded down, so that the runs took more."""
+    """Formats the rounds after which a row's shortest stopped run ended, times `factor`. It rounds
+    down to a tenth, so that "more than" that stays true."""
     tenths = math.floor(10 * factor * (row["stopped_after_rounds"] or 0) + 1e-6)
     return f"{tenths / 10:.1f}".removesuffix(".0")
 
@@ -413,8 +413,7 @@ def has_result(row: Row) -> bool:
 
 
 def has_detection_only(rows: Sequence[Row]) -> bool:
-    """Returns whether some rows are about failure detection alone, so that nothing else can be
-    compared."""
+    """Returns whether any row measures only failure detection."""
     return any(map(_row.is_detector, rows))
 
 
@@ -440,8 +439,8 @@ def device(rows: Sequence[Row]) -> str:
 
 
 def number(value: float, digits: int = 2) -> str:
-    """Formats a number with so many significant digits, but with all before the point, and with no
-    exponent."""
+    """Formats a number with `digits` significant digits and no exponent. All digits before the
+    point are kept."""
     if abs(value) >= 10 ** (digits - 1):
         return f"{value:,.0f}"
     return np.format_float_positional(value + 0.0, digits, fractional=False, trim="-")
@@ -458,7 +457,8 @@ def numbers(values: Sequence[float]) -> list[str]:
 def span(
     values: Sequence[float], whole: float = 0, unit: str = "", *, in_order: bool = False
 ) -> str:
-    """Formats the range of the values, or two values `in_order`. They may be parts of a `whole`."""
+    """Formats values as a range, `2 to 5`, or two values `in_order` as `5 and 2`. With `whole`,
+    they get enough digits not to look like 0 or like that total."""
     is_pair = in_order and len(values) == 2
     ends = values if is_pair else [min(values), max(values)]
     texts = [part_of(end, whole) for end in ends] if whole else numbers(ends)

@@ -79,9 +79,8 @@ def describe_cell_networks(cells: Iterable[Mapping[str, Any]], engine: str = "")
 
 
 def _locate_fault_subnets(cells: Sequence[Mapping[str, Any]]) -> str:
-    """Says at which router each subnet lies that a fault names in a user's network: "s5 is the
-    subnet at e". With few hosts some routers have no subnet, so the place may depend on the
-    size."""
+    """Names the router of each subnet that a fault targets in a user's network: "s5 is the subnet
+    at e". If the router depends on the number of hosts, that is stated too."""
     sizes: defaultdict[str, defaultdict[str, set[int]]] = defaultdict(lambda: defaultdict(set))
     for cell in (cell for cell in cells if cell.get("network") and cell.get("faults")):
         graph = networks.rebuild_graph(cell)

@@ -90,7 +90,8 @@ def _count_control_datagrams(tables: RunTables) -> dict[str, pd.Series[float]]:
 
 
 def tabulate_costs(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """Returns one row for each `ARM`: means over runs, and growth over the sizes of its line.
+    """Returns a row for each variant, evidence, loss and size: the means over its runs, and their
+    growth with the size.
 
     `*_low` and `*_high` of a share and a time are Student's interval over runs. They are missing
     for a single run, and if all runs have the same value, for example because everything arrived:
@@ -122,8 +123,8 @@ def tabulate_costs(tables: Sequence[RunTables]) -> pd.DataFrame:
 
 
 def tabulate_message_types(tables: Sequence[RunTables]) -> pd.DataFrame:
-    """Returns one row for each `ARM`, place and message type: datagrams per multicast, over all
-    runs together.
+    """Returns the datagrams per multicast for each variant, evidence, loss, size, message type and
+    `place` of counting, over all runs together.
 
     Places: `core` (packets that it forwarded, one for each way out, to the end of the runs),
     `sender sends` and `sender hears`, where control is counted as in `tabulate_costs`. If a type
@@ -223,8 +224,8 @@ def _estimate_mean_of_sum(rows: pd.DataFrame, parts: Sequence[str]) -> Estimate:
 
 
 def _flatten_estimates(row: Mapping[str, Any]) -> dict[str, Any]:
-    """Returns a row of the table, with estimates as numbers. Those in `BOUNDED` have an
-    interval."""
+    """Returns the row with each `Estimate` replaced by its value. The shares and the time also get
+    the ends of their interval, as `*_low` and `*_high`."""
     plain: dict[str, Any] = {}
     for name, value in row.items():
         plain[name] = value.value if isinstance(value, Estimate) else value
@@ -236,7 +237,7 @@ def _flatten_estimates(row: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _group_by_series(rows: Sequence[Mapping[str, Any]]) -> dict[Any, list[Mapping[str, Any]]]:
-    """Groups the rows by their values of `SERIES`, and keeps their order."""
+    """Groups the rows by protocol, variant, evidence and loss, and keeps their order."""
     lines: dict[Any, list[Mapping[str, Any]]] = {}
     for row in rows:
         lines.setdefault(tuple(row[name] for name in SERIES), []).append(row)

@@ -141,7 +141,8 @@ def _find_differences(
 
 
 def _list_plain_parameters(conditions: Sequence[Conditions]) -> set[str]:
-    """Returns the topology parameters that make no variant merely because some cells lack them."""
+    """Returns the topology parameters whose mere absence in some cells is not named as a
+    variant."""
     parameters = {name for each in conditions for name in each.parameters}
     if len({each.topology for each in conditions}) == 1:  # then these alone may tell cells apart
         parameters -= {"branches"}

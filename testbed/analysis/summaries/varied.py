@@ -56,8 +56,8 @@ def find_main_cells(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | 
 
 
 def _hold_size_and_loss(named: list[tuple[str, Row]]) -> list[tuple[str, Row]]:
-    """Keeps the rows at the largest shared size if names or losses differ, and at the middle shared
-    loss if names differ."""
+    """Narrows (name, row) pairs to the largest size that all share, if names or losses differ; and
+    to the middle loss that all share, if names differ."""
     several = len({name for name, _ in named}) > 1
     if several or len({row["loss_ratio"] for _, row in named}) > 1:
         sizes = _find_shared_values(named, "nodes", by="" if several else "loss_ratio")

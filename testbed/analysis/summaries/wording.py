@@ -61,7 +61,7 @@ def name_metric(name: str) -> str:
 
 
 def name(row: Verdict, rows: Sequence[Verdict]) -> str:
-    """Returns the name of a row among others: `C1 form`, or for a bound
+    """Returns a name that tells a verdict from the other `rows`: `C1 form`, or for a bound
     `seconds_to_all at most 10`."""
     named = name_part(row, rows)
     if row.own:
@@ -70,9 +70,9 @@ def name(row: Verdict, rows: Sequence[Verdict]) -> str:
 
 
 def name_part(row: Verdict, rows: Sequence[Verdict], *, title: str | None = None) -> str:
-    """Returns the name of a part. If it has several rows, the name also says how this one differs:
-    first by its kind of evidence, then by its conditions. A `title` replaces the part's own
-    name."""
+    """Returns the name of the claim's part that a verdict judges, or `title` if given. If `rows`
+    has other verdicts on that part, it adds the evidence and conditions that tell this one
+    apart."""
     alike = [other for other in rows if (other.claim, other.part) == (row.claim, row.part)]
     same = [_align_conditions(row, other) for other in alike if other.evidence == row.evidence]
     source = [SOURCE.get(row.evidence, row.evidence)] if len(same) < len(alike) else []
@@ -113,8 +113,8 @@ def format_measurement(row: Verdict) -> str:
 
 
 def choose_decisive_verdict(rows: Sequence[Verdict], says: Mapping[str, str]) -> Verdict | None:
-    """Returns the worst measured verdict of a claim, if possible on a part that `says` has a
-    sentence for. None if nothing was measured."""
+    """Returns the worst verdict of a claim that has a measurement; None if none has. It prefers a
+    part that has a sentence in `says`, which maps parts to their templates."""
     measurements = [row for row in rows if not (row.check or math.isnan(row.measured))]
     for worse in (REFUTED, INCONCLUSIVE):
         measurements = [row for row in measurements if row.verdict == worse] or measurements
@@ -125,8 +125,8 @@ def choose_decisive_verdict(rows: Sequence[Verdict], says: Mapping[str, str]) ->
 
 
 def describe_measurement(row: Verdict, words: str) -> str:
-    """Returns a sentence on what a claim is about, with the number that was measured and those that
-    are allowed. `words` is `Part.says`."""
+    """Returns a sentence with a verdict's measured value and the values that the claim allows.
+    `words` is its template (`Part.says`); if it is empty, the verdict's unit is used."""
     words = "" if row.summary else words
     if "{note}" in words and row.notes:
         text = words.format(note=row.notes[0])
@@ -188,7 +188,7 @@ def _make_sentence(text: str) -> str:
 
 def describe_margin(row: Verdict) -> str:
     """Returns the values for which a part holds: `at most 1.4`, `within 25% of 1`, `53.1 to 56.9`.
-    If the part fails although its figure keeps that rule, another rule has decided."""
+    Returns "see the reason" if the part did not hold although its interval lies within these."""
     if row.margin is None:
         return ""
     low, high = row.margin
@@ -206,7 +206,8 @@ def describe_margin(row: Verdict) -> str:
 
 
 def _describe_allowed_values(margin: Interval | None, place: str) -> str:
-    """Returns the values for which a part holds; "" if there is only one."""
+    """Returns a clause such as `; the claim allows 2 to 3`; "" without a range of values. `place`
+    is the format of a number, such as `{:.3g}`."""
     if margin is None or math.isclose(*margin, rel_tol=1e-6):
         return ""
     low, high = (place.format(end) for end in margin)
@@ -216,8 +217,8 @@ def _describe_allowed_values(margin: Interval | None, place: str) -> str:
 
 
 def word(row: Verdict) -> str:
-    """Returns the verdict in a word. A user's protocol keeps a claim or breaks it; only the
-    lecture's can refute it. In its constants and its choice of targets, it may just differ."""
+    """Returns the verdict in a word, such as "holds" or "open". A user's protocol gets "kept" or
+    "broken", or "differs" if only its constants or choice of targets differ from the lecture's."""
     if row.own and row.p_refute <= ALPHA and not _registry.standing([row]).deciding and row.runs:
         return "differs"
     words = {SUPPORTED: "kept", VERIFIED: "kept", REFUTED: "broken"} if row.own else {}
@@ -261,9 +262,8 @@ def select_judgeable(rows: Sequence[Verdict]) -> list[Verdict]:
 
 
 def _is_too_sparse_to_show(standing: Standing) -> bool:
-    """Returns whether there are too few runs or sizes for a claim, and what remains is not worth a
-    line: it refutes nothing, no sentence describes it, and it is no part of a title whose growth
-    could be judged."""
+    """Returns whether a claim should be hidden: it has too few runs or sizes, and its remaining
+    verdicts refute nothing and have nothing to report."""
     parts = standing.claim.parts if standing.claim else {}
     rows = [row for row in standing.rows if not row.check]
     too_few = [row for row in rows if row.blocked or _standing.lacks_sizes(standing.claim, row)]
