@@ -118,7 +118,8 @@ CLONE = ("--editable", ".")
 
 
 def requirements(locks: Iterable[str]) -> dict[str, str]:
-    """Returns the lines of each library in the lock files (version and hashes), by its name."""
+    """Returns each library's entry in the lock files (version and hashes), by the library's
+    name."""
     text = "\n".join(Path(lock).read_text() for lock in locks)
     return {each[1]: each[0] for each in re.finditer(r"^([\w.-]+)==.*(?:\n    .*)*", text, re.M)}
 
@@ -151,8 +152,8 @@ def for_uv(settings: Mapping[str, str]) -> tuple[list[str], dict[str, str]]:
 
 
 def _make_pip_variables(settings: Mapping[str, str]) -> dict[str, str]:
-    """Returns environment variables that give pip only the `FETCHING` settings, and keep it from
-    reading configuration files."""
+    """Returns environment variables that give pip only the settings on how to fetch packages, and
+    keep it from reading configuration files."""
     given = {
         f"PIP_{name.upper().replace('-', '_')}": settings[name]
         for name in FETCHING & settings.keys()
@@ -211,8 +212,8 @@ def _install_with_pip(pinned: Iterable[str], variables: Mapping[str, str]) -> bo
 
 
 def _run_installer(command: list[str], variables: Mapping[str, str]) -> bool:
-    """Runs a command of pip or uv, and returns whether it succeeded. `UNFINISHED` remains if it was
-    interrupted while it changed libraries, but not if it could not fetch them."""
+    """Runs a command of pip or uv, and returns whether it succeeded. If it fails after changing
+    libraries, a marker file remains, so that setup.sh does not reuse the `.venv`."""
     libraries = Path(sysconfig.get_path("purelib"))
     was_unfinished, before = UNFINISHED.exists(), libraries.stat().st_mtime_ns
     UNFINISHED.touch()

@@ -22,7 +22,8 @@ _TCLINK_OPTIONS = {
 
 @contextmanager
 def in_python() -> Iterator[None]:
-    """Makes the body, and processes that it forks, spell options as Python arguments."""
+    """Makes messages spell options as Python arguments within the block, also in forked
+    processes."""
     global _in_python
     before, _in_python = _in_python, True
     try:
@@ -32,13 +33,13 @@ def in_python() -> Iterator[None]:
 
 
 def choose_spelling(for_command: str, for_python: str) -> str:
-    """Returns the text for the command line, or the other text within `in_python`."""
+    """Returns `for_python` within an `in_python` block, and otherwise `for_command`."""
     return for_python if _in_python else for_command
 
 
 def spell_option(name: str, value: object = None) -> str:
-    """Returns an option as `--engine event`, or as `engine="event"`. A flag has the value True;
-    None gives the name."""
+    """Returns an option as `--engine event`, or in Python as `engine="event"`. The value True gives
+    a flag, and None only the option's name."""
     if value is None:
         return choose_spelling(f"--{name}", name)
     return choose_spelling(
@@ -74,9 +75,8 @@ def format_keywords(arguments: Mapping[str, object]) -> str:
 
 
 def spell_link_field(name: str, parameters: Mapping[str, object]) -> str:
-    """Returns the name of a link's field, such as `rate_mbit`, or TCLink's name, such as `bw`, if
-    the value comes from a script for Mininet. Among a topology's `parameters`, only a script has
-    `wait_s`."""
+    """Returns a link field's name as the user knows it: `rate_mbit`, for example, or TCLink's `bw`
+    if the topology's `parameters` show that the value comes from a Mininet script."""
     is_from_script = "wait_s" in parameters and name not in str([*parameters.values()])
     return _TCLINK_OPTIONS.get(name, name) if is_from_script else name
 

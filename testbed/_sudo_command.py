@@ -43,8 +43,8 @@ def list_kept_variables() -> list[str]:
 
 
 def append_to_remedy(remedy: str) -> str:
-    """Adds the command to a remedy that ends with "with sudo". Notebooks and the testbed's own
-    helper processes have no command that a user could repeat."""
+    """Appends the running command, ready to paste, to a remedy that ends with "with sudo". In
+    notebooks and the testbed's helper processes, the remedy stays as it is."""
     if not remedy.endswith("with sudo"):
         return remedy
     script = getattr(sys.modules["__main__"], "__file__", "")

@@ -59,7 +59,8 @@ def record(repository: Path = REPOSITORY) -> str:
 
 
 def set_up_file(name: str, repository: Path = REPOSITORY) -> Path:
-    """Returns the path of one of `SET_UP` or `BESIDE`, in a clone or in a wheel."""
+    """Returns the path of a top-level file or package of the project, such as `setup.sh` or
+    `agents`, in a clone or in an installed wheel."""
     packed = repository / "testbed" / "clone" / name
     return packed if packed.exists() else repository / name
 

@@ -43,11 +43,8 @@ class PluginWarning(Notice):
 
 
 def warn_plugin_failed(plugins: str, error: Exception, file: str | None) -> str:
-    """Warns that plug-ins failed. Returns the reason, with the last line of `file` that the
-    traceback names.
-
-    `plugins` are words such as "plot latency is".
-    """
+    """Warns that plug-ins failed and are left out. `plugins` begins the warning, as in "plot
+    latency is". Returns the error's description, with its location in `file`."""
     reason = error_location.describe_error_in(error, file)
     warnings.warn(f"{plugins} left out: {reason}", PluginWarning, stacklevel=2)
     return reason

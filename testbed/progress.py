@@ -41,21 +41,21 @@ class Progress:
         """Notes that this many seconds of the expected work are done."""
 
     def note(self, text: str) -> None:
-        """Shows a text on what is being done now."""
+        """Shows a description of the current step."""
 
     def say(self, text: str) -> None:
         """Prints a line that stays, such as a verdict."""
 
     def reached(self, run: int, hosts: int, of: int, rounds: float) -> None:
-        """Reports that `hosts` of `of` hosts have the multicast of a run, `rounds` rounds after its
-        start."""
+        """Reports that a run's multicast has reached `hosts` hosts out of a total `of`, after
+        `rounds` rounds."""
 
     def judged(self, runs: int, voided: int) -> None:
         """Reports that `runs` further runs have ended, and that `voided` of them are void."""
 
     def wants_core(self) -> bool:
-        """Returns whether to report the core's packets by `crossed` now. Reading the counters takes
-        time."""
+        """Returns whether the caller should now read the core's packet counters, which takes time,
+        and pass the count to `crossed`."""
         return False
 
     def crossed(self, packets: int) -> None:
@@ -192,7 +192,8 @@ class RemoteProgress(Progress):
 
 
 def relay_progress(line: str, progress: Progress) -> bool:
-    """Shows a line of `RemoteProgress`. Returns False for any other line."""
+    """Passes a line that `RemoteProgress` wrote on to `progress`. Returns whether it was such a
+    line."""
     if not line.startswith(TOLD):
         return False
     match json.loads(line.removeprefix(TOLD)):

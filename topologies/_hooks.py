@@ -37,7 +37,7 @@ def use_seed(new_seed: int | None) -> Iterator[None]:
 
 @contextmanager
 def read_files_once() -> Iterator[None]:
-    """Makes users' topology files be read again, but only once within the block."""
+    """Discards the cached topology files of users, and lets each be read only once in the block."""
     global reading, keeps_readings
     reading += not keeps_readings
     before, keeps_readings = keeps_readings, True

@@ -100,8 +100,8 @@ def parameters(name: str) -> tuple[Parameter, ...]:
 
 
 def fill(name: str, values: Mapping[str, Any], *, only_used: bool = False) -> dict[str, Any]:
-    """Returns a topology's own parameters, checked, with defaults for those not given. `only_used`
-    leaves out the levels and alternatives without a value, as stored results do."""
+    """Returns a topology's own parameters, checked and with defaults filled in. `only_used` leaves
+    out unused ones, such as an empty `level1`, as stored results do."""
     known = add_named_parameters(parameters(name), values)
     for key in values:
         if key not in known:

@@ -213,7 +213,8 @@ def _lay_out_mesh(
     across_up: Impairment | None,
     routers: Sequence[Router],
 ) -> Tree:
-    """Returns the network of a mesh on the spanning tree of these routers."""
+    """Returns a mesh with its subnets, hosts and impairments, numbered along the spanning tree that
+    `routers` form."""
     sites = distribute_hosts(mesh, hosts, hosts_per_subnet)
     members = [(site.router, size) for site, size in sites]
     parts = lay_out(routers, members, receive, across, send, across_up, mesh.edges)

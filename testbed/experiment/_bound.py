@@ -57,8 +57,8 @@ class Bound:
         return self.metric in OF_MEAN or bool(self.grows or self.baseline)
 
     def keeps(self, value: float) -> bool:
-        """Returns whether a run with this value is within the bounds. NaN keeps none. A value that
-        differs from a limit only by rounding, as 7 * 0.1 does from 0.7, is at that limit."""
+        """Returns whether a run's value is within the bounds; False for NaN. A value that differs
+        from a limit only by rounding, as 7 * 0.1 does from 0.7, counts as equal to it."""
         low, high = (math.nan if each is None else each for each in (self.least, self.most))
         if any(math.isclose(value, limit, rel_tol=1e-12) for limit in (low, high)):
             return not self.strict
@@ -75,7 +75,7 @@ class Bound:
 
 
 def list_limits(bound: Bound) -> list[tuple[str, float]]:
-    """Returns each limit after its relation in words, such as ("at most", 1)."""
+    """Returns the bound's limits as pairs of a relation and a number, such as ("at most", 1)."""
     if bound.most is not None and bound.least == bound.most:
         return [("=", bound.most)]
     words = ("over", "under") if bound.strict else ("at least", "at most")

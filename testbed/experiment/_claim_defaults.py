@@ -19,8 +19,8 @@ _CORE_TOTALS = {"stream": "core_packets_per_multicast", "dissemination": "added_
 
 
 def raise_repeats(cells: Sequence[Cell], bounds: Sequence[Bound]) -> tuple[Cell, ...]:
-    """Returns the cells with the runs that the bounds need. The repeats of a saturated cell stay,
-    because they divide its rounds."""
+    """Returns the cells with `repeats` raised to the number of runs that the bounds need, up to a
+    limit. Saturated cells stay as they are, because their repeats divide their rounds."""
     hardest = max(bounds, key=count_needed_runs, default=None)
     needed = min(count_needed_runs(hardest), MAX_REPEATS) if hardest else 0
     is_short = [cell.run.kind != "saturated" and cell.run.repeats < needed for cell in cells]
@@ -47,7 +47,8 @@ def resolve_auto_round(cells: Sequence[Cell], bounds: Sequence[Bound]) -> tuple[
 
 
 def _has_times_in_seconds(cell: Cell) -> bool:
-    """Whether a delay, a rate or a wait takes more rounds if the rounds are shorter."""
+    """Returns whether the cell has a delay, a rate limit or a wait that is fixed in seconds, and so
+    takes more rounds if the rounds are shorter."""
     waits = cell.run.check_ms or cell.run.sending_s()
     return bool(waits or _effects.any_has_effect(cell.graph().impairments(), "delays", "throttles"))
 

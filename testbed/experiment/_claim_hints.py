@@ -29,7 +29,8 @@ _THAN = re.compile(
 
 
 def suggest_claim(text: str) -> str:
-    """Returns the remedy for a text that cannot be read: the likely claim, or else the forms."""
+    """Returns a hint for a claim that cannot be parsed: the claim that was probably meant, or else
+    examples of valid claims."""
     metric, match = guess_metric(text), _THAN.search(text)
     if not metric:
         return FORMS

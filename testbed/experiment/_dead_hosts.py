@@ -16,8 +16,8 @@ KEY = "dead_ratio"
 
 
 def add_fault(source: str, tables: list[dict[str, Any]], values: Sequence[Any]) -> None:
-    """Adds the fault to the tables of `[[faults]]`, with the `values` of the setting as its axis.
-    If there is such a fault already, only its share changes."""
+    """Adds a kill fault for the `dead_ratio` `values` to the `[[faults]]` tables, or sets the
+    shares of an existing one. `source` names the experiment in messages."""
     if not values:
         raise UsageError(f"{source}: {KEY} = []: name at least one")
     if 1 in values:

@@ -61,9 +61,9 @@ def adjust_subnet_count(tables: Document, topology: str, values: dict[str, Any])
 
 
 def pool_rounds(tables: Document) -> None:
-    """Raises a shipped experiment's `rounds` for a network of fixed size, so that it sends as many
-    datagrams as all shipped sizes together. The margins of a load need that many. The longest
-    series limits the rounds."""
+    """Raises a shipped experiment's `rounds` for a network of fixed size, so that this one size
+    sends as many datagrams as all shipped sizes together; a load needs that many for its precision.
+    The limit is the largest total of rounds that any protocol has."""
     rounds = tables.run.get("rounds")
     if not (tables.is_default("rounds") and isinstance(rounds, dict)):
         return
@@ -131,8 +131,8 @@ def choose_sizes(
 
 
 def _find_fault_error(tables: Document, fault_sets: Sequence[Sequence[Fault]], nodes: int) -> str:
-    """Returns a message if a fault's share of `nodes` is less than one host; otherwise "". All
-    cells count, so that they keep equal sizes."""
+    """Returns a message if a fault's share of `nodes` is less than one host; otherwise "". It
+    checks the faults of all cells, so that all cells get the same sizes."""
     for faults in fault_sets:
         for fault in faults:
             shares = (
@@ -148,8 +148,8 @@ def _find_fault_error(tables: Document, fault_sets: Sequence[Sequence[Fault]], n
 
 
 def _read_overlay_sizes(tables: Document) -> list[int]:
-    """Returns the overlays' common number of nodes as a list of one; empty if there is none.
-    Protocols without an overlay take it too."""
+    """Returns `[n]` if all overlay files of the experiment have n nodes; otherwise an empty
+    list."""
     named = tables.run.get("overlay")
     names = named.values() if isinstance(named, dict) else [named]
     files = (

@@ -48,8 +48,8 @@ def find_early_loads(protocol: type[api.Protocol], cell: Cell) -> tuple[str, ...
 def _find_early_places(
     protocol: type[api.Protocol], cell: Cell, rounds: int
 ) -> tuple[str, ...] | None:
-    """Returns the kinds of place with an early load, from a dry run of `rounds` early and `rounds`
-    late rounds. Returns None if the protocol fails."""
+    """Returns which of "core", "link" and "router" carry extra load early in a multicast, from a
+    dry run of `rounds` early and `rounds` late rounds; None if the protocol fails."""
     # Small subnets may lack the peers that the protocol draws, and a large group may take too long.
     for max_nodes in _MAX_NODES, _dry_run.MAX_NODES, _LARGEST_GROUP:
         setup = _dry_run.make_setups(protocol, cell, max_nodes)[0]
@@ -72,7 +72,8 @@ def _find_early_places(
 
 
 def _list_places(graph: Graph, sender: int, receiver: int) -> tuple[str, ...]:
-    """Returns the kinds of place that count a packet between two nodes."""
+    """Returns which of the load counts "core", "link" and "router" include a packet from `sender`
+    to `receiver`."""
     path = graph.path(sender, receiver)
     hops = (graph.host(sender).subnet, *path, graph.host(receiver).subnet)
     counts = {
@@ -84,8 +85,8 @@ def _list_places(graph: Graph, sender: int, receiver: int) -> tuple[str, ...]:
 
 
 def _compare_loads(setup: Setup) -> tuple[str, ...]:
-    """Returns the kinds of place that carry forwarded first copies, or a clearly higher peak in the
-    first half of the dry run."""
+    """Returns which of "core", "link" and "router" carry packets that a node forwards on first
+    receipt, or peak clearly higher in the first half of a dry run than later."""
     loads, forwarded = _count_loads(setup)
     half = setup.rounds // 2
     late = {place: by_round[half:] for place, by_round in loads.items()}
@@ -104,8 +105,8 @@ def _compare_loads(setup: Setup) -> tuple[str, ...]:
 
 
 def _count_loads(setup: Setup) -> tuple[dict[str, list[int]], set[str]]:
-    """Returns each place's packets by round, summed over a few multicasts, and the places that a
-    first copy was forwarded through."""
+    """Returns the packets in each round for "core", "link" and "router", summed over a few
+    multicasts, and which of the three carried a packet that a node forwarded on first receipt."""
     loads: dict[str, list[int]] = defaultdict(lambda: [0] * setup.rounds)
     forwarded = set()
     spans = groups.subnets(setup.groups)
@@ -122,7 +123,7 @@ def _count_loads(setup: Setup) -> tuple[dict[str, list[int]], set[str]]:
 
 
 def _list_calls(setup: Setup, seed: int) -> Iterator[tuple[int, _dry_run.Call]]:
-    """Yields each call of one multicast's run, with the index of its round."""
+    """Runs one multicast in a dry run, and yields (round index, call) for each call to a node."""
     group = _dry_run.Group(setup, seed)
     group.calls = []
     group.start()
@@ -136,8 +137,8 @@ def _list_calls(setup: Setup, seed: int) -> Iterator[tuple[int, _dry_run.Call]]:
 
 
 def has_higher_peak(early: Sequence[int], late: Sequence[int]) -> bool:
-    """Returns whether the busiest window of `early` rounds has clearly more packets than the
-    busiest equally long window of `late` rounds."""
+    """Returns whether the packet counts by round in `early` peak clearly higher than those in
+    `late`. It compares sums over 1, 4 and 16 consecutive rounds."""
 
     def find_peak(loads: Sequence[int], width: int) -> int:
         return max(sum(loads[at : at + width]) for at in range(len(loads) - width + 1))

@@ -70,8 +70,8 @@ def check_engine(cells: Sequence[Cell], engine: str) -> None:
 
 
 def _refuse_or_warn(unhonoured: Iterable[tuple[str, str, Cell, OptionInfo]]) -> None:
-    """Raises `UsageError` for a setting that its engine ignores, or only warns if it is in
-    `_TOLERATED`."""
+    """Raises `UsageError` for a setting that its engine ignores. It only warns of the settings that
+    earlier releases accepted for that engine."""
     remarks: dict[tuple[str, str], str] = {}
     for subject, engine, cell, info in unhonoured:
         setting = f"{info.name} = {getattr(cell.run, info.name)}".removesuffix(".0")

@@ -37,7 +37,8 @@ _SPELLINGS = (
 
 
 def parse(text: str) -> str:
-    """Returns the law of `LAWS` that a text spells, such as `ln n`; "" if it spells none."""
+    """Returns the standard name of a growth law, such as "O(log N)" for `ln n`; "" if the text
+    names no known law."""
     plain = re.sub(r"[\s\\]", "", text.lower()).replace("**", "^")
     plain = re.sub(r"^o\((.*)\)$", r"\1", plain.replace("{", "(").replace("}", ")"))
     spelt = (law for law, form in zip(LAWS, _SPELLINGS, strict=True) if re.fullmatch(form, plain))
@@ -46,7 +47,8 @@ def parse(text: str) -> str:
 
 
 def read(text: str, place: str) -> str:
-    """Returns the law that a text spells. Raises `UsageError`, which begins with `place`."""
+    """Returns the standard name of the growth law in a text. Raises `UsageError` for an unknown
+    law; `place` begins its message."""
     if law := parse(text):
         return law
     plain = re.sub(r"[\s\\]", "", text.lower())
@@ -65,7 +67,7 @@ def read(text: str, place: str) -> str:
 
 
 def drop_close_sizes(sizes: Collection[int]) -> list[int]:
-    """Returns the sizes that are at least a factor of `_MIN_STEP` apart, in ascending order. Of two
+    """Returns the group sizes that are at least a factor of 1.5 apart, in ascending order. Of two
     close sizes, the larger is kept."""
     spaced: list[int] = []
     for nodes in sorted(sizes, reverse=True):
@@ -88,8 +90,8 @@ def lacks_sizes(sizes: Collection[int]) -> bool:
 
 
 def complete_sizes(sizes: Collection[int], law: str) -> list[int]:
-    """Returns these sizes with further ones that allow a verdict on the law. Small
-    groups are cheap, so it prefers them."""
+    """Returns the group sizes plus the further sizes that a verdict on the growth law needs,
+    sorted. It prefers small groups, which are cheap."""
     found = {*sizes}
     while law == LOG and max(found) < MIN_LOG_HOSTS:
         found.add(2 * max(found))

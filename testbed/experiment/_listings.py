@@ -25,7 +25,7 @@ class Listing(TypedDict):
 
 
 def is_output(name: str) -> bool:
-    """Whether a relative path lies in a folder that each command changes."""
+    """Returns whether a relative path lies in `results` or in a `__pycache__` folder."""
     parts = Path(name).parts
     return parts[:1] == ("results",) or "__pycache__" in parts
 

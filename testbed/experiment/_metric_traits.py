@@ -49,7 +49,8 @@ def make_traits(
     better: Better | None = None,
     if_missed: IfMissed | None = None,
 ) -> Traits:
-    """Fills in the traits that are None from the unit. Raises `ValueError` for an invalid one."""
+    """Returns a metric's traits, and infers from `unit` each one that is given as None. Raises
+    `ValueError` for an invalid trait."""
     _check_choice("kind", kind, get_args(Kind))
     _check_choice("better", better, get_args(Better))
     _check_choice("if_missed", if_missed, get_args(IfMissed))

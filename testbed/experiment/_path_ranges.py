@@ -52,7 +52,8 @@ class _Extremes:
         self._receive = [self._amount(host.receive) for host in graph.hosts]
 
     def walk_tree(self) -> Iterator[float]:
-        """Yields candidate path values for a network whose packets follow the spanning tree."""
+        """Yields the delay, loss or rate of some paths along the spanning tree, including the
+        extreme one."""
         graph, pick, join = self._graph, self._pick, self._join
         branches: defaultdict[str, list[tuple[float, float]]] = defaultdict(list)
         for subnet in graph.subnets:
@@ -66,7 +67,8 @@ class _Extremes:
                     branches[link.upper].append(onward)
 
     def walk_static_paths(self) -> Iterator[float]:
-        """Yields candidate path values for a network with static paths."""
+        """Yields the delay, loss or rate of some paths, including the extreme one, in a network
+        with static paths."""
         graph = self._graph
         yield from self._walk_subnets()
         senders = [self._pick(each, key=self._send.__getitem__) for each in graph.sender_groups]
@@ -81,7 +83,8 @@ class _Extremes:
                 )
 
     def walk_next_hops(self) -> Iterator[float]:
-        """Yields candidate path values for a network that routes by its table of next hops."""
+        """Yields the delay, loss or rate of some paths, including the extreme one, in a network
+        that routes by its table of next hops."""
         graph, pick, join, number = self._graph, self._pick, self._join, self._graph.numbers
         yield from self._walk_subnets()
         links = np.full((len(number), len(number)), self._amount(PERFECT))
@@ -100,7 +103,7 @@ class _Extremes:
             yield join(receive, pick(others.min(), others.max()))
 
     def _walk_subnets(self) -> Iterator[float]:
-        """Yields candidate values of the paths between two hosts of one subnet."""
+        """Yields the delay, loss or rate of the paths within a subnet that may be extreme."""
         for subnet in self._graph.subnets:
             yield from self._join_branches(self._list_host_values(self._graph.span(subnet.name)))
 
@@ -111,8 +114,8 @@ class _Extremes:
         return [kind for kind, hosts in kinds.items() for _ in range(min(hosts, 2))]
 
     def _join_branches(self, branches: list[tuple[float, float]]) -> Iterator[float]:
-        """Yields candidate values of the paths that go up one branch of a router and down
-        another."""
+        """Yields the values of the paths that go up one branch of a router and down another, and
+        may be extreme. `branches` has each branch's (upward, downward) values."""
         best_up, best_down = branches[0]
         for up, down in branches[1:]:
             yield from (self._join(down, best_up), self._join(best_down, up))

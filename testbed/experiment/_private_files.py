@@ -41,7 +41,7 @@ def is_user_file(file: Path) -> bool:
 
 
 def find_environment(file: Path) -> Path | None:
-    """Returns the virtual environment of Python or conda that is or has this path, if any."""
+    """Returns the Python or conda environment that contains this path; None if none does."""
     marks = ("pyvenv.cfg", "conda-meta")
     folders = (file, *file.parents)
     return next((up for up in folders if any(os.path.exists(up / mark) for mark in marks)), None)

@@ -30,8 +30,8 @@ _SIZES = [4, 8, 16, 32, 64]
 
 def replace_saturation(tables: Document, asked: Mapping[str, Any]) -> None:
     """Changes the shipped experiment core_load from saturated runs to single multicasts, if its
-    grid has a program. Protocols then stop by themselves, so that all costs are totals. `asked`
-    stays as it is."""
+    grid has a program. Protocols then stop by themselves, so that all costs are totals. The user's
+    own settings, `asked`, are kept."""
     if tables.name != "core_load" or not tables.is_default("kind"):
         return
     if not any(map(catalog.find, tables.names("protocol"))):

@@ -44,9 +44,9 @@ def runs_until_quiet(cell: Cell) -> bool:
 
 
 def attach_timers(cell: Cell, *, has_bounds: bool = True) -> Cell:
-    """Returns the cell with its protocol's recurring timers, and a saturated cell also with the
-    periods of its sends and its `early_loads`. A shipped protocol is spared the dry run unless the
-    length of a run or a bound depends on it."""
+    """Returns the cell with its protocol's recurring timers, found in a dry run. A saturated cell
+    also gets the periods of its sends and its `early_loads`. For a shipped protocol, the dry run is
+    skipped unless the cell is saturated or the experiment `has_bounds`."""
     if catalog.find(cell.protocol_source):
         return cell
     plugin = catalog.load(cell.protocol_source)
@@ -76,7 +76,8 @@ def forgets_on_restart(cell: Cell) -> bool:
 
 
 def describe_memory(cells: Iterable[Cell]) -> dict[str, Any]:
-    """Returns the manifest's `memory`, so that stored runs are read without the protocols' code."""
+    """Returns the manifest's entry `memory`: for each protocol, whether a restarted node forgets
+    its multicasts, and for how many rounds a node keeps one."""
     return {
         name: {"forgets": forgets_on_restart(cell), "kept_rounds": _get_kept_rounds(cell)}
         for name, cell in {cell.protocol: cell for cell in cells}.items()

@@ -47,10 +47,11 @@ def divide_rounds(
     nodes: int | None = None,
     lengthen: Callable[[int], int] | None = None,
 ) -> tuple[int, int]:
-    """Returns the number of runs and the rounds of each. `nodes` is None in real time.
+    """Returns the number of runs, and the rounds of each, that measure at least `rounds` in all.
 
-    A steady cell divides its rounds among all its runs. In any other cell, only `repeats` or
-    concurrent runs divide them, and never below `LONG_RUN_ROUNDS`. Further runs are just as long.
+    If the load `is_steady` from the start, runs may be short. Otherwise each lasts at least 100
+    rounds, or `rounds` if that is less, and `lengthen` may extend it. `repeats` of 0 leaves the
+    number of runs open. `nodes` limits the cost of a simulation, and is None in real time.
     """
     if is_steady:
         runs = repeats or min(max(DEFAULT_RUNS, concurrent_runs), rounds)
@@ -68,8 +69,8 @@ def divide_rounds(
 def plan_runs(
     cell: Cell, concurrent_runs: int, *, in_real_time: bool = False, round_s: float | None = None
 ) -> tuple[int, int]:
-    """Returns the number of a cell's runs and the rounds of each. `round_s` is the round that hosts
-    have chosen for "auto"."""
+    """Returns the number of a saturated cell's runs and the rounds of each. `round_s` is the length
+    of a round that hosts have chosen, if the setting is "auto"."""
     run, nodes = cell.run, None if in_real_time else cell.nodes
     round_s = round_s or run.planned_round_s
     max_rounds = _find_max_rounds(cell, round_s if in_real_time else None)
@@ -84,8 +85,8 @@ def plan_runs(
 
 
 def _find_max_rounds(cell: Cell, real_round_s: float | None) -> float:
-    """Returns the rounds up to which timers may lengthen a run. `real_round_s` is None in virtual
-    time."""
+    """Returns the most rounds to which a run may be lengthened to cover the protocol's timers.
+    `real_round_s` is the length of a round in real time; None in virtual time."""
     affordable = _MAX_NODE_ROUNDS / (2 * cell.nodes)
     if real_round_s:
         affordable = min(affordable, _MAX_TIMED_RUN_S / real_round_s)
@@ -104,8 +105,8 @@ def limit_run_rounds(cells: tuple[Cell, ...]) -> tuple[Cell, ...]:
 
 
 def plan_timer_warm_up(cell: Cell) -> int:
-    """Returns the rounds until all timers fire at their steady rate, without the timers for which
-    that would take too long in real time."""
+    """Returns the warm-up rounds after which the protocol's timers fire at their steady rate.
+    Timers that would need too long in real time are ignored."""
     round_s = cell.run.planned_round_s
     max_rounds = _find_max_rounds(cell, round_s)
     needs = (timer.warm_up_rounds(round_s) for timer in cell.timers)
@@ -130,8 +131,8 @@ def is_steady(cell: Cell) -> bool:
 
 
 def extend_rounds(cells: tuple[Cell, ...]) -> tuple[Cell, ...]:
-    """Returns the cells of a shipped experiment, each with enough `rounds` for a long run if it
-    needs one. Their own `rounds` were chosen for steady protocols."""
+    """Returns the cells with at least 100 `rounds` in each saturated cell whose load is not known
+    to be steady. Shipped experiments choose their `rounds` for steady loads."""
     return tuple(
         replace(cell, run=replace(cell.run, rounds=max(cell.run.rounds, LONG_RUN_ROUNDS)))
         if cell.run.kind == "saturated" and not is_steady(cell)

@@ -29,7 +29,8 @@ _ROUNDS_PER_FIRING = 4
 
 
 def find_periods(setup: Setup) -> dict[tuple[str, int], Timer]:
-    """Returns the periods of the nodes' sends as timers without a name, by their source and rank.
+    """Returns the periods with which the nodes' sends repeat, as unnamed timers. A key is the
+    trigger ("on_round" or a kind of timer) and the period's rank, from the longest.
 
     A shuffle with a fixed random state also repeats, but then another state gives another period.
     """
@@ -49,8 +50,8 @@ def shorten_setup(setup: Setup, timers: Iterable[Timer]) -> Setup:
 
 
 def _list_periods(setup: Setup, state: int) -> Iterator[tuple[tuple[str, int], Timer]]:
-    """Yields the periods of the sends in one dry run with a fixed random `state`, keyed by their
-    source and rank."""
+    """Yields the periods of the sends in one dry run with a fixed random `state`. Each comes after
+    a key: its trigger ("on_round" or a kind of timer) and its rank, from the longest."""
     group = Group(setup, seed=0)
     group.start()
     for k in range(1, _SPREAD_ROUNDS + MIN_PERIODS * min(setup.rounds, _dry_run.MAX_ROUNDS) + 1):
@@ -95,8 +96,8 @@ def _find_period(calls: Sequence[Call], groups: Sequence[range]) -> Timer | None
 
 
 def find_cycle(values: Sequence[int]) -> tuple[int, int]:
-    """Returns the shortest cycle that fills the second half of the values at least twice, and the
-    index from which it repeats. The cycle's length is 0 if there is none."""
+    """Returns the length of the shortest cycle that repeats throughout the second half of the
+    values, and the index at which the repetition starts; (0, 0) if there is none."""
     for length in range(1, len(values) // MIN_PERIODS + 1):
         start = min(len(values) // 2, len(values) - MIN_PERIODS * length)
         if values[start:-length] == values[start + length :]:

@@ -38,8 +38,8 @@ _TOPICS = (
 
 
 def suggest_setting(key: str, known: Collection[str]) -> str:
-    """Returns the remedy for an unknown key: the likely setting, or the pages that list them all.
-    The `known` keys are too many to list."""
+    """Returns a hint for an unknown key: the `known` key that was probably meant, or the
+    documentation pages that list all settings."""
     if hint := suggest_impairment_key(key, known):
         return hint
     name = key.rpartition(".")[2].casefold()
@@ -75,7 +75,8 @@ def suggest_impairment_key(key: str, known: Collection[str]) -> str:
 
 
 def _guess_field(words: str) -> str:
-    """The field of an impairment that is misspelt, or lacks its unit; "" if there is none."""
+    """Returns the impairment field that `words` misspells or names without its unit; "" if there is
+    none."""
     by_stem = [field for field in sorted(FIELDS) if field.rpartition("_")[0] == words]
     return next(iter(by_stem or get_close_matches(words, sorted(FIELDS), cutoff=_MISSPELT)), "")
 

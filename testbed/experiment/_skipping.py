@@ -48,9 +48,8 @@ def list_link_limits(cell: Cell) -> list[str]:
 
 
 def find_real_time_need(cell: Cell, *, without_limits: bool = False) -> str:
-    """Returns the feature of a cell that needs real time, such as "a link with rate_mbit"; "" if
-    none. With `without_limits`, rates and queue limits do not count, which only a user may ask
-    for."""
+    """Returns the feature that keeps a cell from running with `clock = "skip"`, such as "a link
+    with rate_mbit"; "" if none does. `without_limits` ignores rates and queue limits."""
     run = cell.run
     if catalog.find(cell.protocol_source):
         return f"the program {cell.protocol}"

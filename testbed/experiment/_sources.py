@@ -88,7 +88,8 @@ class Sources:
         return copies | self.left_out
 
     def list_opened(self) -> dict[Path, str]:
-        """The name of each data file that a script or protocol has opened, by its real path."""
+        """Returns the name of the copy of each data file that a script or protocol has opened, by
+        the original's real path."""
         return {path: name for path, name in self.names.items() if name in self.opened}
 
     def describe(self) -> dict[str, Any]:
@@ -132,8 +133,8 @@ class Sources:
         return {path: os.path.join(folder, name) for path, name in names.items()}
 
     def merge(self, other: Sources) -> str:
-        """Adds other files. If one of their names is taken, they get a numbered folder, which is
-        returned."""
+        """Adds the files of `other`. If a name is taken by a different file, all go into a numbered
+        folder. Returns that folder, such as "2/", or ""."""
         number, folder, own = 1, "", self.digests()
         new = {name: each for name, each in other.digests().items() if not os.path.isabs(name)}
         while any(own.get(folder + name, digest) != digest for name, digest in new.items()):
@@ -159,9 +160,9 @@ class Sources:
         return folder
 
     def add_script(self, script: Path, beside: list[Path], relative: list[Path], top: Path) -> None:
-        """Copies a topology script or a protocol with its files. The files `beside` it keep their
-        paths from the script, and the `relative` files their paths from the working directory. The
-        names begin at the folder `top`, or above it if a file needs that."""
+        """Copies a topology script or a protocol with its files. Files in `beside` keep their paths
+        relative to the script, and files in `relative` relative to the working directory. The
+        copies' paths start at the folder `top`, or higher if a file lies outside it."""
         private = _explain_private_files([*beside, *relative], script)
         inside = (file.parent for file in beside if private[file] != OUTSIDE)
         root = Path(os.path.commonpath([top, *inside]))
@@ -201,8 +202,8 @@ class Sources:
             self.has_modules = True
 
     def note_folders(self, code: Collection[Path], *, only_with_data: bool = False) -> None:
-        """Records the folders that these copied files have listed or written into. With
-        `only_with_data`, a listing counts only if a file in it was opened."""
+        """Records the folders that the source files in `code` have listed or written into. With
+        `only_with_data`, a listed folder counts only if a file in it was opened."""
         uses = [(file, each) for file in code for each in _opened_files.list_accesses(file)]
         made = {Path(each.path) for _, each in uses if each.kind == _opened_files.MAKE}
         written = {Path(each.path) for _, each in uses if each.kind == _opened_files.WRITE}
@@ -233,8 +234,8 @@ class Sources:
         return access.path if ".." in Path(name).parts else name
 
     def note_stale_data(self, modules: Iterable[Path], *, only_of_import: bool) -> None:
-        """Warns of edited data whose old contents a module may still hold. Whether a function of
-        the module reads them again is only known after the runs."""
+        """Records, and warns of, the data files that were edited after one of the modules read
+        them. With `only_of_import`, only files read during the module's import count."""
         for module in modules:
             for file in sorted(
                 _user_modules.find_stale_data(module, only_of_import=only_of_import)
@@ -366,8 +367,8 @@ def _add_protocol(sources: Sources, protocol: Path) -> None:
 
 
 def _find_copy_root(protocol: Path) -> Path:
-    """Returns the folder at which the name of a protocol's copy begins. That is the working
-    directory if possible, so that `../data/x`, first opened in the runs, also has a place."""
+    """Returns the folder to which the path of a protocol's copy is relative. That is the working
+    directory if possible, so that a file such as `../data/x` can be copied too."""
     folders = Path(os.path.abspath(protocol)).parents
     for folder in folders[:-1]:
         if folder.name == FOLDER or folder == Path.cwd():
@@ -444,5 +445,6 @@ def _add_program(sources: Sources, program: str, description: Path) -> None:
 
 @lru_cache(maxsize=256)
 def _intern_bytes(content: bytes) -> bytes:
-    """Returns the first equal object, so that the trials of a sweep share one copy in memory."""
+    """Returns a cached object equal to `content`, so that a sweep's trials share one copy in
+    memory."""
     return content

@@ -50,8 +50,8 @@ def is_steady(
 
 
 def compute_default_warm_up(graph: Graph, settings: RunSettings) -> int:
-    """Returns the rounds in which packets cross a network. With a shorter warm-up, the first
-    measured rounds of each run would lack packets."""
+    """Returns the rounds that a packet needs on the network's slowest path, at least 1. With a
+    shorter warm-up, the first measured rounds would lack packets."""
     return max(1, ceil(compute_longest_delay_s(graph) / settings.planned_round_s))
 
 

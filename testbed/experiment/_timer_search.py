@@ -108,7 +108,8 @@ def _has_period(timer: Timer | None, period_s: float) -> bool:
 
 
 def _watch_timers(setup: Setup) -> dict[tuple[str, int], Timer]:
-    """Runs a group, and returns its recurring timers by their kind and rank."""
+    """Returns the recurring timers of a dry run, keyed by their name without numbers and by the
+    rank of their period, from the longest."""
     return {
         (kind, rank): timer
         for kind, series in _WatchedGroup(setup, seed=0).find_recurring().items()
@@ -174,7 +175,8 @@ def _group_by_period(series: Sequence[_Series]) -> list[list[_Series]]:
 
 
 def _summarise_series(series: Sequence[_Series], round_s: float) -> Iterator[Timer]:
-    """Yields a timer for each fixed period of one kind, or else one with the mean interval."""
+    """Yields a `Timer` for each fixed period in the firings of one kind of timer, or else one with
+    their mean interval. Periods too short to bias a measurement are skipped."""
     periods = {each.find_fixed_period() or 0.0 for each in series}
     if all(periods) and len(periods) <= _MAX_FIXED_PERIODS:
         for period_s in sorted((each for each in periods if each > round_s), reverse=True):
@@ -195,7 +197,7 @@ def _summarise_series(series: Sequence[_Series], round_s: float) -> Iterator[Tim
 
 
 def _find_warm_up(series: _Series, period_s: float) -> float:
-    """Returns the time after which each period has one firing."""
+    """Returns the time, in seconds, from which the timer fires exactly once in each period."""
     odd = [at for at, interval in enumerate(series.list_intervals()) if interval != period_s]
     if not odd:
         return round(max(0.0, series.times_s[0] - period_s), 6)
@@ -215,7 +217,8 @@ class _WatchedGroup(_dry_run.Group):
         """When a timer of each kind was last cancelled or postponed."""
 
     def find_recurring(self) -> dict[str, list[_Series]]:
-        """Runs the group, and returns the series of each kind of timer that recurs."""
+        """Runs the group, and returns the firings of each recurring timer on each node, by the
+        timer's name without numbers."""
         self._run_rounds()
         watched = {
             each: replace(each, times_s=[*each.times_s])

@@ -47,8 +47,8 @@ class Timer:
         return round(self.warm_up_s / (self.round_s or round_s))
 
     def compute_bias(self, rounds: int, round_s: float) -> float:
-        """Returns the share by which so many rounds miss a whole number of periods: 0.2 for 100
-        rounds and a period of 60. It is infinite for fewer than `MIN_PERIODS`."""
+        """Returns the share by which a run of `rounds` misses a whole number of the timer's
+        periods: 0.2 for 100 rounds and a period of 60. It is infinite for under two periods."""
         period = self.period_rounds(round_s)
         if rounds < round(MIN_PERIODS * period):
             return inf
@@ -64,7 +64,7 @@ def _describe_period(name: str, rounds: float) -> str:
 
 
 def strip_numbers(name: str) -> str:
-    """Returns a timer's kind. A name may have the number of a peer, a message or a firing."""
+    """Returns a timer's name without digits, so that "retry 3" and "retry 7" are one kind."""
     return re.sub(r"\d+", "", name)
 
 
@@ -106,8 +106,8 @@ def fit_periods(
     """Returns the shortest run length, of at least `rounds`, that covers whole periods of all
     timers.
 
-    If that length is above `max_rounds`, only the slowest timer gets whole periods. If even
-    `MIN_PERIODS` of that timer are above `max_rounds`, the result is `rounds`.
+    If that length is above `max_rounds`, only the slowest timer gets whole periods. If even two
+    periods of that timer are above `max_rounds`, the result is `rounds`.
     """
     period = max((timer.period_rounds(round_s) for timer in timers), default=0)
     if not period or round(MIN_PERIODS * period) > max_rounds:

@@ -43,7 +43,7 @@ def drop_foreign_values(
 
 
 def warn_of_listed_branches(topology: str, axes: Mapping[str, list[Any]]) -> None:
-    """Warns of `branches=2,3,2`, which is three networks of one level."""
+    """Warns that a list such as `branches=2,3,2` makes three networks, and not one tree."""
     numbers = axes.get("branches", []) if topology == "hierarchy" else []
     if len(numbers) > 1 and all(type(each) is int for each in numbers):
         listed, joined = (mark.join(map(str, numbers)) for mark in ",x")

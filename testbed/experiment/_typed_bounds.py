@@ -70,8 +70,8 @@ def add_typed_bounds(bounds: Sequence[Bound], texts: Sequence[str]) -> tuple[Bou
 
 
 def parse(text: str, earlier: Sequence[Bound] = ()) -> tuple[Bound, ...]:
-    """Returns the bounds that one text states. It may take its share of the hosts from an `earlier`
-    bound. Raises `UsageError`."""
+    """Parses a claim of `--expect` into bounds. If the claim names no share of the hosts, it takes
+    that of an `earlier` bound on the same metric. Raises `UsageError`."""
     place = _spelling.choose_spelling(f"--expect {text!r}", f"expect={text!r}")
     text = " ".join(text.split())
     if not (match := _CLAIM.fullmatch(text) or _CLAIM.fullmatch(_replace_relation(text))):
@@ -174,7 +174,8 @@ def _read_limit(claim: _Claim) -> dict[str, Any]:
 
 
 def _read_amount(claim: _Claim, key: str) -> dict[str, Any]:
-    """Reads a number with its unit, and the share of the runs that may follow it."""
+    """Parses a claim's number, unit and optional share of the runs into fields of a `Bound`. The
+    number goes under `key`, which is "least" or "most"."""
     text, fields = claim.value, {}
     if with_share := _SHARE_OF_RUNS.fullmatch(text):
         text, fields = with_share[1], {"share": _read_number(f"{with_share[2]}%")}

@@ -208,8 +208,8 @@ def warn_of_group_messages(cells: Sequence[Cell]) -> None:
 
 
 def warn_of_large_payloads(cells: Sequence[Cell]) -> None:
-    """Warns if a protocol's messages take many packets that are not sent again. Gives each kind of
-    warning once, for the last cell that earns it."""
+    """Warns if a protocol's message takes several packets that may be lost and are not resent. Each
+    kind of warning appears once, for the last cell to which it applies."""
     for text in dict(
         surprise for cell in cells for surprise in _describe_payload_risks(cell)
     ).values():
@@ -241,8 +241,8 @@ def _describe_payload_risks(cell: Cell) -> Iterator[tuple[str, str]]:
 
 
 def warn_of_moved_nodes(cell: Cell, graph: Graph) -> None:
-    """Warns if a cell names nodes by numbers that the groups of its network have moved.
-    `graph` must be newly built, because a manifest does not keep the numbers without groups."""
+    """Warns if a cell's faults or overlay name nodes that were renumbered to form the network's
+    groups."""
     if not graph.ungrouped_nodes:
         return
     for fault in cell.faults:

@@ -78,8 +78,8 @@ class Batch:
 
 
 def make_saturated_batch(cell: Cell, mine: list[Replicate]) -> Batch:
-    """Makes one batch of `mine`, the runs of a saturated cell. The faults of saturated cells are
-    permanent and not random, so no seed is needed."""
+    """Returns one batch with all runs (`mine`) of a saturated cell. Its faults are permanent and
+    not random, so no seed is needed."""
     return Batch(FaultSampler(cell.faults, cell.graph(), 1.0, 1.0).draw(0), mine)
 
 

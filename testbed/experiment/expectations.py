@@ -39,8 +39,8 @@ _TYPES: dict[str, tuple[tuple[type, ...], str]] = {
 
 
 def read(source: str, table: Mapping[str, Any], *, place: str = "") -> tuple[Bound, ...]:
-    """The bounds of a table [expect]. Raises `UsageError`, which names the `place` of the bounds
-    if they are not from a file."""
+    """Parses and checks the table [expect] of the file `source`. Raises `UsageError`, whose message
+    begins with `place` instead of the file, if that is given."""
     bounds: list[Bound] = []
     for metric, value in table.items():
         own_place = place or f"{source}: [expect] {metric}"
@@ -52,8 +52,8 @@ def read(source: str, table: Mapping[str, Any], *, place: str = "") -> tuple[Bou
 
 
 def _read_entry(place: str, metric: str, fields: Any) -> Iterator[Bound]:
-    """Yields the bounds on one metric. A law is a bound of its own, because it has its own verdict.
-    So is each limit of a comparison, and of a share of the runs."""
+    """Checks one table of [expect], and yields its bounds on `metric`. A growth law becomes a
+    separate bound, as does each limit of a comparison or of a share of the runs."""
     _check_keys(place, metric, fields)
     values: dict[str, Any] = {
         key: float(x) if float in _TYPES[key][0] else x for key, x in fields.items()

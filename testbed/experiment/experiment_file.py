@@ -167,9 +167,11 @@ class Document:
         return ""
 
     def _drop_replaced_parameters(self, owner: str, option: str, value: Any) -> None:
-        """Deletes the topology parameters that a new value of `option` replaces. A whole impairment
-        replaces the file's single fields, and typed fields that it sets too. A shipped experiment's
-        `depth` yields to `branches`, and the other way round."""
+        """Deletes the parameters of the topology `owner` that a new value of `option` replaces.
+
+        A whole impairment replaces its single fields from the file, and the user's single fields
+        that it sets again. `branches` replaces a shipped experiment's `depth`, and vice versa.
+        """
         infos = [info for name in self.names("topology") for info in topologies.parameters(name)]
         pairs = [{info.name, other} for info in infos for other in info.replaces]
         for name, parameters in self.topology.items():
@@ -185,7 +187,8 @@ class Document:
                     del parameters[key]
 
     def move_options(self, kind: str) -> None:
-        """Moves the options of a user's file to the path by which the grid now names that file."""
+        """Re-keys the options of a user's file if the grid now names that file by another path.
+        `kind` is "protocol" or "topology"."""
         tables, sources = getattr(self, kind), as_list(self.grid[kind])
         files = [each for each in sources if isinstance(each, str) and os.path.isfile(each)]
         for name in [name for name in tables if name not in sources and os.path.isfile(name)]:
@@ -220,9 +223,9 @@ class Document:
                     self.topology[owner]["core"] = [f"{names},{each}" for each in fields]
 
     def _resolve_topo_key(self, key: str, value: Any) -> str:
-        """Returns the key with `PREFIX` added if it means a Mininet Topo's own parameter, which has
-        the name of a common setting. A number means the Topo's `core` or `links`, because ours are
-        texts."""
+        """Returns the key with `topo_` before its name if it means a Mininet Topo's own parameter,
+        and not the testbed's setting of that name. For `core` or `links`, a text means the
+        testbed's."""
         match = re.fullmatch(r"(topology\.(?:.+\.)?)?(\w+)", key)
         if not match or match[2] not in (*topologies.COMMON, *_TEXTS_OF_NETWORKS):
             return key
@@ -234,9 +237,9 @@ class Document:
         return table + PREFIX + name if PREFIX + name in self.options("topology") else key
 
     def _locate_data_file(self, key: str, name: str) -> Path:
-        """Returns the path of an overlay or weather file, and records it. A typed path starts in
-        the current folder, and a path in the experiment file beside that file. The other folder is
-        tried second."""
+        """Returns the path of the overlay or weather file `name`, and records it. If the user typed
+        the setting `key`, the current folder is tried before the experiment's; otherwise after
+        it."""
         here = text.user_path(name)
         places = (here, self.folder / here) if key in self.chosen else (self.folder / here, here)
         path = next(filter(os.path.isfile, places), places[0])
@@ -283,8 +286,8 @@ class Document:
         return [faults.parse(self.source, tables, self.folder) for tables in each]
 
     def pair_lists(self) -> None:
-        """Turns each list in [run] into a mapping by the grid's current sizes, so that its values
-        keep their sizes if `nodes` changes later."""
+        """Turns each list in [run] into a mapping from the grid's `nodes` to the list's values, so
+        that each value stays with its size if `nodes` changes later."""
         for key, value in self.run.items():
             if isinstance(value, dict) and not isinstance(value, BySize):
                 self.run[key] = {
@@ -407,7 +410,8 @@ def resolve_run_setting(
 
 
 def has_default_horizon(document: Document, key: str, protocol: str, *, program: bool) -> bool:
-    """Whether a setting is a table of horizons that leaves this protocol out."""
+    """Returns whether `key` is `horizon_rounds`, given by protocol, with no value for this
+    protocol. `program` says whether the protocol is an external program."""
     value = document.run[key]
     if key != "horizon_rounds" or not isinstance(value, dict) or isinstance(value, BySize):
         return False
@@ -641,8 +645,8 @@ def _list_shipped_owners(kind: str, option: str) -> list[str]:
 
 
 def _find_source_by_name(kind: str, name: str, sources: Sequence[str]) -> str:
-    """Returns the file of `sources` that results call `name`, such as ./mine.py for "mine". Any
-    other name stays as it is."""
+    """Returns the path in `sources` of the protocol or topology that results call `name`, such as
+    ./mine.py for "mine"; `name` itself if there is none."""
     if name in (DEFAULT, *sources):
         return name
     for source in sources:

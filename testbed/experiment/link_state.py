@@ -40,8 +40,8 @@ def describe_link_states(cell: Cell) -> list[str]:
 
 
 def _rates_are_ample(cell: Cell) -> bool:
-    """Returns whether all links are fast enough for small, automatically paced runs to share
-    them."""
+    """Returns whether concurrent runs can share the cell's rate-limited links: the links are fast,
+    the payloads small, and the testbed paces the runs."""
     run = cell.run
     paced = not (run.concurrent or run.kind == "stream" or catalog.find(cell.protocol_source))
     slowest_mbit = min(each.rate_mbit for each in cell.graph().impairments() if each.rate_mbit)

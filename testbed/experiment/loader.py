@@ -291,7 +291,8 @@ def _assign_settings(document: Document, settings: Sequence[str]) -> None:
 
 
 def _get_shared_options(document: Document) -> dict[tuple[str, str], Any]:
-    """Returns the values for all protocols and for all topologies, by their kind and name."""
+    """Returns the option values that apply to all protocols or to all topologies, keyed by
+    ("protocol" or "topology", option name)."""
     tables = {"protocol": document.protocol, "topology": document.topology}
     return {(kind, k): v for kind, of in tables.items() for k, v in of.get(DEFAULT, {}).items()}
 
@@ -414,8 +415,8 @@ def _check_cell_count(
     axes: Mapping[str, Sequence[Any]],
     option_axes: Mapping[tuple[str, str], Mapping[str, Sequence[Any]]],
 ) -> None:
-    """Raises `UsageError` if the grid would have more than `MOST_CELLS` cells. It only counts, so
-    it is fast even for a huge grid."""
+    """Raises `UsageError` if the grid would have too many cells. It only counts them, so it is fast
+    even for a huge grid."""
     protocol_topology_pairs = itertools.product(axes["protocol"], axes["topology"])
     option_combination_counts = (
         math.prod(
@@ -632,7 +633,7 @@ def _check_protocol_support(cell: Cell, plugin: Plugin, is_file: bool) -> None:
 
 def _check_network(cell: Cell, graph: Graph) -> None:
     """Checks a cell's faults against its network, and warns of overridden impairments and
-    renumbered nodes. `graph` must be newly built, because a stored one lacks these two."""
+    renumbered nodes. `graph` must be newly built, because a stored graph records neither."""
     for override in graph.overrides:
         warnings.warn(f"{cell.topology}: {override}", Notice, stacklevel=1)
     with _dead_hosts.name_setting_in_errors(cell.faults, cell.dead_ratio):

@@ -59,11 +59,10 @@ def list_entries(kind: str) -> list[dict[str, Any]]:
 
 
 def check_claims(names: Sequence[str], *, checks: bool = True) -> tuple[str, ...]:
-    """Returns the ids of the claims that are named as `C1`, `c1` or by their file's name. Without
-    names, returns all ids.
+    """Returns the ids of the claims that are named as `C1`, `c1` or by their file's name. Raises
+    `UsageError` for an unknown one.
 
-    Without `checks`, "all" means the claims of the lecture, which have numbers. Checks of the
-    testbed itself (twins) or of a paper (pbcast) must then be named.
+    Without names, it returns all ids, or only the lecture's numbered claims if `checks` is false.
     """
     listed = [
         {"name": path.stem, "id": _read_claim_id(path)}

@@ -255,9 +255,8 @@ class RunSettings:
 
     @property
     def planned_round_s(self) -> float:
-        """The round for virtual time and for estimates. On hosts,
-        `testbed.runner.emulation.load_control` decides how long a round is if `round_s` is
-        "auto"."""
+        """The length of a round in simulations and estimates: `round_s`, or 0.5 s for "auto". On
+        hosts, the load control chooses the length for "auto"."""
         return AUTO_ROUND_S if self.round_s is None else self.round_s
 
     def check(self, nodes: int) -> None:
@@ -308,8 +307,8 @@ class RunSettings:
         return [info for info in describe(type(self)) if getattr(self, info.name) != info.default]
 
     def _waits(self) -> list[str]:
-        """Returns the changed settings in ms, such as `check_ms`. They do not grow with the
-        round."""
+        """Returns the names of the settings in ms, such as `check_ms`, that differ from their
+        defaults."""
         return [info.name for info in self._changed() if info.unit == "ms"]
 
     def _convert_duration_to_rounds(self) -> RunSettings:

@@ -51,8 +51,8 @@ def join_causes(causes: Iterable[str]) -> str:
 
 
 def suggest_remedy(causes: str, *, program: bool = False) -> str:
-    """Returns the remedy for causes, which are given as in the table of runs. `program` says
-    whether the nodes were programs."""
+    """Returns the remedy to try first for void runs. `causes` are separated by spaces, and
+    `program` says whether the nodes were external programs."""
     known = causes.split()
     remedies = {**REMEDIES, **PROGRAMS} if program else REMEDIES
     return next((remedies[cause] for cause in remedies if cause in known), remedies[LATE])

@@ -82,8 +82,8 @@ def prefix_errors(place: str) -> Iterator[None]:
 def parse_amount(
     name: str, value: Any, units: Mapping[str, float], remedy: str, low: float = 0
 ) -> float:
-    """Parses a finite number of at least `low`, and multiplies it by the factor of its unit. Raises
-    GraphError."""
+    """Parses a value such as "10 ms", and returns its number times the unit's factor in `units`.
+    Raises GraphError with `name` and `remedy` if it is malformed or below `low`."""
     match = _AMOUNT.fullmatch(str(value).strip().casefold())
     of_bytes = "Bps" in str(value)  # in lower case it would be bits
     if of_bytes or not (match and match[2] in units and low <= float(match[1]) < math.inf):

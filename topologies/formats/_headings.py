@@ -72,7 +72,8 @@ def find_end_columns(header: Sequence[str]) -> tuple[int, int] | None:
 
 
 def find_time_column(header: Sequence[str]) -> str | None:
-    """Returns the heading of the typical time: of `min`, `avg` and `rtt_stddev` it is `avg`.
+    """Returns the heading of the column with the typical delay or round-trip time, such as `avg`
+    among `min`, `avg` and `rtt_stddev`; None if no column has times.
 
     Raises GraphError if two columns fit equally well.
     """
@@ -84,8 +85,8 @@ def find_time_column(header: Sequence[str]) -> str | None:
 
 
 def _rank_time_heading(heading: str) -> int | None:
-    """Returns how well a heading fits the typical time, with 0 as the best; None if it names no
-    time."""
+    """Ranks a heading as the column of typical delays: 0 is best, and a median beats a mean or a
+    minimum. Returns None if it names no time."""
     if not heading or _NO_TIME.search(heading):
         return None
     words = [word for word in heading.split("_") if word not in MS]
@@ -125,10 +126,8 @@ def make_one_way_factors(heading: str, title: str, notes: list[str]) -> dict[str
 
 
 def are_rows_senders(corner: str) -> bool | None:
-    """Returns whether the rows of a matrix are the senders: they are not in `to \\ from`.
-
-    None if the corner could mean either.
-    """
+    """Returns whether a matrix's rows are the senders, judged by its top left cell: False for
+    `to \\ from`, and None if the cell is ambiguous."""
     corner = re.sub(r"(?i)\b([a-z]+)[ _-]to[ _-]\1", "", corner)  # "region to region"
     for part in re.split(r"[\\/]", corner):
         if part != corner and _AXIS.search(part):  # an axis belongs to the word beside it

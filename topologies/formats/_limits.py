@@ -40,7 +40,8 @@ UNKNOWN_FORMAT = (
 
 
 def check_text(kind: str, text: str) -> None:
-    """Counts the elements of GML or GraphML. networkx would take a second for each megabyte."""
+    """Raises GraphError if a text of the `kind` "GML" or "GraphML" has too many nodes, edges or
+    regions. It only counts them, because parsing takes a second for each megabyte."""
     comment, *patterns = _ELEMENTS[kind]
     text = re.sub(comment, "", text)
     nodes, edges, loops = (

@@ -46,8 +46,8 @@ class _Column:
 def read_pair_list(
     headings: list[str], ends: tuple[int, int], body: Iterable[Row], title: str, notes: list[str]
 ) -> Mesh:
-    """Returns the mesh of a table whose rows are links between routers, or times between
-    regions."""
+    """Returns the mesh of a table whose rows are links between routers, or times between regions.
+    `ends` are the indexes of the two name columns. Assumptions are added to `notes`."""
     header = [*map(_headings.normalize_heading, headings)]
     others = {at: name for at, name in enumerate(header) if name and at not in ends}
     time = _headings.find_time_column([*others.values()])
@@ -77,7 +77,8 @@ def read_pair_list(
 
 
 def _has_regions(header: list[str], title: str, pairs: Collection[tuple[str, str]]) -> bool:
-    """Returns whether the times were measured between hosts, and are not the delays of links."""
+    """Returns whether a table's times were measured between hosts in regions, and are not the
+    delays of links between routers."""
     if (time := _headings.find_time_column(header)) is None:
         return False
     kind = _headings.OF_PATHS.search(time if "delay" in time else f"{time} {normalize_cell(title)}")
@@ -96,8 +97,8 @@ def _has_regions(header: list[str], title: str, pairs: Collection[tuple[str, str
 
 
 def check_size(rows: Iterator[list[str]]) -> None:
-    """Raises GraphError if a list of pairs has too many nodes or edges. It looks only at the ends,
-    and so is ten times as fast as `read_pair_list`."""
+    """Raises GraphError if a table of node pairs has too many nodes or edges. It reads only the two
+    name columns, which is ten times as fast as `read_pair_list`."""
     headers = (
         [*map(_headings.normalize_heading, row[:_MOST_COLUMNS])] for row in islice(rows, TITLE_ROWS)
     )
@@ -179,8 +180,8 @@ def _build_region_mesh(
 
 
 def _parse_link_heading(heading: str) -> _Column | None:
-    """Returns the link attribute and the units that a heading stands for, except for the delay;
-    None if it is none."""
+    """Returns the link attribute and the units that a column heading stands for; None for a delay
+    or an unknown heading."""
     name = _headings.normalize_heading(heading.replace("%", " percent "))
     if loss := re.fullmatch(
         r"(?:packet_?|link_)?loss(_rate|_ratio)?(_percent(?:age)?|_pct)?", name

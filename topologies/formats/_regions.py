@@ -27,9 +27,9 @@ Ways = Mapping[tuple[str, str], Impairment]
 
 
 def link_regions(mesh: Mesh, ways: Ways, notes: list[str], *, shortest: bool) -> Mesh:
-    """Returns the mesh with a link between each pair of regions, and with the delay and loss of its
-    hosts' links. With `shortest`, a faster path through other regions replaces an entry of `ways`,
-    as it does in Shadow."""
+    """Returns the mesh with a link between each pair of regions, so that the paths between hosts
+    have the delay and loss in `ways`. With `shortest`, a faster path through other regions replaces
+    an entry, as in Shadow. Assumptions are added to `notes`."""
     names = [router.name for router in mesh.routers]
     _limits.check_regions(len(names))
     paths = _find_paths(names, ways, notes, shortest)

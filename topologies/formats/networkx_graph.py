@@ -99,8 +99,8 @@ def _stringify_attributes(graph: nx.Graph, kind: str, own: Mapping[Any, Any]) ->
 
 
 def read(graph: nx.Graph, notes: list[str], *, measured: bool = False) -> Mesh:
-    """Converts a networkx graph to a mesh. With `measured`, the nodes are regions, and an edge
-    holds even if a detour is faster."""
+    """Converts a networkx graph to a mesh, and adds its assumptions to `notes`. With `measured`,
+    the nodes are regions, and an edge's delay applies even if a detour is faster."""
     if not graph:
         raise GraphError(f"has 0 nodes; give 1 to {MOST_ROUTERS:,}")
     _limits.check_graph(len(graph), len(graph.edges))
@@ -270,8 +270,7 @@ def _note_unread_edge_attributes(arcs: list[_Arc], notes: list[str]) -> None:
 
 
 def _note_impaired_nodes(nodes: Mapping[str, Attributes], notes: list[str]) -> None:
-    """Adds a note on the node attributes that look like impairments, but have no effect. Their
-    other numbers, such as ids, only describe them."""
+    """Adds a note on the node attributes that look like impairments, but have no effect."""
     impairment = "|".join(
         (*_attributes.OF_EDGES, "loss|jitter|bw|bandwidth|capacity|uplink|downlink")
     )

@@ -53,8 +53,8 @@ def read(rows: Iterable[Row], notes: list[str]) -> Mesh:
 
 
 def _take_matrix_rows(body: Iterable[Row]) -> list[Row]:
-    """Returns the rows of a matrix, or raises GraphError if there are too many. There may be as
-    many remarks as regions."""
+    """Returns the rows of a matrix as a list. Raises GraphError if there are too many, even
+    allowing a row of remarks for each region."""
     rows = [*islice(body, 2 * _limits.MOST_REGIONS + 2)]
     _limits.check_regions(len(rows) // 2)
     return rows

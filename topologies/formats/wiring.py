@@ -186,11 +186,11 @@ def _add_used_link(net: Any, wire: Wire, place: int) -> None:
 
 
 def _reduce_multihomed_hosts(net: Any, ordered: Any) -> list[str]:
-    """Leaves each host with one link. A host that other hosts depend on becomes a router. Any other
-    keeps the links that its packets take, or else its first link. The parts without hosts behind
-    its other links go.
+    """Leaves each host of `net` with one link, and returns the names of the removed links.
 
-    Returns the names of the removed links. A copy has its links in another order than `ordered`.
+    A host that connects other hosts becomes a router. Any other keeps the links that its packets
+    take, behind a new switch, or else its first link in `ordered`, the graph that `net` was copied
+    from. Parts without hosts behind its other links are removed.
     """
     import networkx as nx
 

@@ -165,8 +165,8 @@ class _Layout:
         self._core = [self.names[router] for router in core]
 
     def choose_core(self) -> _Layout:
-        """Returns the layout with a core chosen from the traffic. A switch that had become a link
-        is a router again if it is the core."""
+        """Returns the layout with a core chosen from the traffic. A switch that was merged into a
+        link becomes a router if it is chosen."""
         used, old = self._hierarchy, {new: old for old, new in self.names.items()}
         links = {**used.links}
         for a, b in used.links:
@@ -185,8 +185,9 @@ class _Layout:
         return layout
 
     def expose_links(self, links: Collection[str], levels: Collection[int]) -> _Layout:
-        """Returns a layout with the same core in which the named links and levels exist, as far as
-        the script has them. A link is named by its two ends, or by the switch below it."""
+        """Returns a layout with the same core, in which switches become routers where that is
+        needed to impair these `links` and `levels`. A link is named by its two ends or its lower
+        switch."""
         core = [old for old, new in self.names.items() if new in self._core]
         switches = {*links}
         for a, b in self._net.edges if links else ():
@@ -201,7 +202,8 @@ class _Layout:
         return layout
 
     def _find_lans_for_level(self, core: Sequence[str], level: int) -> set[str]:
-        """The first switches of the LANs at the last level of routers, if `level` is beyond it."""
+        """Returns the LAN switches attached to the routers furthest from the core, if `level` lies
+        beyond these routers; otherwise an empty set."""
         import networkx as nx
 
         layers = [*nx.bfs_layers(self._backbone, core)]
@@ -314,8 +316,8 @@ class _Layout:
     def _merge_uplinks(
         self, uplinks: Sequence[tuple[End, End]], perfect_between: bool
     ) -> Wire | None:
-        """Returns a single link that replaces two routers' links to the same switches; None if no
-        link can."""
+        """Returns one link to replace the links of two routers to a group of switches; None if no
+        link is equivalent. `perfect_between` says that the switches add no impairment."""
         if len(uplinks) != 2 or not perfect_between:
             return None
         ends = []
@@ -394,7 +396,7 @@ class _Layout:
         return [self.names[router] for router in sorted(used, key=rank_by_remoteness)[:1]]
 
     def _build_on_tree(self, routers: list[Router]) -> Graph:
-        """Returns the Graph on the spanning tree of these routers."""
+        """Returns the Graph whose spanning tree is given by the parents of `routers`."""
         names = self.names
         sizes = [(names[lan.gateway.node], len(lan.hosts)) for lan in self._lans]
         drawn = lay_out(routers, sizes, PERFECT, PERFECT, edges=self._list_edges())
@@ -452,8 +454,8 @@ class _Layout:
         return {host: node[self.names[host]] for host in self._hosts}
 
     def _convert_walk_to_path(self, walk: tuple[str, ...]) -> tuple[str, ...]:
-        """Returns the routers of a walk, without the switches that have become a subnet or a
-        link."""
+        """Returns the Graph's routers among the script's nodes in `walk`, without the switches that
+        have become a subnet or a link."""
         return tuple(self.names[node] for node in walk if node in self.names)
 
     def add_static_paths(self, graph: Graph) -> tuple[Graph, list[str]]:
@@ -486,8 +488,9 @@ class _Layout:
     def _shorten_switched_parts(
         self, walk: tuple[str, ...], shortest: tuple[str, ...]
     ) -> tuple[str, ...]:
-        """Returns the path of a walk, if switches take shortest paths instead of their spanning
-        tree."""
+        """Returns the routers that a packet passes if switches forward on shortest paths. `walk`
+        has the nodes that it passes on their spanning tree, and `shortest` is the Graph's own
+        path."""
         import networkx as nx
 
         def is_switch(node: str) -> bool:

@@ -77,8 +77,8 @@ def suggest_core(network: Tree) -> str:
 
 
 def _find_core_below_idle_root(tree: Tree) -> tuple[str, ...]:
-    """Returns the highest router that packets between subnets pass, if that is not the root. A
-    single subnet keeps the root, whose load of 0 says that no packet leaves the subnet."""
+    """Returns the highest router that packets between subnets pass, as a tuple of one name. Returns
+    () if that router is the root, or if there is only one subnet."""
     if len(tree.subnets) < 2:
         return ()
     # Hosts are numbered along the tree, so all others are between the first and the last.

@@ -80,8 +80,8 @@ def _find_node_ranges(network: Tree, groups: Sequence[Routers]) -> list[range | 
 
 
 def _sort_core_last(tree: Tree, core: Iterable[str]) -> list[Router]:
-    """Returns the routers, with those on the way from the root to the core after their siblings.
-    Then each group that contains the root begins at the first node."""
+    """Returns the routers by level, with those between the root and the core after their siblings.
+    The nodes of a group that contains the root are then consecutive."""
     on_the_way = {*core}
     for router in sorted(tree.routers, key=lambda router: -router.level):
         if router.name in on_the_way and router.parent is not None:
@@ -90,8 +90,8 @@ def _sort_core_last(tree: Tree, core: Iterable[str]) -> list[Router]:
 
 
 def _restore_names_and_impairments(usual: Tree, network: Network) -> Network:
-    """Returns a renumbered network with the names and impairments of the `usual` one. On another
-    spanning tree, `s2`, `h3` and `core_up` would mean other places."""
+    """Returns a renumbered network with the subnet names, host names and impairments of `usual`,
+    the same network before renumbering."""
     names = {
         subnet.name: same.name
         for router in network.numbers

@@ -84,8 +84,8 @@ class Hierarchy:
 
     @cached_property
     def chosen_core(self) -> Routers:
-        """The routers that the module's rules choose as the core; empty if the network has no
-        sensible core, or only one subnet."""
+        """The routers that best serve as the core, judged by shape and traffic; empty if the
+        network has no sensible core, or only one subnet."""
         if self._subnet_count < 2:
             return frozenset()
         backbone = self._merge_lan_switches()
@@ -168,8 +168,8 @@ class Hierarchy:
         return round((border / 2 + own) / (self._subnet_count**2 - self._subnet_count), 9)
 
     def _rank_router(self, router: str) -> tuple[object, ...]:
-        """Returns a sort key: the busiest router first, then top routers, then routers before
-        switches, then more branches."""
+        """Returns a key that sorts the best candidate for the core first: by traffic, then by
+        whether most routes turn there, then routers before switches, then by branches."""
         place = -self._compute_traffic_share(frozenset({router})), router not in self._top.routers
         return (
             *place,
@@ -183,8 +183,8 @@ class Hierarchy:
 
     @cached_property
     def _top(self) -> Turn:
-        """The place where most routes turn. Routers that only a few subnets need, such as those of
-        a long arm, do not count."""
+        """The routers or the link at the midpoint of most routes between edge routers. Routers that
+        only a few subnets depend on do not count."""
         turns = count_turns(self.graph, self._edge_routers)
         shares = {turn: self._compute_traffic_share(turn.routers) for turn in turns}
         minor = {turn for turn in turns if turn.on_link and not self._is_trunk(turn.routers)}
@@ -196,8 +196,8 @@ class Hierarchy:
         return next((t for t in wider if not self._count_subnets(t.routers - top.routers)), top)
 
     def _has_levels_below(self, top: Routers, busiest: Routers) -> bool:
-        """Returns whether the network is built in levels below `top`. A router below the top may
-        then be busier, because it also joins its own branches."""
+        """Returns whether the network forms levels below the routers `top`. They can then be the
+        core even if the `busiest` router lies below them."""
         depth, share = self._compute_depths(top), self._compute_traffic_share(top)
         has_transit_routers = not top | busiest <= self.subnets.keys()
         if has_transit_routers and share > 1 / 2:
@@ -207,9 +207,8 @@ class Hierarchy:
         ) and self._divides_network(top)
 
     def _are_twins(self, ends: Routers) -> bool:
-        """Returns whether a trunk joins two equal routers with several branches each. Either of
-        them alone would miss the packets between the branches of the other. Long arms may
-        differ."""
+        """Returns whether the two `ends` of a link are alike, have several branches each, and
+        exchange most of the traffic. Both then belong to the core."""
         heights, fan_outs = self._heights, [*map(self._count_links_and_subnets, ends)]
         arms = [sum(heights[other] >= heights[end] for other in self.graph[end]) for end in ends]
         is_even = fan_outs[0] - fan_outs[1] in (0, arms[0] - arms[1]) and min(fan_outs) > 2
@@ -253,8 +252,8 @@ class Hierarchy:
         return frozenset(shared if is_between and not self.graph.has_edge(*layer) else layer)
 
     def _divides_network(self, core: Routers) -> bool:
-        """Returns whether the network is a hierarchy below these routers. In a mesh, they would cut
-        off at most a small part from the rest."""
+        """Returns whether `core` splits the network into branches, as the top of a hierarchy does.
+        In a mesh, it would cut off at most a small part."""
         depth = self._compute_depths(core)
 
         def is_one_level(routers: Iterable[str]) -> bool:
@@ -302,9 +301,8 @@ class Hierarchy:
         return [*filter(self._count_subnets, regions.values()), *dual_homed]
 
     def _find_evident_ring(self) -> Routers:
-        """Returns the only transit ring that consists of all routers without hosts, or has long
-        links; otherwise empty. Shape alone does not tell a triangle with more levels below one
-        router from a tree with two linked branches."""
+        """Returns the ring that is clearly the backbone: its routers are exactly those without
+        hosts, or it has long links and most of the traffic. Empty unless there is exactly one."""
         rings = [
             ring
             for ring in self._transit_rings
@@ -348,8 +346,8 @@ class Hierarchy:
         return rings[0] if len(rings) == 1 and not self._spans_levels(rings[0]) else frozenset()
 
     def _is_central(self, ring: Routers) -> bool:
-        """Whether a ring joins three parts or more, and no branch below it outweighs the rest.
-        A router with most subnets behind it must be no higher than the others, and on one ring."""
+        """Returns whether a ring could be the backbone: it joins three parts or more, and no branch
+        below it outweighs the rest."""
         exits = find_exits(self.graph, ring)
         if len(exits | (ring & self.subnets.keys())) < 3 or self._is_below_hub(ring):
             return False
@@ -368,8 +366,8 @@ class Hierarchy:
         return 2 * subnets <= self._subnet_count or (exits == ring and is_peer and is_on_one_ring)
 
     def _is_below_hub(self, ring: Routers) -> bool:
-        """Whether a ring is one branch among several of a router with half of the subnets or more.
-        Unlike a capital on a backbone, a hub is the ring's only router with more than a star."""
+        """Returns whether a ring is only one branch of a hub: a router of the ring that has several
+        other branches, and at least half of the subnets."""
         branches = self._find_branches(self.graph, ring)
         large = (branch for branch in branches if self._count_subnets(branch) > 1)
         if len(hub := nx.node_boundary(self.graph, chain(*large))) != 1:
@@ -379,7 +377,8 @@ class Hierarchy:
         return is_hub and not self._has_long_links(ring, median)  # one office may be distant
 
     def _spans_levels(self, ring: Routers) -> bool:
-        """Whether a ring is only two cores above two buildings, or a shortcut in an even tree."""
+        """Returns whether a ring is only a cycle across the levels of a hierarchy: two routers that
+        both serve the same two branches, or a shortcut in a tree of uniform depth."""
         exits = find_exits(self.graph, ring)
         if len(ring) == 4 and any(exits.issuperset(self.graph[each]) for each in ring - exits):
             return True

@@ -28,10 +28,12 @@ def apply_settings(
     levels: Mapping[str, Layer],
     built: bool = False,
 ) -> _Network:
-    """Returns the network with all impairment settings combined on each link. `network` has the
-    topology's own impairments, and `levels` has layers by the names of links. If the network was
-    `built` before, `PERFECT` means nothing special, and no link is spared the added loss. Raises
-    GraphError."""
+    """Returns the network with all impairment settings combined on each link. Raises GraphError.
+
+    `general` applies to all links, by direction. `classes` and `links` are the texts of the
+    settings `host_classes` and `links`, and `levels` has a layer by link name. If the network was
+    `built` before, no link is exempt from the added loss, not even a `PERFECT` one.
+    """
     single: defaultdict[str | Link, list[Layer]] = defaultdict(list)
     hosts = {host.name for host in network.hosts} if links else set()
     for name, text in split_entries(links):
@@ -80,8 +82,8 @@ def split_entries(links: str) -> list[tuple[str, str]]:
 
 
 def copy_link_impairments(same: Tree, network: _Network) -> _Network:
-    """Returns the network with the impairments that its links have in the `same` network, which may
-    have another spanning tree."""
+    """Returns `network` with the impairments of the links between routers copied from `same`, which
+    has the same links but may have another spanning tree."""
     links = (
         replace(link, down=other.leaving(link.upper), up=other.leaving(link.lower))
         for link in network.links

@@ -87,7 +87,8 @@ def _make_site(place: Site | Router | str) -> Site:
 
 
 def check_items(what: str, items: object, attribute: str, example: str) -> None:
-    """Raises GraphError if an item of a user's list lacks an attribute of the `example`."""
+    """Raises GraphError if one of a user's `items` lacks `attribute`. The message calls the list
+    `what`, and shows `example` as a correct item."""
     for item in items if isinstance(items, Collection) else ():
         if not hasattr(item, attribute):
             raise GraphError(f"{what}: {item!r} has the wrong type; write each like {example}")
@@ -180,8 +181,8 @@ def distribute_hosts(
 
 
 def count_subnets_by_router(mesh: Mesh, hosts_per_subnet: Sizes | None) -> Counter[str]:
-    """Returns the number of subnets of each router if there are enough hosts. So all sizes of an
-    experiment get the same core."""
+    """Returns the number of subnets that each router would have with enough hosts. It ignores the
+    actual size, so that all sizes of an experiment get the same core."""
     if mesh.sites is None:
         return Counter(router.name for router in mesh.routers)
     return Counter(

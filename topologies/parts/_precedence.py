@@ -127,7 +127,7 @@ def make_layer(place: str, impairment: Impairment, added_loss: float = 0.0) -> L
 
 def make_topology_layer(impairment: Impairment) -> Layer:
     """Returns the layer for the impairment that a topology gives a link. The constant `PERFECT`
-    sets all fields, and keeps the added loss away too."""
+    resets all fields, and also exempts the link from the experiment's loss."""
     if impairment is PERFECT:
         return Layer("the topology", _DEFAULTS, spares=True)
     return make_layer("the topology", impairment)._replace(
@@ -153,8 +153,8 @@ def make_general_settings(
     core: str = "",
     core_up: str = "",
 ) -> dict[str, General]:
-    """Returns the layers and the added loss that the common parameters give each kind of link, by
-    the keys of `OfLinks`. Raises GraphError."""
+    """Returns the layers and the added loss that the common parameters give each kind of link:
+    "receive", "send", "across" and "across_up". Raises GraphError."""
     of_hosts = (
         Layer("`access_delay_ms`", {"delay_ms": access_delay_ms}, general=True),
         Layer("`access`", parse(access), general=True),

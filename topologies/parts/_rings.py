@@ -13,7 +13,8 @@ def find_rings(graph: nx.Graph) -> list[Routers]:
 
 
 def find_transit_rings(graph: nx.Graph, with_hosts: Routers) -> list[Routers]:
-    """The rings that lead to further routers at two places or more. An access ring does so at one.
+    """Returns the rings in which two or more routers link to routers outside the ring. An access
+    ring has only one such router.
 
     A ring with branches at all its routers may also have chords that do not cross, and dual-homed
     branches at two linked routers.
@@ -30,7 +31,7 @@ def find_transit_rings(graph: nx.Graph, with_hosts: Routers) -> list[Routers]:
 
 
 def find_possible_backbones(graph: nx.Graph, with_hosts: Routers) -> list[Routers]:
-    """All rings, and the other meshes that have a branch at each router."""
+    """Returns all rings, and the other meshes in which every router has a link to the outside."""
     meshes = [mesh for mesh in _find_meshes(graph) if find_exits(graph, mesh) == mesh]
     return [*dict.fromkeys(find_rings(graph) + find_transit_rings(graph, with_hosts) + meshes)]
 

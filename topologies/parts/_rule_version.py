@@ -21,7 +21,8 @@ _finds_hierarchy = ContextVar("finds_hierarchy", default=True)
 
 
 def finds_hierarchy() -> bool:
-    """Returns whether a `Mesh` gets a core and levels from its routes."""
+    """Returns whether a `Mesh` that is built now gets its core and groups from its routes. It is
+    false while the network of an older stored run is rebuilt."""
     return _finds_hierarchy.get()
 
 

@@ -47,8 +47,8 @@ def parse_level_number(name: str) -> int | None:
 
 
 def impairs_level(name: str, value: object) -> bool:
-    """Returns whether a stored parameter is a level's impairment. A user's own `level1` is none,
-    unless its value is written like an impairment."""
+    """Returns whether a stored parameter impairs a level, as `level1="delay_ms=5"` does. A user's
+    own parameter of that name does not, unless its value has that form."""
     return parse_level_number(name) is not None and isinstance(value, str) and "=" in value
 
 

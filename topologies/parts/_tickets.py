@@ -91,7 +91,7 @@ class HashedLink:
             )
 
     def pass_ns(self, ticket: int) -> int:
-        """Returns the delay of a datagram, or `LOST`."""
+        """Returns the delay of the datagram with this ticket, or `LOST` if the link drops it."""
         if self._threshold and jhash(ticket, self._loss_seed) >> 1 < self._threshold:
             return LOST
         return self.delay_ns(ticket)

@@ -44,8 +44,8 @@ class NumberParameter(Parameter):
 def describe_topo(
     declared: Iterable[inspect.Parameter], taken: Collection[str], has_defaults: bool
 ) -> list[Parameter]:
-    """Returns the parameters of a Mininet Topo from its signature. Without `has_defaults`, a script
-    gives the values, so the Topo's defaults do not count."""
+    """Returns the parameters of a Mininet Topo from its signature. Names in `taken` get the prefix
+    `topo_`. Without `has_defaults`, the signature's defaults are ignored."""
     parameters: list[Parameter] = []
     for each in declared:
         if each.kind in (each.VAR_POSITIONAL, each.VAR_KEYWORD):

@@ -46,7 +46,8 @@ def round_up_to_power_of_two(number: int) -> int:
 
 
 def assign_prefixes(root: Block, space: IPv4Network, what: str) -> dict[str, IPv4Network]:
-    """Gives each leaf of a tree of blocks its prefix. Raises GraphError when they don't fit."""
+    """Returns a prefix within `space` for each leaf of a tree of blocks, by the leaf's key. Raises
+    GraphError, which names `what`, if they do not fit."""
     if root.size > space.num_addresses:
         leaves = list(root.leaves())
         wanted = sum(leaf.size for leaf in leaves)

@@ -221,8 +221,8 @@ def _check_route_lengths(graph: Tree) -> None:
 
 
 def _bound_route_length(graph: Tree) -> float:
-    """Returns an upper bound on the routers of a shortest path, which costs no more than the way
-    over the root."""
+    """Returns an upper bound on the number of routers on a shortest path, from the cost of a path
+    through the root."""
     ways = (way for link in graph.links for way in (link.up, link.down))
     costs = {compute_link_cost(way.delay_ms, graph.routing) for way in ways}
     return 2 * max(router.level for router in graph.routers) * max(costs) / min(costs) + 1

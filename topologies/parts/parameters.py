@@ -157,8 +157,8 @@ class Parameter(NamedSetting):
         return bool(numbers) and all(map(replace(self, kind=int).accepts, numbers))
 
     def check(self, value: Any) -> Any:
-        """Returns the value in the parameter's type; raises GraphError. Of the texts of
-        numbers, only a percentage is converted."""
+        """Returns the value in the parameter's type. Raises GraphError for a wrong one, also for a
+        number given as text, unless it is a percentage."""
         if value is None and self.default is None:
             return None
         if (self.name, self.kind) == ("core", str) and isinstance(value, list | tuple):

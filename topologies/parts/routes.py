@@ -107,8 +107,8 @@ def _cover_subtree(graph: Tree, router: Router) -> list[IPv4Network]:
 
 
 def _cover_prefixes(wanted: Sequence[IPv4Network], starts: list[int]) -> list[IPv4Network]:
-    """Returns a single block around these prefixes if no other prefix starts in it, or else the
-    fewest exact blocks."""
+    """Returns one address block around the `wanted` prefixes if it contains no other prefix, or
+    else the fewest exact blocks. `starts` are the sorted first addresses of all prefixes."""
     if not wanted:
         return []
     first = min(int(network.network_address) for network in wanted)

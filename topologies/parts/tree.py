@@ -85,8 +85,8 @@ class Tree:
         return not (self.core_is_chosen and came_from == goes_to and goes_to in self._subnets)
 
     def returns_to_core(self, router: str, came_from: str, goes_to: str) -> bool:
-        """Whether a packet takes 1 from the core's load at this router: it has just left the core,
-        and will leave it again. On a longer detour, no router can tell that."""
+        """Returns whether `router` lies outside the core, and passes a packet from one core router
+        to another. The core would count that packet twice, so 1 is subtracted here."""
         return came_from in self.cores and goes_to in self.cores and router not in self.cores
 
     @cached_property
@@ -102,7 +102,8 @@ class Tree:
         )
 
     def find_reentry(self) -> tuple[str, ...]:
-        """The two ends of a shortest path that leaves the core and enters it again; () if none."""
+        """Returns the two end routers of a shortest path that leaves the core and enters it again;
+        () if there is none."""
         # Finding the routes takes time, and most cores can be ruled out without them.
         tops = sum(self._routers[name].parent not in self.cores for name in self.cores)
         if len(self.cores) in (0, 1, len(self.routers)) or (tops == 1 and not self.has_cycles):
@@ -313,8 +314,8 @@ class Tree:
     def _group_hosts_by_loss(
         self, loss: Callable[[Host], object]
     ) -> list[tuple[str, Sequence[int]]]:
-        """Returns a class of nodes for each subnet, or for each of its hosts if their losses
-        differ, with its name. If their losses differ, each node by its own name."""
+        """Returns (name, nodes) for each subnet whose hosts have the same `loss`, and for each
+        single host of the other subnets."""
         classes: list[tuple[str, Sequence[int]]] = []
         for subnet in self.subnets:
             hosts = self.hosts_of(subnet.name)
@@ -427,8 +428,8 @@ class Tree:
 
     @cached_property
     def places(self) -> dict[tuple[str, str], int]:
-        """A number for each place with a load: first each router as (name, name), then both
-        directions (from, to) of each link."""
+        """An index for each router and link direction whose load is counted: first each router as
+        (name, name), then both directions (from, to) of each link."""
         routers = [(name, name) for name in self.numbers]
         ends = [(link.upper, link.lower) for link in self.links]
         directions = [each for a, b in ends for each in ((a, b), (b, a))]
@@ -451,7 +452,7 @@ class Tree:
 
     @cached_property
     def _spans(self) -> dict[str, range]:
-        """The nodes of each subnet and below each router; `check` has seen that they are ranges."""
+        """The range of nodes in each subnet and below each router, by its name."""
         by_name: dict[str, range] = {}
         for host in self.hosts:
             first = by_name[host.subnet].start if host.subnet in by_name else host.node

@@ -29,8 +29,8 @@ LENGTH = ("for_s", "for_rounds")
 def _declare_number_field(low: float, high: float) -> Any:
     """Returns a dataclass field for an optional number from `low` to `high`.
 
-    The shortest times are those that hosts can keep: a signal or a rule takes a millisecond, and a
-    turn of a slow node at least 10 ms. The longest time, 1e9 s or 30 years, is longer than any run.
+    The lower limits of times are what hosts can keep: 1 ms for a signal or a rule, and 10 ms for a
+    slow node's period. The upper limit, 1e9 s or 30 years, is longer than any run.
     """
     return field(default=None, metadata={"domain": (low, high)})
 
@@ -122,7 +122,7 @@ class Fault:
 
     @property
     def field_texts(self) -> dict[str, str]:
-        """The values of the fields that are set, in the order in which a description has them."""
+        """The text of each field that is set, by the field's name, in the order of `str(fault)`."""
         amounts = [name for name in DOMAINS if name not in (*WHEN, *LENGTH)]
         names = ("sets", "nodes", "within", "router", "link", *WHEN, *LENGTH, *amounts)
         values = {name: getattr(self, name) for name in names}
@@ -300,8 +300,8 @@ class Kind:
 
     @property
     def of_links(self) -> bool:
-        """Whether this kind takes links down or up, so that a `router` stands for the link above
-        it."""
+        """Whether this kind of fault takes links down or up. A fault's `router` then means the link
+        above that router."""
         return "down" in self.steps or "up" in self.steps
 
     @property

@@ -37,8 +37,8 @@ class FaultSampler:
         horizon_rounds: float,
         dead_hosts: Fault | None = None,
     ) -> None:
-        """`dead_hosts` is the one of `faults` that `dead_ratio` stands for. The others draw among
-        the nodes that it leaves."""
+        """`dead_hosts` is the fault in `faults` that the setting `dead_ratio` stands for. The other
+        faults draw their nodes among its survivors."""
         self._dead_place = None if dead_hosts is None else faults.index(dead_hosts)
         self.faults = faults
         self.graph = graph
@@ -275,7 +275,7 @@ that happens by chance to 2 in 10^10 runs."""
 
 
 def _count_nodes(selector: float, among: int) -> int:
-    """The number of nodes that a share or a number stands for."""
+    """Returns a float `selector` as that share of `among` nodes, rounded down; an int as it is."""
     return int(selector * among + 1e-9) if isinstance(selector, float) else selector
 
 
@@ -398,7 +398,8 @@ def _warn_of_unused_within(fault: Fault) -> None:
 
 
 def _check_detour(fault: Fault, graph: Graph, *, in_time: bool) -> None:
-    """Warns if `reroute_s` changes no route."""
+    """Warns if a fault's `reroute_s` changes no route. `in_time` says whether the rerouting comes
+    before the link is up again and the run ends."""
     assert fault.link is not None
     if (
         not graph.has_cycles

@@ -198,7 +198,8 @@ class State:
         return any(playback.returning or not self.has_failed(node) for node in self.paused)
 
     def has_failed(self, node: int) -> bool:
-        """Whether a node is in `failed`, without the work of making that set."""
+        """Returns whether a node is dead, paused or dropping payloads. A slow node does not
+        count."""
         held = self._held["dead"], self._held["paused"], self._held["dropping"]
         return any(each.get(node, set()) - self._turns for each in held)
 
@@ -252,7 +253,7 @@ class State:
         return self._correct[source]
 
     def _update_correct_nodes(self, nodes: Iterable[int]) -> None:
-        """Updates `correct` for nodes whose agents have ended, stopped or started again."""
+        """Updates the cached results of `correct` after these nodes have failed or recovered."""
         for node in nodes if self._correct else ():
             fails = self.has_failed(node)
             for source, correct in self._correct.items():
@@ -262,8 +263,8 @@ class State:
                     correct.add(node)
 
     def _begin_effect(self, step: Step, held: dict[Key, set[int]]) -> tuple[Key, ...]:
-        """Records the step's fault as a cause of its effect, and returns the newly affected
-        keys."""
+        """Records the step's fault in `held` as a cause of its effect. Returns the nodes, links or
+        faults that were not affected before."""
         keys = self._get_affected_keys(step)
         if step.do == "pause":
             keys = tuple(key for key in keys if key not in self._held["dead"])
@@ -275,8 +276,8 @@ class State:
         return changed
 
     def _end_effect(self, step: Step, held: dict[Key, set[int]]) -> tuple[Key, ...]:
-        """Removes the step's fault, or all faults if it `lifts`, and returns the keys that are no
-        longer affected."""
+        """Removes the step's fault from the causes in `held`, or all causes if the step `lifts`.
+        Returns the nodes, links or faults that are no longer affected."""
         changed = []
         for key in self._get_affected_keys(step) or tuple(held):
             faults = held.get(key, set())
@@ -294,8 +295,8 @@ class State:
         return (self._links[step.fault],) if step.fault in self._links else step.nodes
 
     def _find_lasting_causes(self, effect: str) -> dict[Key, set[int]]:
-        """Returns the faults that cause an effect, by key, without the keys that only slow nodes or
-        flapping links affect."""
+        """Returns the faults that cause an effect, by node or link. A node that is only slow, or a
+        link that only flaps, is left out."""
         held = self._held[effect]
         return {key: faults for key, faults in held.items() if faults - self._turns}
 
@@ -377,7 +378,7 @@ class Playback:
         return min((step.infected or 0.0 for step in self._waiting), default=inf)
 
     def _may_restore_node(self, step: Step) -> bool:
-        """Returns whether a step may make a node correct again. The turns of slow nodes and
-        flapping links never do."""
+        """Returns whether a step may make a node correct again. The periodic steps of slow nodes
+        and flapping links never do."""
         returns = step.do in ENDS and EFFECTS[ENDS[step.do]].excludes
         return returns and step.fault not in self._turns

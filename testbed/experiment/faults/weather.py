@@ -146,8 +146,8 @@ def _parse_row(where: str, table: Any) -> Row:
 
 
 def with_added_loss(rows: tuple[Row, ...], loss_ratio: float, per_link: bool) -> tuple[Row, ...]:
-    """Returns the rows with the cell's `loss_ratio` attached, which acts in addition to any loss
-    that they set."""
+    """Returns the rows with the cell's `loss_ratio` attached, which adds to any loss that they set.
+    It acts on every link if `per_link`, and otherwise only into hosts."""
     return (replace(rows[0], added_loss=(loss_ratio, loss_ratio * per_link)), *rows[1:])
 
 
@@ -232,8 +232,8 @@ class Weather:
         self._alike = [*alike.values()]
 
     def take(self, number: int) -> dict[str, Impairment]:
-        """Applies the row of that number. Returns the new impairments of its ports. Raises
-        `UsageError`."""
+        """Applies the row with index `number`, and returns the new impairment of each port that it
+        changes. Raises `UsageError`."""
         return {name: now for names, now in self._apply_row(self._rows[number]) for name in names}
 
     def end(self) -> dict[str, Impairment]:

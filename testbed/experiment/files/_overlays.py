@@ -74,8 +74,8 @@ def _read_cached(path: Path, _changed_ns: int, _reading: int) -> Overlay:
 
 
 def _report_size(path: Path, edges: list[tuple[str, str]]) -> None:
-    """Issues a notice with the overlay's numbers of nodes, edges and components. Most misreadings
-    show in them."""
+    """Issues a notice with the overlay's numbers of nodes, edges and components, so that the user
+    can spot a misread file."""
     import networkx as nx  # it takes 0.2 s, and few experiments have an overlay
 
     graph = nx.from_edgelist(edges)
@@ -140,7 +140,7 @@ def _find_node_columns(first: list[str], second: list[str]) -> tuple[int, int] |
 
 
 def _is_adjacency_list(rows: list[list[str]]) -> bool:
-    """Returns whether each row lists one node with all its neighbours. They would look like
+    """Returns whether each row lists one node with all its neighbours, and not an edge with
     weights."""
     listed = {node: others for node, *others in rows}
     return len(listed) == len(rows) and all(

@@ -88,7 +88,8 @@ def make_graph_name(graph: Any) -> str:
 
 
 def _make_builder(mesh: Mesh, notes: Sequence[str], file: str = "") -> Callable[..., Graph]:
-    """Issues the reader's notes, and returns a `build` function for the mesh."""
+    """Issues each of `notes` as a notice about `file`, and returns a `build` function for the
+    mesh."""
     for note in notes:
         warnings.warn(f"{file or mesh.name}: {note}", Notice, stacklevel=1)
 

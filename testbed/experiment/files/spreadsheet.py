@@ -162,8 +162,8 @@ def _check_columns(header: Sequence[str], rows: Sequence[Row]) -> None:
 
 
 def _replace_decimal_commas(rows: Iterable[Row], separator: str) -> Iterator[Row]:
-    """Replaces decimal commas by points. Raises `ValueError` if a mark could mean something else,
-    which may show only after the last row."""
+    """Yields the rows with decimal commas replaced by points. Raises `ValueError`, possibly after
+    the last row, if a comma or point could also separate thousands."""
     first: dict[str, tuple[int, str]] = {}
     # A spreadsheet separates by semicolons if decimals have commas, and thousands points.
     doubtful, word, other = (".", "point", "comma") if separator == ";" else (",", "comma", "point")

@@ -56,7 +56,8 @@ def unpacked_name(name: str | Path) -> Path:
 
 
 def _unpack(data: bytes) -> bytes:
-    """Decompresses gzip or xz data, up to one byte more than `MOST_BYTES`."""
+    """Decompresses gzip or xz data. It stops one byte past the size limit, so that the caller can
+    refuse a larger file."""
     import lzma  # a Python that was built without it can still read plain files
 
     opener = gzip.open if data.startswith(_GZIP) else lzma.open

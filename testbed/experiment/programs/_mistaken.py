@@ -23,8 +23,8 @@ _OF_PROGRAMS = re.compile(rb"\b(socket|socketserver|asyncio|argparse|argv|stdin|
 
 @cache
 def is_program(name: str, *, surely: bool = True) -> bool:
-    """Returns whether a file looks like a stand-alone program. If `surely`, it also cannot define a
-    protocol."""
+    """Returns whether a file looks like a stand-alone program. With `surely`, a file does not count
+    if one of its classes might inherit from a protocol."""
     path = Path(os.path.expanduser(name))
     if not (os.path.isfile(path) and os.access(path, os.R_OK)):
         return False

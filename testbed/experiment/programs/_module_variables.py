@@ -54,8 +54,8 @@ def hash_all_variables(module: ModuleType) -> dict[str, bytes]:
 
 
 def is_shared_with_script(module: ModuleType) -> bool:
-    """Whether the script holds a mutable object of a module, as by `from helper import TABLE`.
-    After a reload, the script's changes to that object would no longer reach the module."""
+    """Returns whether `__main__` holds a mutable object of the module, as after `from helper import
+    TABLE`. A reload would cut that object off from the module."""
     held = {*map(id, vars(sys.modules["__main__"]).values())}
     return any(
         id(value) in held and (not isinstance(value, Hashable) or _has_own_class(value, module))

@@ -108,17 +108,20 @@ def hash_variables(modules: Collection[Path]) -> dict[str, str]:
 
 
 def ignore_run_state(modules: Collection[Path], before_runs: Mapping[str, str]) -> None:
-    """From now on, `hash_variables` leaves out the variables that the runs have changed."""
+    """Makes `hash_variables` ignore the modules' variables that the runs have changed.
+    `before_runs` has the variables' earlier hashes."""
     for path in modules:
         changed = hash_variables([path]).items() - before_runs.items()
         _run_state.update((path, variable) for variable, _ in changed)
 
 
 def forget_edited() -> None:
-    """Lets edited modules be imported again, and the modules that import them. A module that the
-    user has reloaded stays. A module whose data have changed is run again, unless a script may have
-    set its variables. No script holds a protocol's own file, so that is loaded again if it has read
-    data."""
+    """Unloads the user's edited modules and their importers, so that they are imported again.
+
+    A module that the user has reloaded stays. A module whose data files have changed is reloaded,
+    unless a script may have set its variables. A protocol that has read data is always loaded
+    again.
+    """
     _opened_files.forget_logged_accesses()
     edited = {name for name, (path, text) in _first_read.items() if _read_source(path) != text}
     with_new_data = {name for name, (path, _) in _first_read.items() if find_stale_data(path)}
@@ -157,8 +160,8 @@ def _read_data_again(with_new_data: set[str]) -> None:
 
 
 def _is_untouched_since_import(name: str) -> bool:
-    """Returns whether it is certain that no script has set a variable of a module, or holds one to
-    set."""
+    """Returns whether it is certain that no script has changed a module's variables, or holds one
+    of its mutable objects."""
     module, path = sys.modules[name], _first_read[name][0]
     if (before := _as_imported.get(module)) is None or is_shared_with_script(module):
         return False
@@ -209,7 +212,8 @@ def _unload_module(name: str, edited: set[str]) -> None:
 
 
 def find_stale_data(module: Path, *, only_of_import: bool = False) -> set[Path]:
-    """Returns the data files that have changed since a module has last read them."""
+    """Returns the data files that have changed since a module last read them. With
+    `only_of_import`, only files read during its import count."""
     kinds = {_opened_files.READ_AT_IMPORT, *(() if only_of_import else [_opened_files.READ])}
     return {
         Path(access.path)

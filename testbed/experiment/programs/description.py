@@ -287,9 +287,8 @@ class Program:
             )
 
     def counted(self, logs: Iterable[str]) -> dict[str, int]:
-        """Returns the total of each `counts` pattern over the logs of all hosts. Of a group
-        `count`, the last match in each host's log counts. Of a group `more`, all matches are
-        added."""
+        """Returns the total of each `counts` pattern over the logs of all hosts. A pattern with the
+        regex group `count` adds its last match in each log; one with `more` adds all matches."""
         totals = dict.fromkeys(self.counts, 0)
         for log in logs:
             for name, pattern in self.counts.items():
@@ -303,8 +302,7 @@ class Program:
 
     @property
     def questions(self) -> tuple[str, ...]:
-        """The words of the command `ask`, or its address as a single word. An address is one
-        word."""
+        """The words of the command that polls the program (`ask`), or its URL as a single word."""
         return (self.ask,) if isinstance(self.ask, str) else self.ask
 
     def on(self, commands: Mapping[str, tuple[str, ...]], number: int) -> Iterator[tuple[str, ...]]:
@@ -348,7 +346,8 @@ class Program:
         return [path for path in paths if path[:1] == "/" and os.path.isfile(path)]
 
     def uses(self, placeholder: str) -> bool:
-        """Whether the description has a placeholder, or its code names the matching variable."""
+        """Returns whether the description contains this placeholder, or the program's code names
+        the matching `TESTBED_` environment variable."""
         variable = f"TESTBED_{placeholder.upper()}"
         if any(
             f"{{{placeholder}}}" in each or variable in each for _, each in self._list_templates()
@@ -640,7 +639,8 @@ def _check_pattern(source: str, key: str, pattern: str, group: str) -> None:
 
 
 def _check_hosts(source: str, program: Program) -> None:
-    """Checks which hosts the tables name, and that a question goes to the program's own host."""
+    """Raises `UsageError` for a wrong entry in `roles` or `once_up`, or if `ask` is a URL that is
+    not on the program's own host."""
     for name, table in (("roles", program.roles), ("once_up", program.once_up)):
         for key, words in table.items():
             if not HOSTS.fullmatch(key):

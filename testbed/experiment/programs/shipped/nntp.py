@@ -141,7 +141,7 @@ class Store:
             return None
 
     def expire(self) -> None:
-        """Removes old articles, and later forgets them."""
+        """Deletes the articles older than 10 days, and their history entries after 20 days."""
         now = self.now()
         for id in [id for id, at in self.history.items() if now - at > KEPT_S]:
             self._get_article_path(id).unlink(missing_ok=True)
@@ -414,8 +414,8 @@ class Client:
             await self.say("503 no such list")
 
     def _select_article(self, which: str) -> tuple[int, Article | None, str]:
-        """Returns the number and the article for a message id or number, and the error response if
-        there is no such article."""
+        """Looks up an article by message id or number; "" means the current one. Returns its
+        number, the article or None, and the error response to send for None."""
         if which.startswith("<"):
             return 0, self.store.get(which), "430 no such article"
         if not self.selected:
