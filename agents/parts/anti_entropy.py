@@ -92,9 +92,9 @@ class AntiEntropy:
         return Page(checksum, True, compare == "full", shown, TOP, entries)
 
     def answer(self, page: Page, old: Callable[[MessageId], bool]) -> Page | None:
-        """Returns the next datagram of a conversation, or None if it is over. The replica must
-        already hold the entries of `page`. `old` says whether the node knew an update before
-        now."""
+        """Returns the reply to the received datagram `page`, or None if the conversation is over.
+        The replica must already hold the entries of `page`. Only updates for which `old` is true,
+        meaning known before this instant, are sent."""
         checksum = self._replica.checksum
         if not page.whole and page.checksum == checksum:
             return None
@@ -112,8 +112,9 @@ class AntiEntropy:
     def _collect_entries_below(
         self, place: Place, told: Callable[[MessageId], bool], oldest: int = 0
     ) -> tuple[Place, list[Entry]]:
-        """Returns the youngest entries below a place that fit into one datagram, and the place down
-        to which they cover the replica. `told` selects the entries to send."""
+        """Fills one datagram with the youngest entries whose age key is below `place`, and for
+        which `told` is true. Returns the age key at which to continue, and the entries. Entries
+        from before the time `oldest` (ms) are left out."""
         found: list[Entry] = []
         left = ROOM
         shown = place

@@ -183,7 +183,7 @@ class Buffer:
                 del self.held[entry.id]
 
     def _evict_overflow(self) -> list[Note]:
-        """Removes the last rumors in the order of `eviction` if the buffer is too full."""
+        """Evicts rumors from an overfull buffer, and returns a note with the age of each."""
         limit = self.options.buffer_limit
         if len(self.held) <= limit:
             return []

@@ -67,7 +67,7 @@ def read_digests(body: bytes) -> list[Digest]:
 
 
 def pack(requests: Sequence[Digest], states: Iterable[State]) -> list[bytes]:
-    """Encodes requests and states in their order, in at least one body."""
+    """Encodes requests and then states into one or more datagram bodies, keeping their order."""
     asked = [*digests(requests)] or [b""]
     bodies = [[COUNT.pack(len(each) // DIGEST.size), each] for each in asked]
     sizes = [COUNT.size + len(each) for each in asked]

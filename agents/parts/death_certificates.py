@@ -20,7 +20,8 @@ NODE = Struct(">I")
 
 
 def appoint(rng: Random, view: View, number: int) -> bytes:
-    """Draws the keepers of a new certificate and returns them as the value of its entry."""
+    """Draws `number` nodes that will keep a new death certificate longest. Returns their ids,
+    encoded as the certificate's value."""
     number = min(number, view.nodes)
     nobody = range(view.everyone.start, view.everyone.start)
     chosen = targets.pick_many(rng, view.everyone, nobody, number, replacement=False)
@@ -28,7 +29,7 @@ def appoint(rng: Random, view: View, number: int) -> bytes:
 
 
 def kept_by(certificate: Entry, node: NodeId) -> bool:
-    """Returns whether a node is one of the keepers of a death certificate."""
+    """Returns whether a node is one of those chosen to keep a death certificate longest."""
     whole = len(certificate.value) // NODE.size * NODE.size
     return (node,) in NODE.iter_unpack(certificate.value[:whole])
 
@@ -45,6 +46,6 @@ class CertificateLifetimes:
         return now_ms - certificate.place[0] < self._active_ms
 
     def dormant(self, certificate: Entry, now_ms: int) -> bool:
-        """Returns whether a death certificate is still so young that its keepers keep it. This is
-        true of an active certificate, too."""
+        """Returns whether a death certificate is active or dormant, that is, whether at least a few
+        chosen nodes still keep it."""
         return now_ms - certificate.place[0] < self._active_ms + self._dormant_ms

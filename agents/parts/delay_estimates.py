@@ -60,15 +60,15 @@ class DelayEstimates:
         self._heard[peer] = stamped, now
 
     def echoed(self, peer: NodeId, stamped: int, held: int, now: float) -> None:
-        """Updates the delay to `peer` from its echo of this member's timestamp. An echo that gives
-        a negative time is ignored."""
+        """Updates the delay to `peer`, which has returned this member's timestamp after holding it
+        for `held` microseconds. An echo that gives a negative time is ignored."""
         there_and_back = (stamp(now) - stamped) % WRAP - held
         if 0 <= there_and_back < WRAP // 2:
             self.known[peer] = max(there_and_back / 2 / SECOND, LEAST_S)
 
     def echoes(self, now: float, most: int) -> list[Echo]:
-        """Returns the timestamps to echo now. If there are more than `most`, the members take
-        turns."""
+        """Returns at most `most` received timestamps to send back now. If there are more, the next
+        call continues with the others."""
         peers = list(self._heard)
         start = self._next % len(peers) if peers else 0
         turn = (peers[start:] + peers[:start])[:most]

@@ -37,7 +37,8 @@ def spans(ids: Iterable[MessageId]) -> list[Span]:
 
 
 def pack(told: list[Span], rng: Random, room: int) -> bytes:
-    """Encodes as many ranges as fit into `room` bytes."""
+    """Encodes ranges of sequence numbers as a digest. If they exceed `room` bytes, it takes a
+    random sample."""
     most = room // RANGE.size
     if len(told) > most:
         told = rng.sample(told, most)
@@ -52,12 +53,11 @@ def unpack(body: bytes) -> list[Span]:
 
 
 def pack_names(ids: Iterable[MessageId]) -> bytes:
-    """Encodes the names of multicasts."""
     return b"".join(NAME.pack(*id) for id in ids)
 
 
 def unpack_names(body: bytes) -> list[MessageId]:
-    """Decodes the names of multicasts. Raises `ValueError` if the body's length is wrong."""
+    """Decodes a list of multicast ids. Raises `ValueError` if the body's length is wrong."""
     if len(body) % NAME.size:
         raise ValueError(f"a list of {len(body)} bytes; names take {NAME.size} each")
     return [MessageId(*each) for each in NAME.iter_unpack(body)]

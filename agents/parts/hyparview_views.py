@@ -106,13 +106,13 @@ class Overlay(Protocol):
         return done
 
     def link(self, to: NodeId, what: int, steps: int = 0, about: NodeId | None = None) -> Send:
-        """Returns the send of a link message of the kind `what`, such as `LINK` or `JOIN`. It names
-        the node `about`, by default this node."""
+        """Returns the action that sends a membership message of the kind `what`, such as `JOIN`,
+        about a node (by default this one). `steps` is the remaining length of a random walk."""
         head = HEAD.pack(what, steps, self.view.me if about is None else about)
         return Send(to, self.LINKS(self.view.me, UNNAMED, 0, self.round, head))
 
     def on_link(self, body: bytes, sender: NodeId) -> Actions:
-        """Handles the body of a `LINKS` message, which maintains the active and passive views."""
+        """Handles a membership message, such as a join, a shuffle or a request to be neighbours."""
         if len(body) < HEAD.size or (len(body) - HEAD.size) % NODE.size:
             return [Note("bad_body", len(body))]
         what, steps, about = HEAD.unpack_from(body)
@@ -181,8 +181,8 @@ class Overlay(Protocol):
         self._add_to_passive_view([node])
 
     def _fill_active_view(self) -> list[Action]:
-        """Asks a spare node for each free place in the active view. A node that knows nobody joins
-        through a random contact. With an edge list, it asks its missing neighbours in the list."""
+        """Asks nodes of the passive view to fill the active view. A node that knows nobody joins
+        through a random contact. With a fixed overlay, it asks its missing neighbours there."""
         if (listed := self.view.neighbours) is not None:
             return [self.link(node, LINK) for node in listed if node not in self.active]
         free = self.options.active - len(self.active)
@@ -236,7 +236,7 @@ class Overlay(Protocol):
         return Send(to, self.LINKS(self.view.me, UNNAMED, 0, self.round, body))
 
     def _start_shuffle(self) -> Send:
-        """Begins an exchange with a node that is a random walk away."""
+        """Starts a shuffle: sends a sample of this node's views on a random walk."""
         first = self.rng.choice([*self.active])
         return self._make_shuffle_message(
             first, SHUFFLE, LONG_WALK, self.view.me, self._sample_both_views()

@@ -25,11 +25,8 @@ SHORTEST_HALF = 8
 
 
 def drawn(view: View, degree: int) -> frozenset[NodeId]:
-    """Returns a node's neighbours in the run's random overlay of that degree. There are fewer where
-    cycles meet.
-
-    An overlay contains the cycles of all overlays of a lower degree.
-    """
+    """Returns a node's neighbours in the run's random overlay: `degree` nodes, or fewer where its
+    random rings overlap. They include the neighbours at every lower even degree."""
     found = set()
     for cycle in range(degree // 2):
         order = _permutation(view.nodes, view.seed, cycle)
@@ -54,7 +51,7 @@ def shuffled(view: View, near: Iterable[NodeId]) -> list[NodeId]:
 
 
 def neighbours(nodes: int, cycles: int, seed: int = 0) -> tuple[frozenset[NodeId], ...]:
-    """Returns the neighbours of every node in an overlay of so many cycles."""
+    """Returns the neighbours of every node in an overlay made of `cycles` random rings."""
     everyone = (range(nodes),)
     return tuple(drawn(View(me, everyone, seed=seed), 2 * cycles) for me in range(nodes))
 

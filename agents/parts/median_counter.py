@@ -31,7 +31,8 @@ COOLING = 0xFFFF
 
 
 def limit(nodes: int) -> int:
-    """Returns the highest counter in state B, which is also the number of rounds in state C."""
+    """Returns the highest value of a rumor's counter. It is also the number of rounds for which a
+    node still spreads the rumor after it stops counting."""
     return 1 + max(1, ceil(log2(log(nodes)))) if nodes > 2 else 2
 
 
@@ -76,8 +77,8 @@ class MedianCounter:
             heat.counter = COOLING
 
     def met(self) -> None:
-        """Counts a partner of this round for every hot rumor. The node has called it, or was
-        called."""
+        """Counts one contact of this round, outgoing or incoming, for every rumor that this node
+        spreads."""
         for heat in self.hot.values():
             heat.partners += 1
 
@@ -89,8 +90,8 @@ class MedianCounter:
             heat.met_cooling |= counter == COOLING
 
     def begin_round(self) -> None:
-        """Updates all counters at the end of a round, and forgets rumors that are now in state
-        D."""
+        """Updates each rumor's counter from the contacts of the past round, and drops the rumors
+        that this node stops spreading."""
         for id, heat in list(self.hot.items()):
             if heat.counter == COOLING:
                 heat.cooled += not heat.fresh

@@ -38,8 +38,8 @@ class Fifo:
         return id.sequence < self.next(id.origin) or id.sequence in self._early.get(id.origin, ())
 
     def reaches(self, id: MessageId) -> bool:
-        """Returns whether a multicast is less than `WINDOW` numbers ahead of the next one to
-        deliver."""
+        """Returns whether a multicast's sequence number is close enough to the next one to deliver
+        that it may be buffered."""
         return id.sequence - self.next(id.origin) < WINDOW
 
     def resume(self, id: MessageId) -> None:
@@ -48,8 +48,8 @@ class Fifo:
         self._next[id.origin] = max(id.sequence, self.next(id.origin))
 
     def add(self, id: MessageId) -> list[Deliver | Lost | Note]:
-        """Adds an arrived multicast, which must lie in the window (`reaches`). Returns the
-        deliveries that are now possible."""
+        """Adds an arrived multicast, and returns the deliveries that are now possible. Check with
+        `reaches` first that it is not too far ahead."""
         if self.has(id):
             return []
         self._early.setdefault(id.origin, set()).add(id.sequence)

@@ -18,7 +18,8 @@ class Piggyback:
         self.news: dict[Hashable, bytes] = {}
 
     def put(self, subject: Hashable, news: bytes) -> None:
-        """Adds news, or replaces older news and starts its count again."""
+        """Queues news on a subject for sending. It replaces older news on that subject, and resets
+        the count of sends."""
         self.rides[subject] = 0
         self.news[subject] = news
 

@@ -56,7 +56,7 @@ class Entry(NamedTuple):
 
     @property
     def place(self) -> tuple[int, int, int]:
-        """The key that sorts entries by age: the youngest entry has the largest place."""
+        """The key that sorts entries by age; the youngest entry has the largest key."""
         return max(self.stamp, self.woken), self.origin, self.sequence
 
     def encode(self) -> bytes:
@@ -120,8 +120,8 @@ class Replica:
             self._update_checksums(old, -1)
 
     def stamp(self, key: bytes, now: float, last: int) -> int:
-        """Returns the stamp for a new version of a key. It is later than the current version and
-        than `last`, even if the clock was set back."""
+        """Returns the timestamp, in milliseconds, for a new version of a key. It is later than the
+        current version and than the writer's `last` one, even if the clock was set back."""
         here = self.entries.get(key)
         least = max(last, here.stamp if here else 0) + 1
         return min(max(milliseconds(now), least), LAST)
@@ -136,8 +136,7 @@ class Replica:
 
 
 def milliseconds(now: float) -> int:
-    """Converts a time to a stamp. A clock that was set back can give a negative time, which becomes
-    0."""
+    """Converts seconds to whole milliseconds, clamped to an unsigned 32-bit number."""
     return min(max(round(now * 1000), 0), LAST)
 
 

@@ -130,7 +130,6 @@ class RetentionState:
         return not self._over
 
     def heard(self, age: int) -> None:
-        """Raises the rumor's age to that of a received copy, under the rule `age`. So every node
-        stops by age R."""
+        """Raises the rumor's age to that of a received copy, if the retention rule is `age`."""
         if self._rule.kind == "age" and age > self.age:
             self._rounds = self.age = age

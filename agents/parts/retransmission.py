@@ -101,11 +101,11 @@ class PendingAcks:
         )
 
     def received(self, to: NodeId, id: MessageId, now: float, levels: int) -> SetTimer:
-        """Handles a receipt, and returns the new timer. The receiver has the multicast, but some
-        nodes in the `levels` below it do not yet.
+        """Handles a receipt, and returns the new retransmission timer. A receipt says that the
+        receiver has the multicast, but its subtree, `levels` deep, does not yet.
 
-        The receiver gets all its tries back. It has a second for each level to report more by
-        itself, and twice as long after each further receipt.
+        The count of tries is reset. The timer waits a second for each level, and twice as long
+        after each further receipt.
         """
         attempt = self._waiting[to][id]
         if not attempt.receipts:
@@ -119,11 +119,7 @@ class PendingAcks:
         self, to: NodeId, id: MessageId, now: float, *, measures: bool = True
     ) -> CancelTimer | None:
         """Handles an acknowledgement, and returns the cancellation of its timer; None if it was not
-        expected.
-
-        `measures` says whether the receiver sent it as soon as it had the copy, so that it shows
-        the round trip.
-        """
+        expected. With `measures`, its delay may serve as a sample of the round-trip time."""
         attempt = self._waiting.get(to, {}).pop(id, None)
         if attempt is None:
             return None

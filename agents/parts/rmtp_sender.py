@@ -41,8 +41,8 @@ class Sender:
         self.requests = 0
 
     def next(self, acknowledged: int) -> list[int]:
-        """Takes the sequence numbers to send in this interval from the queue. All below
-        `acknowledged` have arrived."""
+        """Dequeues and returns the sequence numbers that the windows allow to send in this
+        interval. `acknowledged` is the lowest number that a receiver still misses."""
         room = acknowledged + self._window - 1 - self.sent
         numbers = [self._waiting.popleft() for _ in range(min(self.size, room, self.waiting))]
         if numbers:

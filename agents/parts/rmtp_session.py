@@ -71,10 +71,11 @@ class Session:
             self.news = now
 
     def lacks(self, status: Status, window: int, before: float) -> list[int]:
-        """Returns the sequence numbers that this node has and another node's status lacks.
+        """Returns the sequence numbers that this node has and another node's status lacks, at most
+        `window` from the first missing one.
 
-        These are the gaps of the status. Above its last number, only multicasts count that arrived
-        here until `before`: later ones may still be on their way to the reporting node.
+        Above the status's highest number, multicasts that arrived here after the time `before` are
+        left out: they may still be on their way to the other node.
         """
         end = min(status.low + window, self.highest + 1)
         return [

@@ -33,8 +33,7 @@ class Status(NamedTuple):
 
 
 def pack(status: Status) -> bytes:
-    """Encodes the body of a status message. Raises `ValueError` if it spans more than `WIDEST`
-    numbers."""
+    """Encodes the body of a status message. Raises `ValueError` if its bitmap would be too long."""
     if status.end - status.low > WIDEST:
         raise ValueError(f"a status over {status.end - status.low} numbers; at most {WIDEST}")
     bitmap = bytearray((status.end - status.low + 7) // 8)

@@ -20,8 +20,8 @@ def find_designated_receiver(group: range, source: NodeId) -> NodeId:
 
 
 def list_designated_ancestors(view: View, source: NodeId) -> tuple[NodeId, ...]:
-    """Returns the designated receivers above a node, nearest first. The last is the source, which
-    has none itself."""
+    """Returns the designated receivers above a node, from the nearest up to the source. It is empty
+    for the source itself."""
     above = (find_designated_receiver(group, source) for group in view.groups)
     return tuple(dict.fromkeys(node for node in above if node != view.me))
 
@@ -34,7 +34,7 @@ def list_served_groups(view: View, source: NodeId) -> tuple[range, ...]:
 
 
 def smallest(groups: Iterable[range], nodes: Iterable[NodeId]) -> range | None:
-    """Returns the first group that contains all these nodes; None if none does."""
+    """Returns the first of `groups` (sorted by size) that contains all `nodes`, or None."""
     wanted = list(nodes)
     return next((group for group in groups if all(node in group for node in wanted)), None)
 

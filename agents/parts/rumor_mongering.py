@@ -161,8 +161,8 @@ class Mongering(Protocol):
         return sends
 
     def _answer_call(self, caller: NodeId, now: float) -> Actions:
-        """Answers a call with the hot rumors if the protocol pulls, and with an acceptance or a
-        rejection if connections are limited."""
+        """Answers a node that opens a contact: sends it the hot rumors if the protocol pulls, and
+        an acceptance or a rejection if connections are limited."""
         limit = self.options.connection_limit
         updates = (
             self._send_hot_rumors(caller, now) if self.pulls and self.taken < (limit or inf) else []

@@ -50,17 +50,18 @@ class Window:
         self.width = width
 
     def draw(self, rng: Random, distance: float, backoffs: int = 0, spread: bool = True) -> float:
-        """Draws the delay of a timer, in seconds. Without `spread` it is at the start of the
-        window."""
+        """Draws a timer's delay in seconds, as a multiple of the one-way delay `distance`. Each
+        backoff lengthens it. Without `spread`, it is the shortest possible delay."""
         into = self.width * rng.random() if spread else 0.0
         return self.BASE ** min(backoffs, MOST_BACKOFFS) * (self.start + into) * distance
 
     def begin(self) -> None:
-        """Begins the handling of a new loss."""
+        """Called when this member starts to handle a lost packet, so that the range of timer delays
+        can adapt."""
 
     def waited(self, delay: float) -> None:
-        """Records when the first request or repair for a loss was sent or heard: `delay` distances
-        after `begin`."""
+        """Records how long this member waited until the first request or repair for a loss was sent
+        or heard, as a multiple of the one-way delay."""
 
     def sent(self) -> None:
         """Records that this member has sent the first request or repair for a loss."""
@@ -177,8 +178,8 @@ class SrmOptions:
     )
 
     def check(self, nodes: int) -> None:
-        """Raises `OptionError` if timers would not wait at all, or if other options leave a window
-        without effect."""
+        """Raises `OptionError` if request timers would not wait at all, or if a timer option would
+        have no effect."""
         spread = self.c2 if self.randomness else 0.0
         if self.timers == "fixed" and self.c1 + spread <= 0:
             raise OptionError(
@@ -217,7 +218,8 @@ class SrmOptions:
         return max(self.session_s, nodes * size * 8 / 1000 / self.session_kbit)
 
     def windows(self, nodes: int) -> tuple[Window, Window]:
-        """Returns the windows of requests and of repairs in a group of `nodes` nodes."""
+        """Returns the ranges of delays for request timers and for repair timers, in a group of
+        `nodes` nodes."""
         if self.timers == "adaptive":
             return self._make_adaptive_windows(nodes)
         return Window(self.c1, self.c2), Window(*self._choose_repair_window(nodes))
@@ -227,5 +229,5 @@ class SrmOptions:
         return requests, AdaptiveWindow(*self._choose_repair_window(nodes), log10(nodes), nodes)
 
     def _choose_repair_window(self, nodes: int) -> tuple[float, float]:
-        """Returns D1 and D2, the start and the width of the window for repairs."""
+        """Returns the start and the width of the range of repair delays (SRM's D1 and D2)."""
         return (log10(nodes), log10(nodes)) if self.log_repair else (self.d1, self.d2)

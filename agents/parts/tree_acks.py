@@ -59,7 +59,8 @@ class Acks:
         return [self.expect(branch, to, id, now) for to in everyone if to != self.me]
 
     def expect(self, branch: TreeState, to: NodeId, id: MessageId, now: float) -> SetTimer:
-        """Expects an acknowledgement for a multicast that is sent to a node now."""
+        """Starts waiting for a node to acknowledge a multicast sent now, and returns the
+        retransmission timer."""
         self.outstanding.expect(to, id)
         return self.outstanding.sent(to, id, now, self._count_round_trips(branch, to))
 
@@ -158,11 +159,8 @@ class Acks:
         return [id for id in self.outstanding.of(to) if id.origin == branch.origin]
 
     def _count_round_trips(self, branch: TreeState, to: NodeId) -> float:
-        """Returns the number of round trips until the first answer of the node `to` arrives.
-
-        It is one for a gathered acknowledgement. Otherwise the copy goes down the tree, and the
-        answer comes straight back.
-        """
+        """Returns how many single-hop round trips the first answer of the node `to` takes: one if
+        each parent collects its children's acknowledgements, more if they go to the origin."""
         if self.gathers:
             return 1.0
         return (len(self.trees.ancestors(branch.origin, to)) + 1) / 2

@@ -46,7 +46,8 @@ class TreeOptions(RetryOptions):
     )
 
     def check(self) -> None:
-        """Raises `OptionError` if other options leave an option without effect."""
+        """Raises `OptionError` if options contradict each other, or make another one
+        ineffective."""
         super().check()
         if self.tree == "bfs" and self.k != TreeOptions.k:
             raise OptionError(

@@ -26,11 +26,8 @@ class Naks:
 
     def look(self, branch: TreeState, now: float) -> list[Action]:
         """Sets the timer for a repair request if multicasts are missing, or cancels it if none is.
-        Call it after a message has arrived.
-
-        A repair helped in part if the next number to deliver has risen. The next request then is no
-        repetition, so its wait is not doubled.
-        """
+        Call it after a message has arrived. If the first gap has been filled, the backoff is
+        reset."""
         start = self.fifo.next(branch.origin)
         missing = start <= branch.highest
         if branch.naks and missing and start > branch.asked:

@@ -38,14 +38,15 @@ class Head(NamedTuple):
     ancestors: tuple[NodeId, ...]
 
     def encode(self) -> bytes:
-        """Encodes the head, without the farthest ancestors if there are too many."""
+        """Encodes this header, without the farthest ancestors if there are too many."""
         told = self.ancestors[:ANCESTORS]
         milliseconds = min(round(self.beat_s * 1e3), 0xFFFFFFFF)
         return HEAD.pack(self.low, milliseconds, len(told)) + b"".join(map(NODE.pack, told))
 
 
 def read(body: bytes, nodes: range) -> tuple[Head, bytes]:
-    """Splits a body into head and payload. Raises `ValueError` if it has no valid head."""
+    """Splits a message body into header and payload. Raises `ValueError` if the header is
+    malformed, or names an ancestor outside `nodes`."""
     if len(body) < HEAD.size:
         raise ValueError("too short")
     low, milliseconds, count = HEAD.unpack_from(body)
@@ -121,8 +122,7 @@ class TreeState:
         return changed
 
     def awaits(self, child: NodeId) -> bool:
-        """Marks a child as one that must send a message. Returns false if a timer for it is running
-        already."""
+        """Starts waiting for a child's first message. Returns false if it was awaited already."""
         if child in self.awaited:
             return False
         self.awaited.add(child)
@@ -158,8 +158,8 @@ def early(fifo: Fifo, origin: NodeId, highest: int) -> list[int]:
 
 
 def ranges(missing: Sequence[int]) -> bytes:
-    """Encodes sorted numbers as ranges. If there are more than `RANGES`, only the lowest are
-    named."""
+    """Encodes sorted sequence numbers as ranges for a repair request. If there are too many ranges,
+    only the lowest are kept."""
     found: list[list[int]] = []
     for number in missing:
         if found and number == found[-1][1] + 1:

@@ -128,7 +128,8 @@ class WriteLog:
         return self.writes[self.committed - self.truncated :]
 
     def add(self, write: Write) -> None:
-        """Inserts a write at its place. A committed write must have the next commit number."""
+        """Inserts a write in sorted order, and executes it and all later writes. A committed write
+        must have the next commit number."""
         self._insert_and_redo(bisect(self.writes, write.place, key=lambda each: each.place), write)
 
     def commit(self, id: MessageId) -> Write | None:
@@ -159,8 +160,8 @@ class WriteLog:
         return gone
 
     def restart(self, base: Iterable[Entry], truncated: int, writes: Iterable[Write]) -> None:
-        """Rebuilds the log from the entries of a truncated database and the writes that followed
-        it."""
+        """Rebuilds the log from `base`, the database after the first `truncated` writes, and the
+        `writes` that followed."""
         self.base, self.database = Replica(), Replica()
         for entry in base:
             self.base.put(entry)

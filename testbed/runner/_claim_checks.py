@@ -34,8 +34,8 @@ def check_claims(
     trials: Sequence[Experiment], verb: str = "", arguments: Arguments | None = None
 ) -> None:
     """Raises `UsageError` or warns if the planned runs cannot decide the user's claims. `trials`
-    has one experiment, or those of a sweep. With the subcommand and its `arguments`, an error has
-    the whole command that adds the missing cells."""
+    has one experiment, or those of a sweep. Given the subcommand (`verb`) and its `arguments`, the
+    error suggests a corrected command."""
     if not any(trial.expect for trial in trials):
         return
     planned = [
@@ -147,7 +147,7 @@ def _suggest_addition(
     verb: str,
     arguments: Arguments | None,
 ) -> str:
-    """Returns the remedy that gives an experiment these protocols, and these values of settings."""
+    """Returns advice on how to add these protocols and values of settings to an experiment."""
     settings = [f"{key}={','.join(each)}" for key, each in values.items()]
     of_run = {each.name for each in fields(RunSettings)}
     if swept := [setting for setting in settings if setting.partition("=")[0] in of_run]:
@@ -167,8 +167,9 @@ def _suggest_addition(
 def _check_sizes(
     bound: Bound, trials: Sequence[Sequence[Conditions]], fixed_size: Collection[str]
 ) -> None:
-    """Raises `UsageError` if a protocol has too few sizes for a law, or if a sweep puts them into
-    different trials. `fixed_size` names the topologies that take no `nodes`."""
+    """Raises `UsageError` if a protocol has too few group sizes to judge a claimed growth law, or
+    if a sweep puts them into different trials. `fixed_size` names the topologies that take no
+    `nodes`."""
     sizes_by_trial = [{cell.nodes for cell in cells} for cells in trials]
     if any(len(own) == 1 and own != sizes_by_trial[0] for own in sizes_by_trial):
         advice = _advise_sizes(bound, [cell for cells in trials for cell in cells], fixed_size)
@@ -188,8 +189,8 @@ def _check_sizes(
 
 
 def _advise_sizes(bound: Bound, cells: Sequence[Conditions], fixed_size: Collection[str]) -> str:
-    """Returns the setting that gives enough sizes. For a network with a size of its own, that is
-    the parameter of which the size is a multiple."""
+    """Returns, as text for the user, a setting that gives enough group sizes to judge a growth law.
+    It sets `nodes`, or else the topology's parameter that scales the network."""
     sizes = _growth_laws.complete_sizes({cell.nodes for cell in cells}, bound.grows)
     first = cells[0]
     if first.topology not in fixed_size and first.parameters.get("hosts_per_subnet") is None:

@@ -130,9 +130,8 @@ class Extension:
         return replace(cell, run=replace(cell.run, round_s=None)) if is_fixed else cell
 
     def _plan_saturated_runs(self, cell: Cell, stored: StoredCell | None) -> _Addition:
-        """Returns the runs that a saturated cell lacks. If only the repeats or only the rounds
-        rise, new runs are as long as the stored ones, unless the new `rounds` ask for longer
-        runs."""
+        """Returns the runs to add so that a stored saturated cell gets the requested repeats and
+        rounds. New runs are as long as the stored ones, unless the request needs longer ones."""
         if stored is None:
             return _Addition(0, {"rounds": cell.run.rounds}, {})
         cells = schema_checks.read_table(self._run_dir / "runs.parquet", "runs")["cell"]
@@ -200,7 +199,8 @@ class Extension:
                 self._refuse(f"{what} has changed since, from {manifest[key]} to {value}", remedy)
 
     def _check_protocols(self, earlier: Sequence[Experiment], wanted: Experiment) -> None:
-        """Refuses other code under a stored protocol's name, such as ./push.py for push."""
+        """Raises `UsageError` if a stored protocol's name now stands for other code, such as
+        ./push.py for push."""
         stored = {
             name: code for each in earlier for name, code in _identify_protocols(each).items()
         }
@@ -223,8 +223,9 @@ class Extension:
         return [cell for cell in experiment.cells if not was_left_out(cell)]
 
     def _arrange_cells(self, cells: Sequence[Cell], by_size: Collection[str]) -> list[Cell]:
-        """Returns the stored cells in their order, with each new size inserted into its series. Of
-        two cells with the same conditions, the later one counts."""
+        """Returns the stored cells in their order, with each cell of a new group size inserted
+        among those that differ from it only in the settings `by_size`. Of two equal cells, the
+        later one counts."""
         latest = {_make_cell_key(asdict(cell)): cell for cell in cells}
         if lost := [cell for key, cell in self._cells.items() if key not in latest]:
             self._refuse(f"its files give another cell {lost[0]['index']} today")
@@ -240,8 +241,8 @@ class Extension:
         return grid
 
     def _keep_both_experiment_files(self, added: Experiment) -> None:
-        """Gives an edited experiment file another name among the stored copies, because the first
-        command still needs the old version."""
+        """Renames the copy of the experiment file if it was edited since the stored run, so that
+        the result keeps both versions."""
         name, digests = added.sources.experiment, added.sources.digests()
         if name and self._manifest["sources"].get(name, digests[name]) != digests[name]:
             step = len(self._manifest["arguments"])
@@ -256,8 +257,8 @@ def _plan_runs(cell: Cell, stored: StoredCell | None) -> _Addition:
 
 
 def _load_stored_commands(steps: Sequence[Arguments], typed: Arguments) -> list[Experiment]:
-    """Loads the experiment of each stored command. The typed repeats or rounds apply to these too,
-    if they are a single number."""
+    """Loads the experiment of each command that made the stored result. The new command (`typed`)
+    overrides their repeats or rounds, if it gives a single number."""
     lengths = [each for each in typed["settings"] if _sets_any_of(each, "repeats", "rounds")]
     longer = {
         "settings": [each for each in lengths if each.rpartition("=")[2].isdecimal()],
@@ -280,8 +281,8 @@ def _identify_protocols(experiment: Experiment) -> dict[str, tuple[str, str]]:
 
 
 def _list_size_settings(wanted: Experiment, typed: Arguments) -> set[str]:
-    """Returns the settings that may differ between two sizes of a series. If the user has not set
-    `nodes`, a whole number or a list among the topology's parameters sets the size."""
+    """Returns the names of the settings that may change with the number of nodes. If the user has
+    not set `nodes`, they include the topology's integer and list parameters."""
     names = {"nodes", "network", "overlay", *wanted.by_size}
     has_nodes = any(_sets_any_of(each, "nodes") for each in typed["settings"])
     for cell in wanted.cells:

@@ -15,7 +15,8 @@ from types import FrameType
 
 @contextmanager
 def reraise_lost_interrupts() -> Iterator[None]:
-    """Raises a lost `KeyboardInterrupt` again, at the first call or return after the finalizer."""
+    """Within this context, raises again a `KeyboardInterrupt` that a finalizer such as `__del__`
+    has swallowed."""
     if threading.current_thread() is not threading.main_thread():  # it gets no signals
         yield
         return

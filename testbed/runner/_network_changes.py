@@ -45,10 +45,9 @@ class NetworkChange(NamedTuple):
 def find_change(
     stored: Sequence[Mapping[str, Any]], cells: Sequence[Cell], *, has_stored_settings: bool
 ) -> NetworkChange | None:
-    """Returns the first network of `cells` that differs from all stored ones with the same
-    settings, paired with the most similar of these; or None. With `has_stored_settings`, the
-    command is the stored one, so a cell whose settings match none is compared with all stored cells
-    of its topology."""
+    """Returns the first difference between a cell's network and the stored networks with the same
+    settings; None if there is none. With `has_stored_settings`, a cell whose settings match no
+    stored cell is compared with all of its topology."""
     for cell in cells:
         given = {name: getattr(cell, name) for name in _OF_NETWORK}
         given = json.loads(json.dumps(given, default=str))

@@ -44,8 +44,8 @@ def convert_exit_to_error() -> Iterator[None]:
 
 @contextmanager
 def _mark_signal_exits() -> Iterator[None]:
-    """Wraps the program's signal handlers, so that a `SystemExit` from one has the attribute
-    `_FROM_SIGNAL`."""
+    """Wraps the signal handlers within this context, so that their `SystemExit` is marked and can
+    be told from a plug-in's."""
     wrapped = []
     try:
         if threading.current_thread() is threading.main_thread():

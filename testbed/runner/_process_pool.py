@@ -150,8 +150,8 @@ def run_parallel(
 
 
 def call_in_lab(name: str, work: Callable[[], Result]) -> Result:
-    """Calls `work` in a new lab. Raises its `TestbedError` unchanged, for the user to read. The
-    result must be small enough for a pipe's buffer."""
+    """Calls `work` in a new lab, and returns its result, which must fit into a pipe's buffer. Its
+    `TestbedError` is raised again here. `name` is for error messages."""
     read_end, write_end = os.pipe()
 
     def work_and_send_result() -> int:

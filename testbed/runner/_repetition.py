@@ -54,8 +54,8 @@ def without_metrics(steps: Sequence[Arguments]) -> list[Arguments]:
 
 
 def describe_metrics(plan: Mapping[str, Any], experiment: Experiment) -> dict[str, Any]:
-    """Returns the manifest's entries that depend on the chosen metrics. A resumed run has the
-    `plan` of its first command, and gets the metrics of the present one."""
+    """Returns the manifest's entries that depend on the chosen metrics. They follow `experiment`,
+    even if a resumed run began with other metrics in its manifest (`plan`)."""
     entries: dict[str, Any] = {"metrics": [*experiment.metrics]}
     if "arguments" in plan and "arguments" in experiment.origin:
         *earlier, last = plan["arguments"]
@@ -90,8 +90,8 @@ def build_commands(plan: Mapping[str, Any], sources: Sources) -> list[list[str]]
 def store_sources_and_command(
     verb: str, experiments: Iterable[Experiment], seed: int, folder: Path
 ) -> dict[str, Any]:
-    """Writes the user's files of a validation or a sweep below `folder`. Returns the manifest's
-    entries for these files and the typed command, if that has read such files."""
+    """Copies the user's files of a validation or a sweep below `folder`. Returns the manifest's
+    entries for them and for the repeat command; empty if there are no such files."""
     sources = Sources()
     for experiment in experiments:
         sources.merge(experiment.sources)
@@ -107,7 +107,8 @@ def store_sources_and_command(
 
 
 def write_copies(sources: Sources, run_dir: Path) -> None:
-    """Writes the folder `sources`. No copy is ever more readable than its original."""
+    """Copies the user's files into the run directory's folder `sources`. No copy gives others more
+    access than its original."""
     for name, content in sources.contents.items():
         path, mode = run_dir / FOLDER / name, sources.modes[name] | stat.S_IRUSR | stat.S_IWUSR
         with atomic_files.catch_write_errors(path):

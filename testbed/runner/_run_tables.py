@@ -103,8 +103,8 @@ class RunTableBuffer:
         self._loads = [load for load in self._loads if load.batch in kept_batches]
 
     def add_network(self, boot: int, graph: Graph, **entries: Any) -> None:
-        """Records a network: its hosts, and its `entries` for the manifest. If the network with the
-        serial number `boot` is already in a checkpoint, only the entries are added."""
+        """Records a network's hosts, and its `entries` for the manifest. `boot` is its serial
+        number. The hosts are skipped if a checkpoint has them already."""
         if boot not in self._checkpointed_boots:
             self.hosts.append(collector.make_host_table(graph).assign(boot=boot))
             entries = {"graph": graph.name, "nodes": graph.nodes, **entries}

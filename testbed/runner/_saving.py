@@ -30,7 +30,7 @@ def begin_run(
     experiment: Experiment, plan: Mapping[str, Any], folder: Path, *, resume: bool
 ) -> Iterator[Checkpoints]:
     """Opens a run's checkpoints below the results `folder`, and copies the user's files, such as
-    protocols, into them. `plan` is the result of `plan_manifest`."""
+    protocols, into them. `plan` is the manifest as known before the runs."""
     run_directory.remove_abandoned(folder)
     with unfinished.open_checkpoints(folder, plan, resume=resume) as checkpoints:
         _repetition.write_copies(experiment.sources, checkpoints.files)
@@ -95,8 +95,8 @@ def _complete_sources(experiment: Experiment, checkpoints: Checkpoints) -> Sourc
 
 
 def _warn_of_edited_data(sources: Sources, checkpoints: Checkpoints) -> None:
-    """Warns of data files that were written since the first run, which was earlier than a
-    `--resume`. A protocol may open its files again in each run."""
+    """Warns of data files that were edited after the runs first began, because a protocol may
+    reopen them in each run."""
     begun_text = (unfinished.final_name(checkpoints) or "").partition("-")[0]
     for path, name in sources.list_opened().items():
         with suppress(OSError):

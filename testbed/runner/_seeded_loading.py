@@ -30,9 +30,9 @@ def has_random_network(experiment: Experiment) -> bool:
 def load_with_seed(
     load: Callable[[], Experiment], seed: int | None, results: Path, *, resume: bool
 ) -> tuple[Experiment, int | None]:
-    """Loads an experiment whose topology may draw from the seed. Returns it with the result of
-    `choose_seed`. To `resume` without a seed, the topology draws from the seed of the newest
-    unfinished run with the same arguments, or else of the newest of all."""
+    """Loads an experiment whose topology may be random. Returns it with its seed, which is drawn if
+    none is given. To `resume` without a seed, the returned seed is None, and the topology uses that
+    of the newest unfinished run, preferably one with the same arguments."""
     seed = choose_seed(seed, continues=resume)
     plans = [*_list_unfinished_random_plans(results)] if seed is None else []
     with use_seed(plans[0]["seed"] if plans else seed):

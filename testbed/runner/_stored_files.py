@@ -35,7 +35,8 @@ class Originals:
         """By the name of the copy."""
 
     def list_data_changes(self) -> Iterator[str]:
-        """Yields a clause for each data file or listed folder that has changed."""
+        """Yields a message for each data file that the stored runs read, or folder that they
+        listed, that has changed since."""
         yield from self.list_edits(self._manifest.get("opened", {}))
         for name, old in self._manifest.get("listed", {}).items():
             new = fingerprint_folder(self._rebase_path(old["folder"]), old["pattern"])
@@ -63,7 +64,7 @@ class Originals:
 
 
 def describe_change(name: str, old: Listing, new: Listing) -> str:
-    """Says how a listed folder has changed; "" if it has not."""
+    """Describes how the files in a folder differ between two listings; "" if they do not."""
     if old["digest"] == new["digest"]:
         return ""
     now = "others" if old["files"] == new["files"] else new["files"]
@@ -72,11 +73,9 @@ def describe_change(name: str, old: Listing, new: Listing) -> str:
 
 
 def make_working_copy(stored_dir: Path, manifest: Mapping[str, Any], results: Path) -> Path:
-    """Copies a result's `sources` below `results`, with the folders that the code writes into.
-    Equal files get the same path, which `--resume` needs.
-
-    A private file that somebody has put among the stored copies is only linked.
-    """
+    """Copies a result's folder `sources` below `results`, so that the user's code can write there,
+    and returns the copy's path. The same files give the same path, as `--resume` needs. Private
+    files that were added later are only linked."""
     run_directory.check_writable(results)
     source = stored_dir.resolve() / FOLDER
     files = (file for file in source.rglob("*") if file.is_file() or file.is_symlink())

@@ -36,8 +36,8 @@ _INDEX = Struct("H")
 
 
 def count_affordable_workers(further_bytes: int = 0) -> int:
-    """Returns the number of workers for which this machine has processors and free memory, if each
-    needs `further_bytes` beyond `PROCESS_BYTES`."""
+    """Returns how many workers this machine has processors and free memory for, at least 1. Each
+    needs `further_bytes` on top of the usual memory of a process."""
     fitting = memory_limit.free_bytes() // (PROCESS_BYTES + further_bytes) - 1
     return max(1, min(machine.count_processors(), fitting))
 
@@ -77,8 +77,8 @@ class WorkQueue:
         return name in self._names
 
     def begin(self, tasks: Mapping[str, Task], count: int | None = None) -> None:
-        """Starts `count` workers for these tasks, by default `workers()`. The workers of an earlier
-        call go on beside them."""
+        """Starts `count` workers for these tasks, by default as many as the machine can afford.
+        Workers of earlier calls keep running."""
         queue, write = os.pipe()
         self._queues.append(queue)
         with open(write, "wb") as indices:
@@ -159,7 +159,8 @@ class WorkerProgress(RemoteProgress):
         super().note(f"{self._name}: {text}")
 
     def send(self, value: Any) -> None:
-        """Passes a picklable value to the queue's `receive`, while the task goes on."""
+        """Sends a picklable value to the `receive` callback of the `WorkQueue`, without ending the
+        task."""
         self._sender.send(("value", value))
 
     def _tell(self, step: str, value: float | str) -> None:

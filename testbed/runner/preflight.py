@@ -47,13 +47,12 @@ def preflight_check(cells: Iterable[Cell]) -> None:
 
 
 def allow_encoding(experiment: Experiment) -> Experiment:
-    """Returns the experiment with `Cell.checked` turned off for each user's protocol that never
+    """Returns the experiment with the delivery check turned off for each user's protocol that never
     sends the payload unchanged, and warns of each.
 
-    The testbed normally checks that a node has received a payload before it delivers it. That check
-    cannot work if a protocol gossips only ids, or encodes payloads without declaring `ENCODES`.
-
-    Raises `UsageError` if a protocol hangs, or if a setting works only with unchanged payloads.
+    That check makes sure that a node has received a payload before it delivers it. It cannot work
+    if a protocol gossips only ids, or encodes payloads without declaring `ENCODES`. Raises
+    `UsageError` if a protocol hangs, or if a setting works only with unchanged payloads.
     """
     unchecked_protocols = {
         cell.protocol

@@ -40,8 +40,8 @@ class EndDetector:
         """The last time at which a packet was seen in the queue of a link."""
 
     def is_still_active(self, replicate: Replicate, horizon: Horizon, now_ns: int) -> bool:
-        """Returns whether the run must go on, because its protocol stops by itself and is still
-        sending."""
+        """Returns whether the run must go on, because it waits for its protocol to fall silent, and
+        that has not happened yet."""
         if not replicate.order.until_quiet or now_ns > replicate.start_ns + horizon.longest_ns:
             return False
         return not self._is_quiet(replicate, now_ns)

@@ -21,7 +21,8 @@ def needs_ssh(account: str) -> bool:
 
 
 def remember_client(account: str, *, by_ssh: bool) -> None:
-    """Notes which client has logged in. The login counts even if the file cannot be written."""
+    """Stores whether OpenSSH's ssh (`by_ssh`) or paramiko has logged in to an account. Write errors
+    are ignored."""
     before = _read_accounts()
     after = before | {account} if by_ssh else before - {account}
     if after != before:

@@ -211,7 +211,8 @@ class _Policy(paramiko.MissingHostKeyPolicy):  # type: ignore[misc]
 
 
 def connect(machine: Machine, trust: Trust | None = None) -> Connection:
-    """Connects to a machine. Raises `UnreachableError`, whose text names the remedy."""
+    """Connects to a machine. `trust` is asked whether to accept an unknown host key. Raises
+    `UnreachableError`, whose text names the remedy."""
     options = _read_ssh_options(machine)
     if (path := options.get("controlpath", "none")) != "none":
         master = Master(path)
@@ -233,8 +234,8 @@ def connect(machine: Machine, trust: Trust | None = None) -> Connection:
 
 
 def _log_in(machine: Machine, options: dict[str, Any]) -> Any:
-    """Logs in, and returns paramiko's client or else a master of ssh. A host key counts as unknown
-    only if ssh agrees, because ssh understands more lines of known hosts."""
+    """Logs in, and returns a paramiko client or else an OpenSSH master connection. A host key
+    counts as unknown only if ssh agrees, because ssh understands more of `known_hosts`."""
     host, port = options.get("hostname", machine.host), options.get("port", PORT)
     account = f"{options.get('user', '')}@{host}:{port}"
     target = (
@@ -371,10 +372,8 @@ def _add_known_host(file: Path, line: str) -> None:
 
 
 def _load_known_hosts(client: Any, files: Sequence[Path]) -> set[str]:
-    """Loads the keys of known hosts. Returns the revoked keys.
-
-    paramiko knows no lines with marks (sshd(8)), and fails on damaged lines, which ssh skips.
-    """
+    """Loads `known_hosts` files into a paramiko client, and returns the revoked keys. Lines with an
+    @ marker and damaged lines are skipped, because paramiko fails on them."""
     texts = (file.read_text("ascii", "ignore") for file in files if file.is_file())
     lines = [line for text in texts for line in text.splitlines()]
     revoked = {line.split()[3] for line in lines if re.match(r"@revoked(\s+\S+){3}", line)}
@@ -436,7 +435,7 @@ def _make_address_arguments(machine: Machine) -> list[str]:
 
 
 def _make_option_arguments(options: dict[str, Any]) -> list[str]:
-    """Returns the arguments of ssh for a machine that has only these options."""
+    """Returns ssh arguments that connect with exactly these options, ignoring any config file."""
     keys = [f"-i{file}" for file in options.get("identityfile", [])]
     others = [f"-o{name}={value}" for name, value in options.items() if isinstance(value, str)]
     return ["-F", "none", *keys, *others, "--", options["hostname"]]
@@ -481,6 +480,6 @@ def _start_proxy(options: dict[str, Any], host: str, port: int) -> Any:
 
 
 def _make_jump_arguments(jump: str) -> list[str]:
-    """Returns the arguments for ssh that name this address. Only an ssh:// address can contain a
+    """Returns the ssh arguments that name a jump host, as an ssh:// URL so that it may have a
     port."""
     return ["--", jump if jump.startswith("ssh://") else f"ssh://{jump}"]

@@ -57,8 +57,8 @@ class Master:
         return channel
 
     def forward(self, option: str, ports: str) -> str:
-        """Forwards a port until `close`, as this option of ssh does. Returns what ssh prints.
-        Raises `OSError`."""
+        """Forwards a port until `close`. `option` is ssh's -L or -R, and `ports` its argument.
+        Returns ssh's output. Raises `OSError`."""
         done = self._send_control_request("forward", option, ports)
         if done.returncode:
             raise OSError(done.stderr.strip())

@@ -218,11 +218,9 @@ def _import_dask(option: str) -> Any:
 def _check_workers(
     client: Any, known: Mapping[str, Any], simulated: bool, reference: dict[str, Any]
 ) -> dict[str, dict[str, Any]]:
-    """Checks these workers. Returns the facts of those that may run jobs, and prints why others may
-    not.
-
-    The first worker that passes fills the `reference`, and all others must equal it.
-    """
+    """Checks that workers have this testbed's code and, unless `simulated`, equal kernels, Python
+    versions and backends. Returns the accepted workers' details by address, and prints why others
+    are left out. An empty `reference` is filled from the first accepted worker."""
     asked = {
         each: client.submit(dask_worker.facts, not simulated, workers=[each], pure=False)
         for each in known

@@ -24,11 +24,8 @@ LAB = "lab"
 
 
 def facts(hosts: bool) -> dict[str, Any]:
-    """Returns the hash of this worker's code, and an id of its machine.
-
-    With `hosts`, also returns the facts that runs on hosts depend on, or a `problem` that prevents
-    such runs.
-    """
+    """Returns the hash of this worker's code, and an id of its machine. With `hosts`, it adds the
+    kernel, Python version and shaping backends, or a `problem` that prevents emulation."""
     values = {
         "code": provenance.code_hash(),
         "machine": Path("/proc/sys/kernel/random/boot_id").read_text().strip(),
@@ -43,7 +40,8 @@ def facts(hosts: bool) -> dict[str, Any]:
 
 
 async def give_one_lab(dask_worker: Any) -> None:
-    """Gives a worker the resource `LAB`. Dask passes its worker because of the argument's name."""
+    """Gives a worker the Dask resource that limits it to one lab at a time. Dask fills in the
+    argument by its name."""
     await dask_worker.set_resources(**{LAB: 1})
 
 

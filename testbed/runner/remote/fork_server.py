@@ -59,7 +59,7 @@ class ForkServer:
 
 
 def run(folder: Path) -> int:
-    """Runs the job in a folder, and returns its exit status. Threads may call this at once."""
+    """Runs the job in a folder, and returns its exit status. It is thread-safe."""
     (folder / LOG).touch()
     server = _take_idle_server()
     status = server.run(folder)

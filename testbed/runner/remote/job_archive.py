@@ -37,8 +37,8 @@ _NAME = re.compile(r"\w[\w.-]*")
 
 
 def pack(job: Job, said: set[str] | None = None) -> bytes:
-    """Returns the archive of a job's folder. Warns of files beside a program that are not in it.
-    Jobs that share the set `said` give each warning once."""
+    """Returns a job as a tar.gz archive, with the files of the user's protocols. Warns of files
+    that are not sent; `said` collects the warnings, so that none is given twice."""
     try:
         return _build_archive(job, set() if said is None else said)
     except OSError as error:

@@ -54,7 +54,7 @@ class Refused(Exception):
 
 
 def look() -> None:
-    """Answers with the hash of the code, the jobs, and the interrupted jobs, oldest first."""
+    """Replies with the installed code's hash, the jobs, and the interrupted jobs, oldest first."""
     jobs = [_describe_job(name) for name in _list_jobs()]
     interrupted = [
         _read_about_file(os.path.join(_INTERRUPTED, name)) for name in _list_jobs(_INTERRUPTED)
@@ -98,11 +98,8 @@ def finish(code: str) -> None:
 
 
 def start(name: str, code: str, again: str = "") -> None:
-    """Starts a job. Standard input has the archive of its folder. Does nothing if the job exists.
-
-    With `again`, continues a job that was interrupted. Its plan has the paths of its protocols, so
-    it gets its old folder back.
-    """
+    """Starts a job from the archive on standard input, unless it exists already. `code` must be the
+    hash of the installed code. With `again`, it resumes an interrupted job in its old folder."""
     signal.signal(signal.SIGHUP, signal.SIG_IGN)  # from here on, the connection may break
     folder = os.path.join(JOBS, name)
     if not os.path.isdir(folder) or (again and not _is_job_alive(name)):

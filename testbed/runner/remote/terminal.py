@@ -69,7 +69,8 @@ def _execute_by_channel(connection: Connection, command: str | None, terminal: b
 
 
 def _relay_input_and_output(channel: Any, typed: int, shown: int) -> None:
-    """Passes keys to the command and shows its output, until the command ends."""
+    """Copies input from the descriptor `typed` to the remote command, and its output to `shown`,
+    until the command ends."""
     sources = [channel, typed]
     while True:
         ready, _, _ = select.select(sources, [], [])

@@ -83,8 +83,8 @@ def expected_s(cell: Cell) -> float:
 
 
 def fitting_processes(cells: Sequence[Cell]) -> int:
-    """Returns how many processes fit into half of the free memory. The other half is for protocols
-    that need more than push, and for finished parts that wait for earlier ones."""
+    """Returns how many processes that simulate these cells fit into half of the free memory. The
+    other half is a reserve for larger protocols and for results that wait to be written."""
     nodes = max(
         cell.nodes * (HOST_BYTES + _STEP_BYTES * _estimate_queued_per_node(cell)) for cell in cells
     )

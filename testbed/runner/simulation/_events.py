@@ -86,8 +86,8 @@ class EventSimulation(Workloads):
         parts: Checkpoints | None = None,
         processes: int = 1,
     ) -> None:
-        """With `thin`, only the metrics of each run are kept, not its events. Runs that `parts`
-        has are not simulated again. `processes` may simulate at once, if the memory allows it."""
+        """With `thin`, only the metrics of each run are kept, not its events. Runs already in the
+        checkpoints `parts` are skipped. Up to `processes` processes simulate at once."""
         super().__init__(parts, progress)
         self.experiment = experiment
         self.seed = seed
@@ -128,14 +128,15 @@ class EventSimulation(Workloads):
                 )
 
     def _save_part(self, part: _Part) -> None:
-        """Adds a part to the checkpoints, with the text that its protocols have printed."""
+        """Writes the results of some batches as a checkpoint, with the text that protocols
+        printed."""
         self._log.write(part.printed)
         printed, self._log.text = self._log.text, ""
         self.checkpoints.add(part.tables, **part.facts, printed=[printed])
 
     def _plan_chunks(self) -> Iterator[list[PlannedBatch]]:
-        """Yields the batches that are not done yet, in chunks of one cell and of about
-        `_chunk_s`."""
+        """Yields the unfinished batches in chunks. Each chunk belongs to one cell, and ends once
+        its estimated simulation time reaches a limit of some seconds."""
         for cell in self.experiment.cells:
             known = len(self._networks)
             boot, _ = self._get_network(cell)
@@ -173,7 +174,8 @@ class EventSimulation(Workloads):
                 yield together
 
     def _simulate_chunk(self, chunk: Sequence[PlannedBatch]) -> tuple[int, _Part]:
-        """Simulates batches until a checkpoint is due. Returns their number and their results."""
+        """Simulates batches until a checkpoint is due. Returns how many are done, and their
+        results."""
         cell, began_s = chunk[0].cell, time.monotonic()
         title = f"{cell.protocol}, {cell.nodes} nodes, loss {cell.loss_ratio}"
         self.progress.note(title)
@@ -195,8 +197,8 @@ class EventSimulation(Workloads):
         return len(done), _Part(tables, facts, title, sum(batch.expected_s for batch in done))
 
     def _simulate_forked(self, chunk: Sequence[PlannedBatch]) -> tuple[int, _Part]:
-        """Simulates a chunk of batches in a forked process, which inherits no timer and cannot show
-        progress. Raises `NoAnswer` if a user's protocol may keep state outside its objects."""
+        """Simulates batches in a forked process. Returns how many are done, and their results.
+        Raises `NoAnswer` if a user's protocol may keep state outside its objects."""
         self.progress = Progress()
         gc.freeze()
         gc.set_threshold(_FORKED_GARBAGE)
@@ -232,7 +234,8 @@ class EventSimulation(Workloads):
         return tables | {"runs": metrics.per_run(whole)}
 
     def _plan_runs(self, boot: int, cell: Cell) -> Iterator[tuple[Replicate, Batch | None]]:
-        """Yields the runs of a cell, each with the runs that share its faults, if it has any."""
+        """Yields each run of a cell with the batch whose faults it shares, or with None without
+        faults."""
         known, round_s = (self.seed, self._runs, boot, cell), cell.run.planned_round_s
         if cell.faults:
             drawn = batches(*known, round_s, simulated=True)

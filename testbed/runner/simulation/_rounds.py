@@ -62,11 +62,9 @@ def simulate(
     progress: Progress,
     resume: bool = False,
 ) -> Path:
-    """Draws the runs of every cell into a thin run directory; returns its path. With `resume`,
-    cells that an interrupted command has finished are not drawn again.
-
-    Raises `UsageError` for a cell that the engine does not model.
-    """
+    """Simulates every cell with a round-based engine. Returns the run directory, which has metrics
+    but no events. With `resume`, finished cells are skipped. Raises `UsageError` for a cell that
+    the engine does not model."""
     for cell in experiment.cells:
         _check_model(cell, engine)
     _engines.check_engine(experiment.cells, engine)

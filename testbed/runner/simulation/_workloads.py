@@ -54,7 +54,7 @@ class PlannedBatch:
 
     @property
     def shared(self) -> Batch:
-        """The faults of streams or saturated runs, which are the same for all of them."""
+        """The batch whose faults all these runs share. Only for streams and saturated runs."""
         _, batch = self.runs[0]
         assert batch is not None
         return batch
@@ -244,7 +244,8 @@ class Tally:
 def _advance_stream(
     simulation: Simulation, replicate: Replicate, horizon: Horizon, player: SimulatedFaultInjector
 ) -> int:
-    """Simulates a stream until it is complete or stopped. Returns the time of its horizon."""
+    """Simulates a stream until it is complete or given up. Returns its time limit, in
+    nanoseconds."""
     while True:
         simulation.advance(replicate.start_ns + horizon.next_ns, until_settled=True)
         done = len(simulation.nodes) - simulation.unsettled
@@ -269,8 +270,9 @@ def _advance_until_quiet(
     complete: bool,
     waits: Callable[[], bool] = bool,
 ) -> bool:
-    """Continues a complete run until its protocol stops sending by itself, if the run waits for
-    that. Returns whether the protocol has stopped."""
+    """Returns whether the protocol has stopped sending; always false unless the run waits for that.
+    A `complete` run is first simulated until it stops. `waits` says whether a fault still holds
+    back messages."""
     until_ns = run.start_ns + horizon.longest_ns if complete else simulation.now_ns
     return run.order.until_quiet and simulation.advance_until_quiet(until_ns, waits)
 

@@ -60,7 +60,7 @@ def simulate(
 
 
 def _run_with_watchdog(simulation: EventSimulation) -> None:
-    """Runs a simulation. Keeps what protocols print, and ends one that never returns."""
+    """Runs a simulation, and logs what users' protocols print. Raises `UsageError` if one hangs."""
     files = {cell.protocol_source for cell in simulation.experiment.cells}
     own = {file for file in files if file.endswith(".py")}
     if not own:

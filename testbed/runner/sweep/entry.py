@@ -134,8 +134,8 @@ def prepare(
     """Returns the plan of a sweep. All trials are loaded, so that errors are found before the first
     one starts. Raises `UsageError`.
 
-    `over` are axes in the form of `testbed.runner.sweep.space`. With `number`, this many random
-    points are drawn.
+    `over` has the axes, such as `fan_out=1,2,4`. With `number`, this many random points are drawn
+    instead of the whole grid.
     """
     forget_files()  # once for all trials
     with use_seed(seed):  # all trials get the same random network
@@ -172,9 +172,8 @@ def prepare(
 
 
 def _nest_lists(point: space.Point, tables: experiment_file.Document) -> space.Point:
-    """Returns the point with some lists wrapped in another list, so that each stays one value as a
-    setting. A flat list would give several cells for a topology's parameter that takes a list, but
-    usually one number."""
+    """Returns the point with each list that is meant as one value wrapped in another list.
+    Otherwise it would be read as one value for each of several cells."""
     nested = dict(point)
     for key, value in point.items():
         if isinstance(value, list) and tables.kind(key) is tuple:
@@ -195,9 +194,9 @@ def run(
     plots: bool = False,
     resume: bool = False,
 ) -> Sweep:
-    """Runs the trials that are not finished, joins all trials, and draws their `plots`.
+    """Runs a sweep's unfinished trials, joins all trials into one table, and draws plots if asked.
+    `crew` is a cluster that runs the trials instead of this machine.
 
-    With a `crew`, its workers run them instead of this machine, one each.
     Raises `UsageError` if another version of the code has left the sweep unfinished, or if there is
     none to `resume`, and `ResultsError` if the disk is full.
     """
@@ -311,8 +310,8 @@ class _TrialRunner:
         return self._examine_trial(trial, carry_out(trial, self.place))
 
     def _examine_trial(self, _: Trial, path: Path) -> dict[str, Any]:
-        """Returns a trial's directory and whether it was late. For hosts, it adds the largest share
-        of void runs in a cell."""
+        """Returns a trial's directory (`path`), whether it is void for lateness (`late`) and, on
+        hosts, the largest `share` of void runs in a cell."""
         if self.plan.evidence == SIMULATED:  # simulated trials are never late
             return {"path": path, "late": False}
         late, runs = _read_lateness(path)
@@ -352,11 +351,8 @@ class _TrialRunner:
 
 
 def _keep_finished_trials(plan: Plan, place: Path) -> dict[int, Path]:
-    """Returns the directories of the finished trials by index, after deleting late ones.
-
-    The command may have been killed just before it deleted a late trial. It is not known how many
-    trials ran beside it, so all late ones are deleted, unless the sweep was finished.
-    """
+    """Returns the directories of the finished trials by index. In an unfinished sweep it first
+    deletes those that are void for lateness, so that they run again."""
     whole = plans.find_finished_trials(plan, place)
     if plan.evidence == EMULATED and not (place / TABLE).exists():
         for index in [index for index, path in whole.items() if _read_lateness(path)[0]]:
@@ -430,8 +426,8 @@ def _join_trials(plan: Plan, place: Path, plot: SweepPlot | None) -> list[Row]:
 
 
 def _spread_into_columns(row: dict[str, Any]) -> dict[str, Any]:
-    """Returns a row with four columns for each metric, and with lists and tables of options as JSON
-    text."""
+    """Returns a row with each metric split into the columns mean, sd, low and high, and with other
+    lists and dictionaries as JSON text."""
     flat: dict[str, Any] = {}
     for name, value in row.items():
         if isinstance(value, dict) and set(value) >= {"mean", "sd", "low", "high"}:

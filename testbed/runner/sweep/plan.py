@@ -89,8 +89,8 @@ class Plan:
         return results_folder / FOLDER / f"{self.name}-{self.digest()}"
 
     def machine(self) -> dict[str, Any]:
-        """Returns the facts of the machine that trials on hosts depend on; none for simulated
-        trials."""
+        """Returns the kernel, Python version and shaping backends of the machines that run the
+        trials; empty for simulated trials."""
         if self.evidence == SIMULATED:
             return {}
         return dask_worker.describe_machine() if self.elsewhere is None else dict(self.elsewhere)
@@ -243,7 +243,8 @@ def check_code_and_format(document: Mapping[str, Any], code: str, place: Path) -
 
 
 def _check_data(document: Mapping[str, Any], place: Path) -> None:
-    """Refuses data that have changed since the sweep was planned, or since a trial read them."""
+    """Raises `UsageError` if the user's data files have changed since the sweep was planned, or
+    since a trial read them."""
     first_folder = Originals(document).folder
     trials = map(
         schema_checks.read_document, run_directory.complete_runs(place) if first_folder else ()

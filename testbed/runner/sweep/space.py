@@ -85,7 +85,8 @@ class Axis:
 
 
 def parse_axes(texts: Sequence[str], tables: Document) -> list[Axis]:
-    """Parses `--over` options into axes. `tables` has the known keys and their types."""
+    """Parses `--over` options into axes. `tables` is the experiment file, which gives the valid
+    keys and their types."""
     given: dict[str, str] = {}
     for text in texts:
         key, equals, values = (part.strip() for part in text.partition("="))
@@ -140,10 +141,8 @@ def _parse_value_list(text: str) -> tuple[Any, ...]:
 
 
 def list_points(axes: Sequence[Axis], number: int | None, seed: int) -> list[Point]:
-    """Returns a sweep's distinct points: the whole grid, or a `number` of random ones.
-
-    Raises `UsageError` if there are none, or more than `MOST`.
-    """
+    """Returns a sweep's distinct points: the whole grid, or a `number` of random ones. Raises
+    `UsageError` if there is no axis, or there are too many points."""
     if not axes:
         raise UsageError(f"sweep: no setting to vary; add one, {_format_example()}")
     keys = [axis.key for axis in axes]

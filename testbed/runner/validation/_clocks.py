@@ -37,7 +37,8 @@ def is_clock_setting(setting: str) -> bool:
 
 
 def may_skip(name: str, variant: str) -> bool:
-    """Returns whether an experiment skips if the user has not chosen a clock."""
+    """Returns whether an experiment may use `clock = "skip"` by default in this variant of a
+    validation."""
     return variant == "quick" or (variant == "default" and name in COUNTING)
 
 
@@ -50,8 +51,8 @@ def find_skipping_obstacle(experiments: Iterable[Experiment]) -> str:
 
 
 def _describe_pace_dependence(cell: Cell) -> str:
-    """Names the result of a cell that depends on `concurrent = "auto"`, which differs between the
-    clocks. Returns "" if there is none."""
+    """Names a result of the cell that would differ between real and skipped time, because it
+    depends on how many runs overlap; "" if there is none."""
     run = cell.run
     single = replace(cell, run=replace(run, kind="dissemination"))
     if run.kind == "saturated" and runs_until_quiet(single):
@@ -60,7 +61,8 @@ def _describe_pace_dependence(cell: Cell) -> str:
 
 
 def is_comparable(loaded: Experiment) -> bool:
-    """Returns whether hosts and simulator must have the same records in all cells."""
+    """Returns whether all cells use `clock = "skip"` and none needs real time, so that hosts and
+    simulator must give identical records."""
     return all(
         _skipping.uses_skip_clock(cell) and not _skipping.find_real_time_need(cell)
         for cell in loaded.cells
@@ -72,8 +74,9 @@ def with_skipping_clock(loaded: Experiment) -> Experiment:
 
 
 def make_real_time_check(experiments: Sequence[Experiment]) -> Experiment | None:
-    """Returns an experiment in real time with a small copy of one skipping cell of each protocol
-    and kind; None if there is none. Streams are left out, because they would take minutes."""
+    """Returns a small real-time experiment that cross-checks the cells with `clock = "skip"`, or
+    None if there is nothing to check. It copies one cell for each protocol and kind of run, except
+    streams, which would take minutes."""
     cells = [cell for each in experiments for cell in each.cells if _skipping.uses_skip_clock(cell)]
     cells = [cell for cell in cells if cell.run.kind != "stream"]
     chosen: dict[tuple[str, str], Cell] = {}
@@ -103,21 +106,20 @@ def make_real_time_check(experiments: Sequence[Experiment]) -> Experiment | None
 
 
 def _rank_for_real_time(cell: Cell) -> tuple[bool, bool, float]:
-    """Returns the sort key by which cells are chosen for the check in real time. Disseminations
-    come first, so that they keep their index and with it their seeds. Without loss and faults, the
-    seed decides a whole run."""
+    """Returns the sort key for choosing the cells to rerun in real time. It prefers cells that are
+    not saturated, then those without loss and faults, then those nearest to 16 nodes."""
     disturbed = bool(cell.loss_ratio or cell.faults)
     return cell.run.kind == "saturated", disturbed, abs(math.log(cell.nodes / NODES))
 
 
 def select_judged(tables: Iterable[RunTables]) -> list[RunTables]:
-    """Returns the tables that claims judge: all except those of the check in real time."""
+    """Returns the tables without those of the real-time cross-check, which no claim judges."""
     return [each for each in tables if not _real_time.is_real_time_copy(each)]
 
 
 def counts_for_health(tables: RunTables) -> bool:
-    """Returns whether these tables count for the validation's health. A check in real time that is
-    void only for lateness does not: it spoils only the comparison of the clocks."""
+    """Returns whether these tables count for the validation's health. All do, except a real-time
+    cross-check that is void only for lateness."""
     is_copy = _real_time.is_real_time_copy(tables)
     return not (is_copy and health.void_only_for_lateness(tables.health, tables.runs))
 
@@ -125,8 +127,8 @@ def counts_for_health(tables: RunTables) -> bool:
 def block_if_clocks_disagree(
     findings: Iterable[Finding], tables: Sequence[RunTables]
 ) -> list[Finding]:
-    """Returns the findings, with those from hosts blocked from a verdict if the two clocks disagree
-    in `tables`."""
+    """Returns the findings. If real time and `clock = "skip"` gave different results in `tables`,
+    those from hosts are marked as undecidable."""
     why = _describe_disagreement(tables)
     return [
         replace(f, blocks=(why, *f.blocks)) if why and _is_from_hosts(f) else f for f in findings
@@ -136,8 +138,8 @@ def block_if_clocks_disagree(
 def reopen_if_clocks_disagree(
     verdicts: Iterable[Verdict], tables: Sequence[RunTables]
 ) -> list[Verdict]:
-    """Returns the verdicts, with those from hosts made inconclusive if the two clocks disagree. An
-    interim analysis has not seen all comparisons of the clocks."""
+    """Returns the verdicts. If real time and `clock = "skip"` gave different results in `tables`,
+    those from hosts become inconclusive."""
     why = _describe_disagreement(tables)
     return [
         replace(row, verdict=INCONCLUSIVE, reasons=(why,)) if why and _is_from_hosts(row) else row
@@ -160,7 +162,8 @@ def _describe_disagreement(tables: Sequence[RunTables]) -> str:
 
 
 def _describe_unchecked_skipping(tables: Sequence[RunTables]) -> list[str]:
-    """Returns the line for a validation that has skipped without a check in real time."""
+    """Returns a note if hosts used `clock = "skip"`, for a validation without a real-time
+    cross-check; otherwise an empty list."""
     clock = _host_clock.name_run_clocks(each for each in tables if not is_twins_skip(each))
     if clock == "skip":
         return ["Hosts skipped their idle time (clock = skip), so times are computed."]
@@ -169,7 +172,8 @@ def _describe_unchecked_skipping(tables: Sequence[RunTables]) -> list[str]:
 
 
 def list_clock_notes(tables: Sequence[RunTables], obstacle: str) -> list[str]:
-    """Returns the lines that describe the validation's clock, for the screen and the HTML page."""
+    """Returns lines on whether hosts ran in real time, for the screen and the HTML page. `obstacle`
+    names what needed real time, if anything."""
     left_out = _clock_lines.describe_omitted_limits(each.health for each in tables)
     return [*_describe_clock(tables, obstacle), *left_out]
 

@@ -30,8 +30,8 @@ class EarlyVerdicts:
     _printed: dict[str, list[str]] = field(default_factory=dict)
 
     def update(self, family: Family, decided: Sequence[str], progress: Progress) -> None:
-        """Prints the verdicts that an interim analysis has reached or changed. `decided` are the
-        sentences that `Family.look` returned."""
+        """Prints the verdicts that an interim analysis has reached or changed. `decided` has a
+        sentence for each newly decided claim."""
         for claim in sorted({row.claim for row in family.rows.values()}):
             now, sentence = (
                 describe_status(claim, family.rows.values()),
@@ -60,7 +60,7 @@ def _format_correction(before: str, now: str) -> str:
 
 
 def load_libraries() -> None:
-    """Loads what the first verdict and its plot need, which takes some seconds."""
+    """Imports matplotlib and warms up Numba, so that the first verdict need not wait for them."""
     reference.sample(16, runs=reference.SHORT // 16 + 1)  # the least for which Numba compiles
     fast_imports.import_matplotlib()
 

@@ -42,8 +42,8 @@ Gossip sends about ln N. A flood of 4,096 hosts would take several minutes a run
 
 
 def sizes_to_add(sizes: Sequence[int], variant: str) -> list[int]:
-    """Returns the larger group sizes to simulate. A quick validation gets one of at least
-    `QUICK_NODES`, in which a term N/200 shows. The others get as many as can rule out N^(1/4)."""
+    """Returns the larger group sizes to simulate after `sizes`, to tell log N from faster growth. A
+    quick validation adds at most one. Empty if `sizes` are too few or too close together."""
     if len(sizes) < LEAST_SIZES or max(sizes) < LEAST_SPAN * min(sizes):
         return []
     if variant == "quick":
@@ -62,11 +62,11 @@ def plan_larger_sizes(
     *,
     on_hosts: bool,
 ) -> Experiment | None:
-    """Returns an experiment with larger groups for these protocols, or None. If they cannot be run,
-    a warning says why.
+    """Returns an experiment that continues `usual` with larger groups for these protocols, or None.
+    If they cannot be run, a warning says why.
 
-    `load` returns `usual` with further settings. Runs on hosts and simulated runs are never one
-    series, so after runs `on_hosts` the usual sizes are simulated, too.
+    `load` reloads `usual` with further settings. If it ran `on_hosts`, its own sizes are simulated
+    too, because a fit never mixes emulated and simulated runs.
     """
 
     def select_protocols(loaded: Experiment) -> Experiment:
@@ -106,12 +106,9 @@ def describe_larger_sizes(usual: Experiment, larger: Experiment) -> str:
 
 
 def _scale_repeats(cell: Cell, usual: Experiment) -> Cell:
-    """Returns a larger cell with enough repeats for as much work as the largest usual cell. The fit
-    of log N depends most on the largest size, so more `repeats` could not decide it if that size
-    kept its few runs.
-
-    Another protocol than the lecture's gets enough runs to show that it reaches every host.
-    """
+    """Returns `cell` with enough repeats for as much work as the largest cell of `usual`, because
+    the fit of log N depends most on the largest size. A protocol without a known law also gets
+    enough runs to show that it reaches every host."""
     largest = max((each for each in usual.cells if each.protocol == cell.protocol), key=_get_nodes)
     least = REPEATS if cell.protocol_source in LAWS else RUNS_TO_SHOW_REACH
     repeats = max(least, largest.run.repeats * largest.nodes // cell.nodes)
@@ -119,7 +116,8 @@ def _scale_repeats(cell: Cell, usual: Experiment) -> Cell:
 
 
 def _check_can_run(usual: Experiment, larger: Experiment, sizes: Sequence[int]) -> None:
-    """Raises `UsageError` unless the larger cells continue the usual ones at a bearable cost."""
+    """Raises `UsageError` if `larger` lacks the requested `sizes`, needs too much memory, or has a
+    protocol that sends too many messages."""
     if sorted({cell.nodes for cell in larger.cells}) != sizes:
         raise UsageError("the network's own parameters set its size")
     check_size(larger.cells, thin=True)

@@ -66,8 +66,8 @@ class Family:
         }
 
     def look(self, tables: Sequence[RunTables], plan: Plan, level: float) -> list[str]:
-        """Judges the runs so far at this error rate. Returns a sentence for each claim that this
-        has decided."""
+        """Judges the claims on the runs so far, at the error rate `level`. Returns a sentence for
+        each newly decided claim."""
         tasks = make_sampling_tasks(plan, self.seed, self.claims)
         larger = [name for name in tasks if claim_registry.load(name).CLAIM.id in self.resample]
         tasks |= make_sampling_tasks(plan, self.seed, larger, RESAMPLED)
@@ -79,8 +79,8 @@ class Family:
         return self.decide(findings, plan, level)
 
     def decide(self, of_runs: Sequence[Finding], plan: Plan, level: float) -> list[str]:
-        """Updates the verdicts at the error rate `level`, from the findings `of_runs` and those in
-        `sampled`. Returns a sentence for each claim that this has decided."""
+        """Updates the verdicts at the error rate `level`, from the findings on runs (`of_runs`) and
+        those on model samples. Returns a sentence for each newly decided claim."""
         answers = [self.sampled[name] for name in self.claims if name in self.sampled]
         all_findings = [*of_runs, *(finding for findings, _ in answers for finding in findings)]
         self.samples += [row for _, rows in answers for row in rows if row not in self.samples]
@@ -112,10 +112,10 @@ class Family:
         ]
 
     def _select_final_rows(self, latest: Mapping[str, Verdict]) -> dict[str, Verdict]:
-        """Returns the verdicts of earlier analyses that the `latest` ones do not replace.
+        """Returns the verdicts of earlier interim analyses that the `latest` ones do not replace.
 
-        A verdict is final, but a check counts at whichever look it fails. Its claim keeps the rows
-        of that look, and all earlier refutations.
+        A decided verdict is final, unless a check of its claim fails now; a refutation stays even
+        then. A claim whose check failed earlier keeps all its rows.
         """
         before, now = (
             _find_claims_with_failed_check(self.rows.values()),
@@ -180,8 +180,8 @@ def _judge_on_runs(claims: Sequence[str], tables: Sequence[RunTables], plan: Pla
 
 
 def _report_unrun_claim(name: str, plan: Plan) -> list[Finding]:
-    """Returns the finding for a claim whose experiments were all left out, if an error is the
-    cause; otherwise nothing."""
+    """Returns a "skipped" finding if all experiments of a claim were left out and one had an error;
+    otherwise an empty list."""
     claim: Claim = claim_registry.load(name).CLAIM
     errors = [plan.errors[each] for each in claim.experiments if each in plan.errors]
     if errors and {*claim.experiments} <= {*plan.left_out}:
@@ -192,12 +192,8 @@ def _report_unrun_claim(name: str, plan: Plan) -> list[Finding]:
 def make_sampling_tasks(
     plan: Plan, seed: int, claims: Sequence[str], times: int = 1
 ) -> dict[str, Callable[[], Sampled]]:
-    """Returns a task for each of these claims that draws samples from the engines, with `times` the
-    usual number of runs.
-
-    The seeds of the samples depend only on their conditions, so it does not matter which process
-    draws them, or when.
-    """
+    """Returns, for each claim that has a model, a function that samples the model with `times` the
+    usual number of runs. The samples do not depend on which process draws them, or when."""
 
     def draw_samples(name: str) -> Sampled:
         if plan.unmodelled:
@@ -215,7 +211,7 @@ def make_sampling_tasks(
 
 
 def estimate_sampling_s(plan: Plan) -> float:
-    """Estimates how many seconds it takes to draw one claim's samples from the engines."""
+    """Estimates how many seconds it takes to sample one claim's model."""
     return claim_registry.MODEL_S * FACTOR[plan.variant]
 
 
@@ -231,14 +227,12 @@ def conclude(
     seed: int = 1,
     queue: WorkQueue | None = None,
 ) -> tuple[list[Verdict], list[dict[str, Any]], dict[str, Path]]:
-    """Judges the remaining claims and draws the plots. Returns the verdicts on all claims in their
-    order, the samples behind them, and the plots' paths.
+    """Judges the claims outside the already judged `families`, and draws the plots. Returns the
+    verdicts on all claims in their order, the model samples behind them, and the plots' paths.
 
-    `runs` has the tables of each step by its name, and `done` the answers of `tasks` so far.
-    Each other task gets its own process, unless the `queue` has it. Two more processes judge the
-    runs and draw plots.
-    `look_again` gets each family that is not among `families` after its first look, and returns the
-    tables of all steps after its last.
+    `runs` has the tables of each step by its name. `tasks` sample the models, and `done` has their
+    results so far; the others run in parallel, here or in `queue`. `look_again` adds runs for a
+    newly judged family if needed, and returns the tables of all steps.
     """
     names = claim_registry.files(plan.claims)
     looked = {name for family in families for name in claim_registry.files(family.claims)}

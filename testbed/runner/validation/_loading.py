@@ -69,7 +69,7 @@ class ExperimentLoader:
         return tuple(name for name in self._registered if name not in running)
 
     def check_replaced_protocols(self) -> None:
-        """Raises `UsageError` if no experiment of this validation has a replaced protocol."""
+        """Raises `UsageError` if the user replaces a protocol that this validation does not run."""
         running = set[str]().union(*map(self._find_protocols, [*self.on_hosts, *self._simulated]))
         for old in (old for old in self.stand_ins if old not in running):
             if any(old in self._find_protocols(name) for name in self.documents):
@@ -140,7 +140,8 @@ class ExperimentLoader:
         return _missing_sizes.pool_runs(loaded, document, self.claims, self._keys, self.stand_ins)
 
     def _explain_fixed_experiments(self) -> dict[str, str]:
-        """Returns the reason against each experiment that cannot take the user's changes."""
+        """Returns, by name, why an experiment is left out if it cannot take the user's settings or
+        replaced protocols."""
         if not (self.unmodelled or self.stand_ins):
             return {}
         key = self.unmodelled
@@ -175,8 +176,8 @@ def _choose_variants(
     wanted: Sequence[Claim], read: Mapping[str, Document], variant: str, judges_all: bool
 ) -> dict[str, str]:
     """Returns, for each experiment, the variant that decides whether and where it runs. With
-    `judges_all`, a claim that would have no runs gets those of the default, or else all of its
-    experiments."""
+    `judges_all`, a claim without runs in `variant` falls back to the variant "default", or else
+    runs all its experiments."""
     chosen = dict.fromkeys(read, variant)
     for longer in ("default", _ANY) if judges_all else ():
         known = {n for n, each in read.items() if chosen[n] in (*each.variants, *each.simulated)}

@@ -30,10 +30,10 @@ def load_with_enough_sizes(
     claims: Sequence[Claim],
     chosen: Collection[str],
 ) -> Experiment:
-    """Loads an experiment with enough sizes to judge growth, if possible. `load` takes further
-    settings, and `chosen` are the keys of the user's settings.
+    """Loads an experiment with enough group sizes to judge a growth law, if possible. `load` takes
+    further settings, and `chosen` are the keys of the user's settings.
 
-    If the network has no room for the smallest of the `shipped` sizes, others are added. If the
+    If the network rules out some of the default sizes (`shipped`), larger ones are added. If the
     user chose too few, a notice says which sizes would do.
     """
     loaded = load(())
@@ -65,9 +65,9 @@ def pool_runs(
     chosen: Collection[str],
     stand_ins: Mapping[str, str],
 ) -> Experiment:
-    """If the user chose a single size, gives it all the runs that the `shipped` experiment spreads
-    over its sizes. The margins of the constants need that many, so one size's own share would leave
-    them undecided."""
+    """Returns the experiment with more runs if the user chose a single group size: it gets the runs
+    that the `shipped` file spreads over all sizes, or claims would stay undecided. `chosen` are the
+    keys of the user's settings."""
     is_single = "nodes" in chosen and len({cell.nodes for cell in loaded.cells}) == 1
     if not (is_single and any(_judges_growth(claim, loaded.name) for claim in claims)):
         return loaded
@@ -92,8 +92,8 @@ def pool_runs(
 
 
 def _pool_repeats(tables: Document) -> None:
-    """Gives each size as many repeats as take the work of the whole series, but no more than the
-    series' largest number of repeats."""
+    """Changes the repeats of each group size so that it alone has as many hosts times runs as all
+    sizes together, but no more repeats than the largest number listed."""
     repeats = tables.run.get("repeats")
     for series in repeats.values() if isinstance(repeats, dict) else ():
         if isinstance(series, BySize):

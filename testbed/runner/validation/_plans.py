@@ -65,8 +65,7 @@ class Step:
 
     @property
     def extends(self) -> bool:
-        """Whether this step has the larger sizes of `latency`. They get the same interim
-        analyses."""
+        """Whether this step adds larger group sizes to the experiment `latency`."""
         return self.experiment.name == _larger_sizes.EXPERIMENT
 
     @property
@@ -76,8 +75,8 @@ class Step:
 
     @property
     def light(self) -> bool:
-        """Whether its hosts mostly wait, so that other light steps can run beside it. Only streams
-        do: other runs take all the load that the machine can handle."""
+        """Whether this step has only small streams, whose hosts mostly wait, so that it can run
+        beside other such steps."""
         cells = self.experiment.cells
         return (
             all(
@@ -114,16 +113,16 @@ class Plan:
 
     @property
     def clock(self) -> str:
-        """The clock of the runs on hosts: "real", "skip" or "real and skip". The checks in real
-        time and of the records do not count."""
+        """The clock of the runs on hosts: "real", "skip" or "real and skip". Experiments that only
+        cross-check the clocks or the simulator do not count."""
         checks = _real_time.EXPERIMENT, TWINS_SKIP
         hosts = (s for s in self.steps if not s.simulated and s.experiment.name not in checks)
         return " and ".join(sorted({"skip" if s.skips else "real" for s in hosts})) or "real"
 
     @property
     def divided(self) -> bool:
-        """Whether each look adds a part of the planned runs, and not a second run of each
-        experiment."""
+        """Whether the planned runs are split among the interim analyses. Otherwise a second
+        analysis runs experiments again."""
         return self.variant == DIVIDED
 
     def levels(self, family: str) -> list[float]:
@@ -138,7 +137,8 @@ class Plan:
 
     @property
     def checks(self) -> int:
-        """The number of times that some claim's targets are checked."""
+        """The number of times that a claim tests how its protocol draws gossip targets, over all
+        claims and interim analyses; at least 1."""
         checked = [claim_registry.load(name).CLAIM for name in self.claims]
         checked = [claim for claim in checked if target_check.CHECK in claim.parts]
         return sum(len(self.levels(claim.family)) for claim in checked) or 1
@@ -182,12 +182,11 @@ def make(
     hosts: bool = True,
     named: bool = False,
 ) -> Plan:
-    """Returns the plan of a validation, with every experiment loaded that the claims register and
-    the variant runs. Raises `UsageError`.
+    """Returns the plan of a validation, with the experiments of these claims loaded. Raises
+    `UsageError`.
 
-    Without `hosts`, the experiments are simulated, and those that can't be are left out.
-    A `named` claim that the variant has no experiment for runs as in a longer validation. Such an
-    experiment is left out if it refuses the settings, which may be meant for another claim.
+    Without `hosts`, experiments are simulated, or else left out. If the user has `named` the
+    claims, one without experiments in this variant takes those of a longer variant.
     """
     wanted: list[Claim] = [claim_registry.load(name).CLAIM for name in claims]
     loader = ExperimentLoader(wanted, variant, settings, stand_ins, hosts=hosts, named=named)
@@ -220,7 +219,8 @@ def make(
 
 
 def _plan_on_hosts(loader: ExperimentLoader, looks: Mapping[str, Sequence[float]]) -> list[Step]:
-    """Returns a step for each experiment on hosts, or for each of its looks if it is divided."""
+    """Returns a step for each experiment on hosts. A full validation has one for each interim
+    analysis; `looks` has their cumulative shares of the runs, by family of claims."""
     steps: list[Step] = []
     for name, loaded in loader.load_for_hosts():
         family = next(claim.family for claim in loader.claims if name in claim.experiments)
@@ -237,8 +237,8 @@ def _plan_on_hosts(loader: ExperimentLoader, looks: Mapping[str, Sequence[float]
 
 
 def _choose_clocks(loader: ExperimentLoader, steps: list[Step]) -> tuple[list[Step], str]:
-    """Lets the steps skip idle time where they may, and adds the check in real time. Returns the
-    steps, and the reason if they must keep real time."""
+    """Switches steps to `clock = "skip"` where allowed, and adds a real-time cross-check if needed.
+    Returns the steps, and what prevents skipping ("" if nothing does)."""
     obstacle = ""
     has_chosen = any(map(_clocks.is_clock_setting, loader.settings))
     free = [
@@ -331,8 +331,8 @@ def _check_stand_ins_are_used(
 
 
 def _choose_looks(wanted: Sequence[Claim], variant: str) -> dict[str, tuple[float, ...]]:
-    """Returns the share of the runs at each interim analysis, for each family that has several. If
-    runs are divided, a family that shares experiments with another family is left out."""
+    """Returns the cumulative share of the runs at each interim analysis, for each family of claims
+    that has several. A full validation omits families that share experiments."""
     by_family = {claim.family: claim.looks for claim in wanted if claim.looks != ONCE}
     if variant != DIVIDED:
         return dict.fromkeys(by_family, TWICE)
@@ -344,9 +344,9 @@ def _choose_looks(wanted: Sequence[Claim], variant: str) -> dict[str, tuple[floa
 
 
 def _select_runs_of_look(loaded: Experiment, looks: Sequence[float], place: int) -> Experiment:
-    """Returns the experiment with only the runs that the interim analysis number `place` adds. The
-    first analysis has enough runs of each size to be judged, so a later one may have none of the
-    largest sizes."""
+    """Returns the experiment with only the runs that the interim analysis with the index `place`
+    adds. `looks` has the cumulative share of the runs at each. Cells without new runs are
+    dropped."""
     if len(looks) == 1:
         return loaded
 

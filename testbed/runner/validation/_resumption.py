@@ -60,7 +60,7 @@ class ResumeLog:
         _append_line(self._path, self._file, line)
 
     def finish(self) -> None:
-        """Deletes the file after the last experiment."""
+        """Deletes the resume log, once nothing is left to resume."""
         self._path.unlink(missing_ok=True)
 
     def __enter__(self) -> ResumeLog:

@@ -259,7 +259,7 @@ class PlanExecutor:
 
     @cached_property
     def _workers(self) -> int:
-        """Asked once, because the free memory changes."""
+        """The number of worker processes. It is computed once, because the free memory changes."""
         return _work_queue.count_affordable_workers()
 
     @cached_property
@@ -300,8 +300,8 @@ class PlanExecutor:
             self._emulate_step(step, late.get(step.name))
 
     def _can_share_processors(self, step: Step) -> bool:
-        """Returns whether a step on hosts runs beside other work. A busy processor cannot change
-        the result of a clock that skips."""
+        """Returns whether a step may run on hosts beside other work. That needs small networks with
+        `clock = "skip"`, whose results a busy processor cannot change."""
         return (
             self.crew is None
             and self._workers > 1
@@ -313,9 +313,8 @@ class PlanExecutor:
         )
 
     def _queue_all(self, samples: Mapping[str, Callable[[], Sampled]]) -> None:
-        """Queues the steps of the first interim analysis and these samples, in the order of their
-        verdicts. Most samples come last: they keep the workers busy while this process judges and
-        draws."""
+        """Queues the steps of the first interim analysis and the tasks that sample models
+        (`samples`), in the order in which verdicts need them."""
         plan = self.plan
         steps = self.left([step for step in plan.steps if not step.look])
         tasks: dict[str, Task] = {
@@ -413,9 +412,9 @@ class PlanExecutor:
     def _judge_first_claim_early(
         self, drawn: Callable[[], Mapping[str, Any]]
     ) -> dict[str, Sampled]:
-        """Judges the first claim and draws its plot as soon as its own experiment is finished, if
-        more runs on hosts follow. Only the later verdict with its whole family counts. Returns the
-        claim's samples."""
+        """Prints a provisional verdict and plot for the first claim as soon as its experiment is
+        finished, if more runs on hosts follow. `drawn` returns the model samples drawn so far.
+        Returns this claim's samples."""
         plan = self.plan
         if not plan.looks:
             return {}
@@ -442,8 +441,8 @@ class PlanExecutor:
         return known | self._queue.results(family.claims)
 
     def look_at(self, name: str, drawn: Callable[[], Mapping[str, Any]] = dict) -> Family:
-        """Runs and judges the experiments of a family of claims in stages, until it is decided or
-        has no stage left. `drawn` returns the samples that were drawn in the meantime, by claim."""
+        """Runs and judges the experiments of the family of claims `name`, until it is decided or
+        has no interim analysis left. `drawn` returns the model samples drawn so far, by claim."""
         family = Family(name, self.plan.claims_of(name), self.ledger.seed)
         steps = self.plan.steps_of(family.experiments, 0)
         self.carry_out(steps)
@@ -484,8 +483,8 @@ class PlanExecutor:
         return {step.name: partial(self._simulate_step, step, Progress()) for step in left}
 
     def simulate(self, done: Mapping[str, Path], steps: Sequence[Step] | None = None) -> None:
-        """Simulates, on all processors, the simulated steps that are not finished or in `done`.
-        Hosts must not run at the same time: they would be late."""
+        """Runs the unfinished simulated steps on all processors. `done` has the run directories of
+        steps that were simulated in advance. Hosts must not run meanwhile: they would be late."""
         steps = self.plan.steps if steps is None else steps
         steps = [step for step in steps if step.simulated]
         self._collect_queued_steps(steps)
