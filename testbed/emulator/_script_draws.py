@@ -63,7 +63,7 @@ class _Generator:
         return self._has_drawn or self._get_state() != self._state
 
     def ignore_draws(self, function: Callable[..., Any]) -> Callable[..., Any]:
-        """Wraps a function whose changes of the state do not count as draws."""
+        """Wraps `function`, so that its changes to the generator's state do not count as draws."""
 
         def call_uncounted(*args: Any, **params: Any) -> Any:
             self._has_drawn = self.has_drawn()
@@ -109,8 +109,8 @@ def _seed_instances(draw_seed: Callable[[int], int]) -> None:
 
 
 def _draw_missing_seed(seeds: random.Random, bits: int) -> int:
-    """Returns the seed for a generator that is made without one. Libraries such as `tempfile` get
-    the system's randomness: their generators make no network random."""
+    """Returns a seed for a generator that was created without one: from `seeds` if the user's code
+    created it, or else (as for `tempfile`) from the system's randomness."""
     for frame, _ in traceback.walk_stack(sys._getframe()):
         module = str(frame.f_globals.get("__name__"))
         if module in (__name__, "random"):
@@ -124,7 +124,7 @@ def _draw_missing_seed(seeds: random.Random, bits: int) -> int:
 
 
 def _note_clock_seed(*values: object) -> None:
-    """Notices `seed(time.time())`: the time of the last minute in s, ms, µs or ns."""
+    """Records a remark if a seed is the current time, in s, ms, µs or ns."""
     now_s = time.time()
     numbers = (each for each in values if isinstance(each, int | float))
     if any((now_s - 60) * k < n < (now_s + 1) * k for n in numbers for k in (1, 1e3, 1e6, 1e9)):
@@ -132,9 +132,11 @@ def _note_clock_seed(*values: object) -> None:
 
 
 def _ignore_draws_of_links(generator: _Generator) -> None:
-    """Keeps the random draws of links from counting as the script's own. Links draw MACs and seeds.
-    Only an impaired link draws a seed, which would shift the script's later draws from cell to
-    cell. The network of a script with its own seed rests on that shift."""
+    """Keeps the MAC addresses and seeds that links draw from counting as the script's draws.
+
+    A link's seed comes from `random` only if the script has seeded it, because that script's
+    network depends on the sequence. Otherwise impaired links would shift the later draws.
+    """
     from testbed.emulator.network import Network  # it loads Mininet
     from testbed.emulator.network.impaired_links import Cable
 
@@ -162,7 +164,8 @@ def _call_after_import(name: str, callback: Callable[[Any], object]) -> None:
 
 
 def mark_if_drawn(network: _Network) -> _Network:
-    """Returns the network with a remark, if its file has drawn random numbers."""
+    """Returns the network, with a remark in `left_out` if its topology file has drawn random
+    numbers."""
     if not (_remarks or any(generator.has_drawn() for generator in _generators)):
         return network
     remark = _CLOCK_SEED if _CLOCK_SEED in _remarks else _hooks.OTHER_DRAWS

@@ -74,7 +74,8 @@ def has_read_arguments() -> bool:
 
 
 def execute(path: Path, module: ModuleType, arguments: Sequence[str] = ()) -> dict[str, Any]:
-    """Runs the file as this module, and returns its names. Call it only in a child process."""
+    """Runs the file as this module, and returns its global variables. Call it only in a child
+    process."""
     source = path.read_bytes()
     if source.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) or b"\0" in source[:2]:
         raise UsageError("is UTF-16, which Python cannot run; save it as UTF-8")
@@ -123,8 +124,8 @@ _declarations: dict[frozenset[str], list[FrameSummary]] = {}
 
 
 def record_declarations(kind: type, method: str, *names: str) -> None:
-    """Records who calls a method whose first parameters, `names`, are nodes. Mininet applies the
-    options of such a call later, when its line is in no traceback."""
+    """Patches a method of the class `kind` to record the call stack that adds each node or link,
+    for later error messages. `names` are the method's first parameters, which are nodes."""
     add = getattr(kind, method)
 
     @wraps(add)

@@ -57,7 +57,7 @@ def guard_files() -> None:
     """Keeps Python code in this process from changing files. For the rest of this process, `open`
     discards what is written, and Python refuses other changes to files and the start of programs.
     It also refuses to read a file after a discarded write, because the content would be stale.
-    Compiled libraries are not held back."""
+    Compiled libraries can still change files."""
     plain_open = io.open
     discarded: set[str] = set()
 

@@ -130,7 +130,7 @@ def of_kernel() -> list[Check]:
 
 
 def _check_shaping_backends() -> list[Check]:
-    """Returns checks for loss, delay, netem and nfqueue, by the backends that work here."""
+    """Probes the shaping backends, and returns checks for loss, delay, netem and nfqueue."""
     from testbed.emulator.shaping import backend_choice
 
     problems = {}

@@ -52,7 +52,9 @@ class RunCounters:
         multicast: bool = False,
         size: int = MOST_KEYS,
     ) -> None:
-        """`sides` is as for `Counters`. With `multicast`, the routers' copies count, too."""
+        """Installs the counters. `sides` maps each router's devices to where they lead; by default
+        the graph says that. With `multicast`, routers' copies of multicasts count, too. `size` is
+        the maximum number of counters per router."""
         own = {each.name: multicast_reach.device_names(graph, each.name) for each in graph.routers}
         self._names = own if sides is None else sides
         self._readers: dict[str, CounterReader] = {}
@@ -76,8 +78,8 @@ class RunCounters:
             self._sockets = stack.pop_all()
 
     def fitting_runs(self, types: int) -> int:
-        """Returns how many runs with this many message types stay within `PLANNED_KEYS` in any
-        case."""
+        """Returns how many runs, each with `types` message types, can be counted at once before the
+        counters become slow to read."""
         return PLANNED_KEYS // max(1, max(map(len, self._names.values())) ** 2 * types)
 
     def read(self, router: str) -> tuple[int, dict[int, list[Count]]]:
@@ -106,11 +108,12 @@ class RunCounters:
 
     @property
     def miscounted(self) -> list[str]:
-        """The routers whose readings since `clear` are too low."""
+        """The routers whose counts by run have missed datagrams since `clear`."""
         return [*self._complaints]
 
     def clear(self) -> list[str]:
-        """Empties the sets. Returns the reasons why readings since the last call are wrong."""
+        """Resets the counts. Returns an error for each router that has missed datagrams since the
+        last reset."""
         for router, reader in self._readers.items():
             self._switches[router].flush("ip", TABLE, "traffic")
             self._cleared[router] = reader.read_packets("datagrams")
@@ -123,8 +126,8 @@ class RunCounters:
 
 
 def format_table(keys: int, devices: Sequence[str] = ()) -> str:
-    """Returns the nft commands that create one router's counters by run. `devices` are all its
-    devices if multicasts can arrive: the mark of a copy names its device, and is restored."""
+    """Returns the nft commands that create one router's counters by run. `keys` is the maximum
+    number of counters. To count copies of multicasts too, give all the router's `devices`."""
     bits = [
         f"@th,{8 * (_UDP_HEADER_BYTES + byte)},8 & {1 << bit} != 0 "
         f"meta mark set meta mark | {1 << (8 * place + bit)}\n"

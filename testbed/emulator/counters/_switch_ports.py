@@ -31,7 +31,8 @@ class SwitchCounter:
         )
 
     def read(self) -> list[Count]:
-        """Returns the counts so far. They have no input and no message type."""
+        """Returns the packets and bytes that have left each port so far. The counts have no input
+        side and no message type."""
         listed = self._nft.listed(f"set {self._table} ports")
         return routers._parse_elements(
             listed,
@@ -40,6 +41,6 @@ class SwitchCounter:
         )
 
     def close(self) -> None:
-        """Deletes the rules, because the namespace may be the machine's own."""
+        """Deletes the counting rules, because the switch's namespace may be the machine's own."""
         with closing(self._nft), suppress(NftError):
             self._nft.change(f"delete table {self._table}")

@@ -39,8 +39,8 @@ SOL_PACKET, PACKET_STATISTICS = 263, 6
 
 @contextmanager
 def capture_packets(router: Any, file: Path) -> Iterator[list[str]]:
-    """Writes each packet that arrives at a router into a file. Yields a list, which contains the
-    complaints after the end of the context."""
+    """Writes each packet that arrives at a router into a file. Yields a list, to which an error is
+    added on exit if the capture is incomplete."""
     complaints: list[str] = []
     command = [sys.executable, "-I", "-S", "-B", __file__, str(file.absolute())]
     process = router.popen(command, stdout=subprocess.PIPE, stderr=None)

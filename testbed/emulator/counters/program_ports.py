@@ -28,7 +28,7 @@ MOST_PROTOCOLS = 8
 
 
 def type_names() -> dict[str, str]:
-    """Returns the names of the types, by their number in decimal."""
+    """Returns names such as "other UDP" for the packet types, by the type's number as a string."""
     return {
         str(kind + number): f"{words}{name.upper()}"
         for kind, words in NAMES.items()
@@ -79,7 +79,8 @@ class PortCounters(Counters):
 
 
 def table_text(keys: int, ports: Sequence[int]) -> str:
-    """Returns the nft commands that reset the counters of one router."""
+    """Returns the nft commands that create or reset one router's counters. `keys` is the size of
+    each set, and `ports` are the program's own."""
     key = "iifname . oifname . meta l4proto"
     sets = "".join(
         f"set {name} {{ typeof {key}; size {keys}; flags dynamic; counter; }}\n" for name in SETS

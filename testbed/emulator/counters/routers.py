@@ -75,7 +75,7 @@ class Counters:
         size: int | None = None,
         sides: Mapping[str, Mapping[str, str]] | None = None,
     ) -> None:
-        """`size` limits the set of each router; None means the number of possible keys.
+        """`size` is the maximum number of counters per router; None leaves room for all.
 
         `sides` is for a network that was not built from the graph: its routers, and where each of
         their devices leads. `offered` is empty then.
@@ -125,7 +125,8 @@ class Counters:
         return self.read(router), totals.icmp + totals.other
 
     def offered(self, router: str) -> dict[str, Offered]:
-        """Returns the packets for each host below the router, before loss, by the host's name."""
+        """Returns, by host name, how many packets the router has sent towards each of its hosts,
+        including those that the link then lost."""
         listed = self._list_objects(router, f"table {self._family} {TABLE}")
         udp, other = parse_ports(listed, "offered_udp"), parse_ports(listed, "offered_other")
         return {host: Offered(udp[port], other[port]) for port, host in self._ports[router].items()}
@@ -167,8 +168,9 @@ def install(net: Nodes, graph: Graph) -> Counters:
 
 
 def table_text(keys: int, port: int, devices: Sequence[str] = ()) -> str:
-    """Returns the commands that create the counters of one router, or reset them. `devices` are all
-    devices of the router, through which multicasts can arrive.
+    """Returns the nft commands that create or reset one router's counters for the UDP `port`.
+    `keys` is the maximum number of counters. `devices` are all devices of the router, through which
+    multicasts can arrive.
 
     nftables 1.0.2 takes no raw byte of the payload as a part of a key. So the packet's mark holds
     the type while the packet is counted, and is restored afterwards.
@@ -253,7 +255,7 @@ def parse_traffic(
 
 
 def parse_ports(objects: Sequence[Mapping[str, Any]], name: str) -> dict[str, int]:
-    """Returns the packets of each element of a set in an nftables listing, by its key."""
+    """Returns the packet count of each key in the set `name` of an nftables listing."""
     return dict(
         _parse_elements(
             objects, name, lambda each: (str(each["val"]), int(each["counter"]["packets"]))

@@ -191,7 +191,8 @@ class Accounting:
         return _neighbours.describe_oversized_lans(self._net)[:1]
 
     def _read_while_paused(self) -> KernelCounts:
-        """Reads the counters while all programs are stopped, because programs send all the time."""
+        """Pauses the external programs, which never stop sending, and returns the kernel's counts
+        once the network is idle."""
         all_nodes = range(self._graph.nodes)
         self._fleet.signal(all_nodes, signal.SIGSTOP)
         self.drain()

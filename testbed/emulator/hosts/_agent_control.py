@@ -144,7 +144,8 @@ class AgentControl:
                 self.listen(0.01)
 
     def skip(self, skip: Skip, meanwhile: Callable[[], None]) -> None:
-        """Sends the command to advance virtual time, and waits until that skip has ended."""
+        """Tells the agents to advance virtual time, and waits until they have. Calls `meanwhile`
+        repeatedly during a long wait."""
         self.await_restarts()  # they must have their commands before the clock moves
         (process,) = self._fleet.pids
         self._hang_detector.expect_answers([process], [SKIP], time.monotonic())

@@ -24,8 +24,8 @@ _LOOPBACK = rtnetlink.Address("127.0.0.1")
 
 def set_algorithm(net: Network, graph: Graph, name: str, *, also_local: bool = False) -> None:
     """Sets the TCP congestion control of all hosts. Raises `UsageError` if the kernel has no
-    congestion control of this name. `also_local` is for a program that reaches its peers at its
-    host's own addresses."""
+    congestion control of this name. `also_local` also covers connections to 127.0.0.1 and to the
+    host's own address."""
     try:
         for host in net.hosts:
             with namespaces.in_netns(host.netns):

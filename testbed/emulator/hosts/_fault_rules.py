@@ -75,7 +75,8 @@ class FaultRules:
             self._switches[name].close()
 
     def arrange(self, faults: Sequence[Fault], timeline: Timeline) -> None:
-        """Replaces the rules by those for the faults of a timeline. All of them are off."""
+        """Replaces all fault rules by those that `faults` need, switched off. `timeline` says which
+        nodes each fault hits."""
         sets = ["down", *(f"on_{place}" for place in range(len(faults)))]
         for name in self._routers:
             self._nft[name].change(
@@ -85,7 +86,8 @@ class FaultRules:
         self._on = set()
 
     def add_partition(self, fault: int, sides: Sequence[frozenset[int]], *, alone: bool) -> None:
-        """Adds the rules of one partition, switched off. If it is `alone`, all other rules go."""
+        """Adds the rules, switched off, that split the nodes into `sides` for the fault with this
+        number. With `alone`, the rules of all other faults are deleted."""
         for name in self._routers:
             commands = [
                 *self._format_switch_sets(fault),
@@ -102,13 +104,13 @@ class FaultRules:
         self._update_set("ip", f"on_{fault}", [ETHER_TYPE_IPV4], on)
 
     def unplugged(self, addresses: Sequence[IPv4Address], down: bool) -> None:
-        """Drops and counts packets for hosts whose link is down. The bridge would drop them without
-        counting."""
+        """Starts (if `down`) or stops dropping and counting the packets for hosts whose link is
+        down. The bridge would drop them without counting."""
         if addresses:
             self._update_set("ip", "down", [address.packed for address in addresses], down)
 
     def cut(self) -> FaultDrops:
-        """Returns the datagrams that faults have dropped so far; exact after traffic has
+        """Returns the counts of datagrams that faults have dropped so far; exact after traffic has
         stopped."""
         ports = {router_port(host): host.name for host in self._graph.hosts}
         towards: dict[str, int] = {}

@@ -43,7 +43,7 @@ class Fleet(Protocol):
 
     @property
     def pids(self) -> Mapping[int, int]:
-        """Returns the process ids of the running processes, by their numbers."""
+        """Returns the PID of each running process, by its number in the fleet."""
 
     @property
     def paused(self) -> Container[int]:
@@ -87,8 +87,8 @@ class Fleet(Protocol):
         """Returns the deaths of agents since the last call."""
 
     def lead_s(self, nodes: int, runs: int) -> float:
-        """Returns how many seconds before their start the command for this many `runs` must be
-        sent, so that all agents can create their protocol objects in time."""
+        """Returns how many seconds in advance the command to start this many `runs` must be sent,
+        so that all agents can prepare in time."""
 
     def close(self) -> None:
         """Ends all agents."""

@@ -48,7 +48,8 @@ class HangDetector:
     """The missing confirmations of one session's agents, and the agents that do not answer."""
 
     def __init__(self, overflows: Callable[[int], int]) -> None:
-        """`overflows` gives the number of datagrams so far that found the socket of a node full."""
+        """`overflows(node)` returns how many datagrams the node's full socket has dropped so
+        far."""
         self.void_runs: dict[int, str] = {}
         """Runs that an agent did not finish, each with the reason."""
         self.ended: dict[int, str] = {}
@@ -81,8 +82,8 @@ class HangDetector:
         return run in self._owed.get(node, ())
 
     def note_death(self, node: int, why: str = "") -> int:
-        """Notes that an agent is dead. Without a reason, a fault has killed it, which voids no
-        run.
+        """Notes that an agent is dead. The runs whose end it has not confirmed become void for the
+        reason `why`. An empty `why` means a planned kill, which voids no run.
 
         Returns the number of datagrams that found its socket full while it was stopped.
         """
@@ -126,7 +127,8 @@ class HangDetector:
 
 
 def _read_process_state(pid: int) -> tuple[str, str]:
-    """Returns the state of a process, and a text that changes if the process works."""
+    """Returns the state letter of a process, and its line in /proc/PID/stat, which changes while
+    the process runs."""
     try:
         text = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2]
     except OSError:  # it has just died

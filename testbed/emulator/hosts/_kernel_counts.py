@@ -114,8 +114,8 @@ def read(
 
 
 def socket_capacity(asked_bytes: int = 0) -> int:
-    """Returns the most datagrams that a socket can hold, by default or after it has asked for a
-    buffer. The kernel's limit is in bytes.
+    """Returns the maximum number of datagrams that fit into a UDP receive buffer of `asked_bytes`,
+    or of the default size if that is 0.
 
     With Linux's default of 212,992 bytes, that is 370. A socket accepts one more datagram as long
     as it is not above its limit.
@@ -169,7 +169,11 @@ def host_counts(
     cut: int = 0,
     looped: int | None = None,
 ) -> HostCounts:
-    """Combines the counts for one host, from its own namespace and its router's."""
+    """Combines the packet counts of one host from its `own` namespace and its router's.
+
+    `shaped` and `shaped_up` are the counts of its link, to and from the host. `cut` is the number
+    of datagrams that faults dropped, and `looped` the number that it sent to itself.
+    """
     udp, ip = own.snmp["Udp"], own.snmp["Ip"]
     near, far = own.devices[host_device(host)], router.devices[router_port(host)]
     # If netem's queue on the host is full, the sender's call succeeds. But the kernel counts the
@@ -257,7 +261,8 @@ def _convert_to_loss(shaped: ShapingCounts | None) -> Loss:
 
 def read_namespace(netns: int, *files: str, port: int | None = None) -> Namespace:
     """Reads the counters of a network namespace, with these `files` of /proc/net. With a `port`,
-    only its sockets count. The thread stays in that namespace, see `namespaces.restore_netns`."""
+    only the sockets on that port count for the unread bytes. The thread stays in that namespace,
+    see `namespaces.restore_netns`."""
     namespaces.setns(netns, namespaces.CLONE_NEWNET)
     with open("/proc/thread-self/net/dev") as devices, open("/proc/thread-self/net/udp") as sockets:
         rows = [row.split() for row in sockets.readlines()[1:]]

@@ -63,7 +63,8 @@ class PathDelays:
 
 
 def save(graph: Graph, folder: Path) -> None:
-    """Writes a graph to the folder for the agents' process, if any link has a delay."""
+    """Saves the graph in `folder`, for the agents' process to load. Does nothing if no link has a
+    delay."""
     if _effects.any_has_effect(graph.impairments(), "delays"):
         if not graph.follows_tree:
             graph.next_hops()  # the graph keeps them; the process cannot import networkx
@@ -71,6 +72,6 @@ def save(graph: Graph, folder: Path) -> None:
 
 
 def load(folder: Path) -> PathDelays | None:
-    """Returns the delays that `save` has written; None if no link delays."""
+    """Returns the path delays of the graph saved in `folder`; None if no link has a delay."""
     path = folder / _FILE
     return PathDelays(pickle.loads(path.read_bytes())) if path.exists() else None

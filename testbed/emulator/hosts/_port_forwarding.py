@@ -49,7 +49,8 @@ and so do the translations of that session's flows."""
 def forward_ports(
     program: Program, names: Sequence[str], namespaces: Sequence[int], addresses: Sequence[str]
 ) -> Iterator[None]:
-    """Forwards each node's ports to its host during this context. The lists are by node.
+    """Redirects packets for 127.0.0.1 and a node's port to that node's host, during this context.
+    The three lists describe the hosts, indexed by node.
 
     Raises `TestbedError` if the kernel has no NAT, or if the ports do not suffice.
     """
@@ -79,7 +80,8 @@ def forward_ports(
 def _format_nat_rules(
     ports: NodePorts, node: int, addresses: Sequence[str], local_ports: Sequence[int], zone: int
 ) -> str:
-    """Returns the nft commands for the host of one node. Packets to `local_ports` stay there.
+    """Returns the nft commands for the NAT rules of one node's host. Packets to `local_ports` stay
+    on the host. `zone` is the first of three zones of connection tracking.
 
     Two nodes may send their first datagrams to each other at the same moment. As one tracked flow,
     the two would clash, and the kernel would drop one or change its port. So between listening

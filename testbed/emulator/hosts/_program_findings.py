@@ -15,7 +15,8 @@ _LIBRARIES = {"testbed", "mininet", *sys.stdlib_module_names}
 
 
 def split_message(text: str) -> tuple[str, str]:
-    """Divides a diagnosis into its sentence and the block of lines to paste, which may be empty."""
+    """Splits a diagnosis into its sentence and the suggested configuration lines after it, which
+    may be empty."""
     sentence, gap, block = text.partition(":\n\n")
     return sentence, gap + block
 
@@ -39,7 +40,8 @@ class ProgramFindings:
     """The user's thread. In a script, another thread takes the reports."""
 
     def record_report(self, report: Mapping[str, Any]) -> bool:
-        """Notes a report of `Diagnosis`. Returns whether it ends the session."""
+        """Records a report of the driver's diagnosis. Returns whether the program cannot work, so
+        that the session must end."""
         kind, text = report["kind"], report["text"]
         if kind == "caveat":
             self.add_caveat(text)
@@ -68,7 +70,7 @@ class ProgramFindings:
         return [*self._caveats, *filter(None, [self._stall])]
 
     def _warn(self, text: str) -> None:
-        """Warns at the line that the user's code has reached."""
+        """Issues a warning, attributed to the line of the user's script that is running."""
         frame = sys._current_frames().get(self._thread) or sys._getframe()
         while frame.f_back and frame.f_globals.get("__name__", "").split(".")[0] in _LIBRARIES:
             frame = frame.f_back

@@ -47,7 +47,8 @@ class FaultInjector:
         round_s: float,
         scale_s: float | None = None,
     ) -> None:
-        """A step may be late by a tenth of `scale_s`, which is a round unless given."""
+        """Prepares the rules and routes that the timeline needs. A step counts as too late after a
+        tenth of `scale_s`, which defaults to `round_s`."""
         self.state = State(session.graph.nodes, timeline)
         self.playback = Playback(timeline)
         self._done: list[tuple[int, dict[str, Any]]] = []
@@ -100,8 +101,8 @@ class FaultInjector:
 
     @property
     def faulty(self) -> frozenset[int]:
-        """The nodes that are dead, stopped or dropping now. In a stream, nodes that are cut off
-        still count as correct."""
+        """The nodes that are now dead, paused or dropping payloads. Nodes that are only slow or cut
+        off are not included."""
         return frozenset(self.state.failed)
 
     def seconds(self) -> float:
@@ -127,8 +128,9 @@ class FaultInjector:
     def inject(
         self, do: str, nodes: Sequence[int] = (), sides: Sequence[frozenset[int]] = ()
     ) -> int:
-        """Carries out a fault step that is not in the timeline, at once, and returns its time in
-        ns. A "cut" has `sides`. A step that ends an effect ends that of all faults."""
+        """Carries out an unscheduled fault step at once, and returns its time in ns. `do` is the
+        action, such as "kill", or "cut" for a partition into `sides`. An action that ends an
+        effect, such as "resume", ends it whichever fault caused it."""
         fault = len(self._faults) + len(self._done)
         if sides:
             self._session.rules.add_partition(fault, sides, alone=self.state.quiet)
@@ -137,9 +139,9 @@ class FaultInjector:
         return self._done[-1][0]
 
     def end(self, *, restart_all: bool = False, revives: bool = True) -> None:
-        """Undoes all faults, and waits until all agents run again and no link holds packets of the
-        weather. `restart_all` also kills and starts the agents that no fault has hit. Without
-        `revives`, the dead stay down until `Session.revive_all`."""
+        """Undoes all faults, and waits until all agents run again and no link holds packets that a
+        weather fault has delayed. `restart_all` also kills and starts the agents that no fault has
+        hit. Without `revives`, the dead stay down until `Session.revive_all`."""
         self._switch_host_links(sorted(self.state.down), up=True)
         for name in sorted(self.state.severed):
             self._switch_router_link(name, up=True)
@@ -254,8 +256,8 @@ class FaultInjector:
         self._catching_up |= dict.fromkeys(nodes, self._excuse_lateness(nodes))
 
     def _excuse_overflows(self, nodes: Iterable[int]) -> None:
-        """Excuses the socket overflows of these nodes since they were paused. Call it when they
-        have handled their queues, or are dead."""
+        """Marks the socket overflows of these nodes since their pause as planned loss. Call it when
+        they have caught up, or are dead."""
         for node in nodes:
             before = self._overflowed.pop(node, None)
             self._catching_up.pop(node, None)

@@ -58,7 +58,7 @@ def bridge_counters() -> None:
 
 
 def faults() -> None:
-    """Tries a partition, and loss that begins and ends."""
+    """Tries to install the rules for a partition and a loss fault, and to switch a rule."""
     wrong = [
         Fault("partition", at_s=0.0, sets=((0,),)),
         Fault("loss", at_s=0.0, nodes="all", loss_ratio=0.5),

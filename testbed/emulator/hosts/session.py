@@ -384,7 +384,8 @@ class Session:
 
     def skip(self, until_ns: int, run: int = 0, awaited: Collection[int] = ()) -> None:
         """Advances virtual time to `until_ns`. Stops earlier once all `awaited` nodes have the
-        multicast, or if an agent fails. `run` must be the only run in progress."""
+        multicast, or if an agent fails. Only one run may be in progress; the parameter `run` is
+        ignored."""
         self.skip_to(Skip(until_ns, goal="infected" if awaited else "", awaited=[*awaited]))
 
     def skip_to(self, skip: Skip, meanwhile: Callable[[], None] = lambda: None) -> None:
@@ -427,8 +428,8 @@ class Session:
             self.shaping.change(router, direction, impairment)
 
     def sample_core(self) -> tuple[int, list[Count]]:
-        """Reads the core's load. Returns the time of the reading on the agents' clock, and the
-        counts that `leaving_core` selects."""
+        """Reads the core's load. Returns the time of the reading in ns on the agents' clock, and
+        the counts so far of the packets that leave the core."""
         before_ns = self.now_ns()
         names = *sorted(self.graph.cores), *sorted(self.graph.detour_routers)
         all_counts = (count for name in names for count in self.counters.read(name))

@@ -35,7 +35,7 @@ class ChildProcess(Generic[T]):
     """Begins a task. Call `end` in any case."""
 
     def __init__(self, task: Callable[[], T], *, idle: bool = False) -> None:
-        """An `idle` process gets only processor time that no other one wants. Raises `OSError` if
+        """Forks a process that runs `task`, at the lowest priority if `idle`. Raises `OSError` if
         the machine allows no further process."""
         self._status: int | None = None
         _flush_streams()  # or both processes would print the buffered text
@@ -74,7 +74,7 @@ class ChildProcess(Generic[T]):
             os.kill(self._pid, signal.SIGTERM)
 
     def end(self, grace_s: float = 0.0) -> int:
-        """Kills the process unless it ends within this time. Returns its exit status, which is
+        """Kills the process unless it ends within `grace_s`. Returns its exit status, which is
         negative for a signal."""
         deadline = time.monotonic() + grace_s
         while self._status is None:

@@ -25,9 +25,10 @@ _ANSWER = struct.Struct("=4x48s16xI")
 
 
 def free_ports(host: str, known_ports: Container[int]) -> None:
-    """Frees the `known_ports` in the calling thread's namespace, and all ports that the kernel does
-    not hand out to clients. It needs Linux 6.0 with CONFIG_INET_DIAG_DESTROY. Other kernels refuse,
-    which matters only to a program without SO_REUSEADDR."""
+    """Destroys the closed TCP connections that still hold one of the `known_ports`, or any
+    non-ephemeral port, in the calling thread's namespace. It needs Linux 6.0 with
+    CONFIG_INET_DIAG_DESTROY. Other kernels refuse, which matters only to a program without
+    SO_REUSEADDR."""
     if not _has_tcp_sockets():  # a listing takes milliseconds, even if it is empty
         return
     low, high = map(int, Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split())
@@ -44,7 +45,8 @@ def free_ports(host: str, known_ports: Container[int]) -> None:
 
 
 def choose_states(release: str) -> int:
-    """Returns the mask of the closed states in which this release of Linux may be asked to forget.
+    """Returns the bit mask of the TCP states in which this Linux release can safely destroy a
+    closed connection.
 
     Before 6.11, a connection whose FIN is unacknowledged would only lose its send queue. Its timers
     would stop, so it could hold its port for ever (Linux commit bac76cf89816).

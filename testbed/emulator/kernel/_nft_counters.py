@@ -42,7 +42,7 @@ class CounterReader:
         self._socket.close()
 
     def read_packets(self, counter: str) -> int:
-        """Returns the packets of a named counter."""
+        """Returns the packet count of a named nftables counter."""
         which = pack_string_attribute(_NAME, counter) + attribute(
             _OBJECT_TYPE, _COUNTER.to_bytes(4)
         )

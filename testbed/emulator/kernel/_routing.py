@@ -88,8 +88,9 @@ class NextHop(NamedTuple):
 def look_up_next_hop(
     channel: NetlinkSocket, destination: bytes, port: int, source: bytes = b"", incoming: int = 0
 ) -> NextHop | None:
-    """Returns the next hop of a UDP datagram; None if it does not leave the node. Without `source`
-    and `incoming`, the node itself sends the datagram."""
+    """Returns the next hop of a UDP datagram; None if it does not leave the node. Addresses are
+    packed. For a forwarded datagram, give its `source` and the index of its `incoming`
+    interface."""
     body = _HEADER.pack(socket.AF_INET, 32, 8 * len(source), 0, 0)
     body += attribute(_DESTINATION, destination) + attribute(_PROTOCOL, bytes([socket.IPPROTO_UDP]))
     body += attribute(_SOURCE_PORT, port.to_bytes(2)) + attribute(

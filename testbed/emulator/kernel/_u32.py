@@ -24,9 +24,9 @@ _ADDRESS_OFFSETS = (12, 16)
 
 
 def find_common_class(filters: Sequence[bytes], flows: Iterable[Flow]) -> int | None:
-    """Returns the handle of the class that gets all these flows, or `UNMATCHED`. None if their
-    classes differ, or depend on more than addresses. `filters` are options in the kernel's
-    order."""
+    """Returns the handle of the class into which u32 filters put all these flows; `UNMATCHED` if no
+    filter matches. None if the classes differ, or depend on more than addresses. `filters` has each
+    filter's netlink options, in the kernel's order."""
     selectors = [options for options in map(parse_attributes, filters) if _SELECTOR in options]
     classes = set()
     for flow in flows:

@@ -99,7 +99,7 @@ def copy_descriptor(pid: int, descriptor: int) -> int:
 
 
 def die_with_parent(number: int) -> None:
-    """Has the kernel send the caller a signal when the thread that forked it ends.
+    """Has the kernel send the caller the signal `number` when the thread that forked it ends.
 
     Only for a parent with one thread. The setting is lost if the caller's privileges change.
     """
@@ -133,8 +133,8 @@ def network() -> int:
 
 @contextmanager
 def restore_netns() -> Iterator[None]:
-    """Returns the calling thread to its network namespace afterwards, also if Ctrl-C comes while it
-    moves."""
+    """Moves the calling thread back to its present network namespace when this context ends, even
+    after Ctrl-C."""
     home = network()
     try:
         yield

@@ -191,7 +191,7 @@ class NetlinkSocket:
 
     def fetch(self, kind: int, body: bytes, what: str, dump: bool = True) -> list[bytes]:
         """Sends a query, and returns the bodies of the answers: all objects with `dump`, or else
-        the one that `body` names."""
+        the one that `body` names. `what` completes "cannot ..." in an error."""
         while True:
             self._sequence += 1
             # The answer about one queueing discipline goes to its subscribers, and is echoed.
@@ -231,8 +231,8 @@ class NetlinkSocket:
 def _parse_error(flags: int, body: bytes, *, echo: bool = True) -> tuple[int, str]:
     """Returns the errno of a netlink answer (0: success), and the kernel's error text if any.
 
-    `echo`: the code is followed by the header of the request, and by the request itself unless it
-    is capped. That is so in an error, but not at the end of a list.
+    `echo` says whether `body` repeats the request, or its header, after the errno. An error message
+    does; the end of a dump does not.
     """
     code = -struct.unpack_from("=i", body)[0]
     if not code or not flags & _ACK_TLVS:

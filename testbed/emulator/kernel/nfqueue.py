@@ -175,7 +175,7 @@ def _pack_expression(name: str, *parts: bytes) -> bytes:
 
 
 def _load_meta(key: int) -> bytes:
-    """Returns an expression that puts a property of the packet into the register."""
+    """Returns an nftables expression that loads a packet's metadata `key` into register 1."""
     register = _pack_u32(_NFTA_META_DREG, _NFT_REG_1)
     return _pack_expression("meta", register, _pack_u32(_NFTA_META_KEY, key))
 
@@ -191,8 +191,7 @@ def _load_ethernet_source() -> bytes:
 
 
 def _pack_comparison(operator: int, value: bytes) -> bytes:
-    """Returns an expression that ends the rule unless the register and `value` satisfy
-    `operator`."""
+    """Returns an nftables expression that matches if register 1 and `value` satisfy `operator`."""
     return _pack_expression(
         "cmp",
         _pack_u32(_NFTA_CMP_SREG, _NFT_REG_1),
@@ -231,8 +230,8 @@ def _pack_chain(hook: int) -> bytes:
 
 
 def _pack_rule(rule: Queued, action: bytes) -> bytes:
-    """Returns a rule that applies the action to the packets on a device, except to our own
-    copies."""
+    """Returns a packed nftables rule that applies `action` to the packets on a device, except those
+    that the queue process has sent itself."""
     if rule.hook == PREROUTING:
         device = _load_meta(_NFT_META_IIFNAME)
         is_no_copy = _load_ethernet_source() + _pack_comparison(_NFT_CMP_NEQ, SOURCE)
@@ -346,7 +345,7 @@ class Rules:
         self._socket.setblocking(True)
 
     def listed(self) -> set[Queued]:
-        """Returns the present rules that end in a queue."""
+        """Returns the installed rules that send packets to a queue."""
         table = pack_string_attribute(_NFTA_RULE_TABLE, TABLE)
         self._socket.send(_pack_table_message(_NFT_MSG_GETRULE, _NLM_F_DUMP, 1, table))
         rules: set[Queued] = set()
@@ -370,7 +369,8 @@ class Rules:
 
 
 def open_queue(number: int, most: int, copied: int) -> socket.socket:
-    """Binds a queue of the thread's namespace to the socket, which then gets its packets.
+    """Returns a new socket that receives the packets of the netfilter queue `number` in the
+    thread's namespace.
 
     The queue holds `most` packets. The kernel drops and counts all others, and packets that find
     the socket's buffer full. Only `copied` bytes of each packet are delivered. Raises
@@ -424,9 +424,10 @@ def parse(message: bytes) -> Packet | None:
 def pack_verdict(
     number: int, id: bytes, accept: bool, payload: bytes | None = None, ticket: int = 0
 ) -> bytes:
-    """Returns the message that releases a packet, unchanged or with other bytes, or drops it.
+    """Returns the message that accepts or drops the packet `id` in the queue `number`. A `payload`
+    replaces the packet's bytes.
 
-    `ticket` identifies it for the caller, if the kernel does not have the packet any more.
+    The kernel returns `ticket` in an error if it no longer has the packet.
     """
     body = attribute(_NFQA_VERDICT_HDR, struct.pack(">I", _NF_ACCEPT if accept else _NF_DROP) + id)
     if payload is not None:
@@ -484,7 +485,8 @@ class HeaderQueue:
 
 
 def parse_late_ticket(message: bytes) -> int:
-    """Returns the ticket of a verdict that came too late; 0 if the message says something else.
+    """Returns the `ticket` given to `pack_verdict`, if the message says that the verdict's packet
+    is gone; otherwise 0.
 
     When a device goes down, the kernel drops its packets without counting them, including those in
     a queue.

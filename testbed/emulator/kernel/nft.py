@@ -130,8 +130,8 @@ class Nft:
 
 
 def split_commands(commands: str) -> Iterator[str]:
-    """Yields the commands without the elements of sets, and then commands that add these elements.
-    Each is shorter than `LONG`, if the rules alone are."""
+    """Splits long nft commands into pieces that the kernel accepts. Yields the commands with empty
+    sets first, and then commands that add the elements."""
     later = []
     family = table = where = ""
     for match in _PLACES.finditer(commands):

@@ -42,7 +42,8 @@ class SetSwitch:
         self._socket.close()
 
     def ask(self, family: str, table: str, name: str, keys: Sequence[bytes], present: bool) -> None:
-        """Asks the kernel to put `keys` into a set, or to take them out. Then call `answer`."""
+        """Asks the kernel to add `keys` to the set `name` if `present`, or else to remove them.
+        Call `answer` next."""
         kind = _NEW if present else _DELETE
         flags = _REQUEST | _ACK | (_CREATE if present else 0)
         elements = b"".join(

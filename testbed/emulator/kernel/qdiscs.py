@@ -61,7 +61,8 @@ class Queues:
     def __init__(
         self, channel: NetlinkSocket, device: str, flows: Iterable[_u32.Flow] = ()
     ) -> None:
-        """`flows` are all packets that matter. Without them, no filter is followed."""
+        """Reads the queues of `device`. `flows` are the (source, destination) addresses of the
+        packets to follow through its filters. Without flows, no filter is followed."""
         index = rtnetlink.get_link(channel, device).index
 
         def fetch_qdiscs(kind: int, parent: int = 0) -> list[Qdisc]:
@@ -110,7 +111,7 @@ class Queues:
 
     def _descend(self, qdisc: Qdisc, chosen: int) -> Qdisc | None:
         """Records the rate limit of a queueing discipline, and returns the next one that packets
-        pass."""
+        pass. For HTB, `chosen` is the class that its filters select."""
         if qdisc.kind != "htb":
             if qdisc.rate_mbit:
                 self.rates_mbit[qdisc] = qdisc.rate_mbit

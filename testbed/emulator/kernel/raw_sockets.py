@@ -65,7 +65,7 @@ def read(source: socket.socket) -> tuple[bytes, int]:
 
 
 def _insert_vlan_tag(frame: bytes, tag: bytes) -> bytes:
-    """Returns the frame with its VLAN tag, which the kernel keeps apart."""
+    """Returns the frame with its VLAN tag put back in. The kernel delivers the tag separately."""
     flags, kind, length, size, start, offset = struct.unpack_from("=BBHHHH", frame)
     if flags & _MISSING:
         start += len(tag)

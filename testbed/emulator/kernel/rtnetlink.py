@@ -161,7 +161,7 @@ def bridge(
     only with the spanning tree.
 
     With `snooping` it observes which hosts join which multicast groups, and joins some itself by
-    IGMP and MLD. A `hidden` bridge also passes frames for the next neighbour, such as LLDP.
+    IGMP and MLD. A `hidden` bridge also forwards link-local frames, such as LLDP.
     """
     data = pack_u32_attribute(_IFLA_BR_STP_STATE, int(stp)) + attribute(
         _IFLA_BR_PRIORITY, struct.pack("=H", priority)
@@ -225,19 +225,19 @@ def set_link_state(index: int, up: bool, name: str) -> Request:
 
 
 def set_mac(index: int, mac: str, name: str) -> Request:
-    """Gives an interface another hardware address."""
+    """Returns the request that sets an interface's MAC address."""
     body = _pack_link_header(index) + attribute(_IFLA_ADDRESS, _pack_mac(mac))
     return Request(_RTM_SETLINK, 0, body, f"give {name} the address {mac}")
 
 
 def set_mtu(index: int, mtu: int, name: str) -> Request:
-    """Sets the size of the largest packet that an interface sends."""
+    """Returns the request that sets an interface's MTU."""
     body = _pack_link_header(index) + pack_u32_attribute(_IFLA_MTU, mtu)
     return Request(_RTM_SETLINK, 0, body, f"give {name} the MTU {mtu}")
 
 
 def set_alias(index: int, alias: str, name: str) -> Request:
-    """Sets an interface's alias, a free-form label."""
+    """Returns the request that sets an interface's alias, a free-form label."""
     return Request(
         _RTM_SETLINK,
         0,
@@ -247,7 +247,7 @@ def set_alias(index: int, alias: str, name: str) -> Request:
 
 
 def delete(index: int, name: str) -> Request:
-    """Deletes an interface; of a veth pair, both."""
+    """Returns the request that deletes an interface, and its peer if it is a veth."""
     return Request(_RTM_DELLINK, 0, _pack_link_header(index), f"delete {name}")
 
 
@@ -272,8 +272,8 @@ def route(
     table: int = MAIN_TABLE,
     congestion_control: str = "",
 ) -> Request:
-    """Returns the request for a static route, through the gateway `via` (taken to be on the link)
-    or straight out."""
+    """Returns the request for a static route out of the interface `index`: through the gateway
+    `via`, which is assumed to be on the link, or direct if `via` is None."""
     scope, flags = (_RT_SCOPE_UNIVERSE, _RTNH_F_ONLINK) if via else (_RT_SCOPE_LINK, 0)
     length = prefix.prefixlen
     body = _ROUTE.pack(
@@ -292,7 +292,8 @@ def route(
 
 
 def local_route(own: Address, congestion_control: str) -> Request:
-    """Returns the request for a route to an own address, which gives TCP a congestion control."""
+    """Returns the request for a local route that sets the congestion control of TCP connections to
+    the host's `own` address."""
     body = _ROUTE.pack(
         socket.AF_INET, 32, 0, 0, _LOCAL_TABLE, _RTPROT_STATIC, _RT_SCOPE_HOST, _RTN_LOCAL, 0
     )
@@ -394,8 +395,8 @@ def device_to(channel: NetlinkSocket, ip: Address) -> int:
 
 
 def next_hop(channel: NetlinkSocket, ip: Address) -> tuple[int, Address]:
-    """Returns the interface and the neighbour for packets to `ip`. Raises NetlinkError without a
-    route."""
+    """Returns the interface index and the next hop's address for packets to `ip`. Raises
+    NetlinkError without a route."""
     fields = _look_up_route(channel, ip)
     return struct.unpack("=I", fields[_RTA_OIF])[0], Address(fields.get(_RTA_GATEWAY, ip.packed))
 

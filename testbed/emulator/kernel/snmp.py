@@ -13,8 +13,8 @@ Counts = dict[str, dict[str, int]]
 
 
 def read(*files: str) -> Counts:
-    """Returns the IP stack's counters of the calling thread's namespace. `files` are snmp and
-    netstat."""
+    """Returns the IP stack's counters of the calling thread's namespace. `files` are names in
+    /proc/net: "snmp" or "netstat"."""
     counts: Counts = {}
     for file in files:
         with open(f"/proc/thread-self/net/{file}") as opened:
@@ -23,7 +23,7 @@ def read(*files: str) -> Counts:
 
 
 def read_udp() -> dict[str, int]:
-    """Returns the counts of UDP alone, which are read in half the time."""
+    """Returns the UDP counters of the calling thread's namespace, twice as fast as `read`."""
     with open("/proc/thread-self/net/snmp") as opened:
         return parse("".join(line for line in opened if line.startswith("Udp:")))["Udp"]
 

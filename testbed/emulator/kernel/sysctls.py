@@ -43,7 +43,8 @@ _ROOT = "/proc/sys/net/"
 
 
 def apply(settings: Mapping[str, str], where: str) -> None:
-    """Writes settings in the namespace that the calling thread is in.
+    """Writes sysctls below /proc/sys/net in the calling thread's namespace, which `where` names in
+    errors.
 
     A setting that this kernel does not have is left out, because then there is no IPv6 or bridge
     filter to switch off. Raises TestbedError if one cannot be written, or reads back differently.

@@ -119,8 +119,9 @@ _KEYS = (signal.SIGINT, signal.SIGQUIT)
 
 
 def _run_in_host(lab: Lab, host: str, command: list[str], refuse: int) -> NoReturn:
-    """Runs a command in a host of a lab, and exits with its status. Call it in a child with one
-    thread, because the kernel requires that for a user namespace."""
+    """Runs a command in a host of a lab, and exits with its status. Errors are written to the
+    descriptor `refuse`. Call it in a child with one thread, because the kernel requires that for a
+    user namespace."""
     try:
         try:
             _enter_lab(lab)
@@ -269,7 +270,7 @@ def _read_lab(process: Path) -> Lab | None:
 
 
 def _read_command_line(pid: int) -> list[str]:
-    """Returns the words of a command line without the interpreter and its code."""
+    """Returns a process's command line, without the Python interpreter and any `-c` code."""
     line = Path(f"/proc/{pid}/cmdline").read_bytes().removesuffix(b"\0")
     name, *words = [os.fsdecode(word) for word in line.split(b"\0")]
     if not Path(name).name.startswith("python") or not words:

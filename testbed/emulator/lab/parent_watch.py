@@ -37,15 +37,15 @@ class OrphanError(Exception):
 
 
 def watch_ancestors() -> None:
-    """Watches the ancestors from now on. Call it at the start of a command. Raises
-    `OrphanError`."""
+    """Remembers the ancestor processes, such as `sudo` or `make`, whose end must end this command.
+    Call it first in a command. Raises `OrphanError` if one is gone already."""
     global _held
     _held = os.getpid(), open_ancestors()
 
 
 def open_watched_ancestors() -> list[int]:
-    """Returns descriptors of the ancestors that `watch_ancestors` has found; without such a call,
-    of the present ones.
+    """Returns pidfds of the ancestor processes whose end must end this command: those that
+    `watch_ancestors` has remembered, or else the present ones.
 
     If an ancestor has ended since then, its descriptor is readable. The caller closes them.
     """
@@ -57,11 +57,12 @@ def open_watched_ancestors() -> list[int]:
 
 
 def open_ancestors(pid: int | None = None) -> list[int]:
-    """Returns descriptors of the ancestors to watch. Each becomes readable when its process ends.
+    """Returns a pidfd for each ancestor of `pid` (default: this process) that waits for it, such as
+    `sudo`, `make` or `sh -c`.
 
-    The first one is the parent of `pid` (default: the calling process). The last one is below the
-    first process that does not wait for a command, or from which nohup or `&` has detached the
-    command. The caller closes them. Raises `OrphanError` if one of them is gone already.
+    The list starts at the parent, and stops before the first ancestor that does not wait, or from
+    which nohup or `&` has detached the command. The caller closes the pidfds. Raises `OrphanError`
+    if such an ancestor is gone already.
     """
     current = os.getpid() if pid is None else pid
     descriptors: list[int] = []

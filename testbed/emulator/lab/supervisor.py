@@ -222,10 +222,10 @@ class Supervisor:
 
 
 def _write_maps(child: int) -> None:
-    """Writes the maps of users and groups. For root, all keep their numbers. A plain user becomes
-    root inside.
+    """Writes the uid and gid maps of a child's user namespace. For root, all ids are kept. A plain
+    user becomes root inside.
 
-    Root needs all numbers to make the user behind sudo the owner of the results.
+    Root needs all ids to make the user behind sudo the owner of the results.
     """
     directory = Path(f"/proc/{child}")
     if os.geteuid() == 0:
@@ -243,8 +243,8 @@ def _write_maps(child: int) -> None:
 
 @contextlib.contextmanager
 def _catch_signals_in_pipe() -> Iterator[int]:
-    """Yields a pipe. The only effect of a forwarded signal is that its number is written into the
-    pipe."""
+    """Catches SIGINT, SIGTERM and SIGHUP during this context. Yields the read end of a pipe that
+    receives their numbers."""
     wake, waker = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
     wakeup = signal.set_wakeup_fd(waker, warn_on_full_buffer=False)
     before = {

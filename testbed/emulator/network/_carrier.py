@@ -31,7 +31,8 @@ class CarrierWatcher:
         threading.Thread(target=self._run, name="carrier", daemon=True).start()
 
     def update(self, netns: int) -> None:
-        """Passes the present carrier state through a cable, and watches the cable from now on."""
+        """Makes one end of the cable in `netns` lose its carrier while the other end is down, now
+        and after every later change."""
         if os.getpid() != self._pid:  # a forked process has the selector, but not the thread
             return
         with self._lock:

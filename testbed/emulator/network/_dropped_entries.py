@@ -41,8 +41,8 @@ def save(channel: NetlinkSocket, intf: Any, cause: str = "went down") -> None:
 
 
 def restore(channel: NetlinkSocket, intf: Any) -> None:
-    """If the interface is up again, restores its static ARP and its `setup`, and names the routes
-    that are still missing. Entries that the script has made meanwhile stay."""
+    """If the interface is up again, restores its static ARP entries and the testbed's routes, and
+    warns of routes that are still missing. Entries that the script has made meanwhile stay."""
     if intf not in _saved or not (device := rtnetlink.get_link(channel, intf.name)).up:
         return
     saved = _saved.pop(intf)
@@ -71,7 +71,8 @@ def save_before_command(node: Any, parts: Iterable[Any]) -> None:
 
 
 def restore_after_process(node: Any, process: Any) -> None:
-    """Calls `restore_after_command` when the script learns that a process of `popen` has ended."""
+    """Patches `wait` and `poll` of a process, so that its end restores the saved entries of the
+    node's interfaces that are up again."""
 
     def wait_and_restore(ask: Callable[..., int | None], *args: Any, **params: Any) -> int | None:
         was_running = process.returncode is None

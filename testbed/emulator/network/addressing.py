@@ -187,7 +187,7 @@ def _find_chosen_address(end: Any, addressed: Collection[str]) -> IPv4Interface 
 
 
 def _add_routes(end: Any, its_routes: Sequence[Route]) -> None:
-    """Adds routes through one interface, which restores them when it is set up again."""
+    """Adds routes through the interface `end`, and saves them to be restored after it was down."""
     with channel_of(end.node) as channel:
         index = rtnetlink.get_link(channel, end.name).index
         requests = [rtnetlink.route(each.prefix, each.via, index, end.name) for each in its_routes]

@@ -27,8 +27,8 @@ def create_interfaces(
     """Sends a request that creates interfaces, and removes leftovers of dead programs if a name is
     taken.
 
-    `staying` are the names of those that would outlive the program, in the namespace of `channel`.
-    Raises NetlinkError, also if another running program has such a name.
+    `staying` names the new interfaces that would outlive the program, in the namespace of
+    `channel`. Raises NetlinkError, also if another running program has such a name.
     """
     try:
         channel.ask([request])
@@ -59,8 +59,8 @@ def _remove_leftovers() -> bool:
 
 @functools.cache
 def _bind_owner_socket(_process: int, _namespace: int) -> str:
-    """Returns the name of a socket that this process, and no forked one, keeps in this
-    namespace."""
+    """Binds an abstract Unix socket that shows that this process is alive, and returns its name.
+    The parameters are only cache keys."""
     name = f"{_MARK}{secrets.token_hex(8)}"
     made = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
     made.bind(f"\0{name}")

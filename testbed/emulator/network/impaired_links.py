@@ -76,8 +76,8 @@ class Cable:
 
     @classmethod
     def pass_carrier(cls) -> None:
-        """From now on, an interface loses its carrier while the other end of its cable is down.
-        That takes a thread."""
+        """Starts a thread that makes an interface lose its carrier while the other end of its cable
+        is down."""
         cls._carrier = cls._carrier or CarrierWatcher(_ENDS)
 
     def __init__(self, plugs: Sequence[Plug]) -> None:
@@ -131,10 +131,11 @@ class Cable:
         )
 
     def impair(self, side: int, impairment: Impairment, limit: int | None = None) -> None:
-        """Impairs what the interface of one side (0 or 1) sends, from the first `wait_until_up` on.
+        """Sets the impairment of the packets that one side (0 or 1) sends. It takes effect at once,
+        or at the first `settle` of a new cable.
 
-        `limit` is the most delayed packets if the impairment has no `queue_packets`. An experiment
-        does not take it over. Raises ShapingError.
+        `limit` is the queue size for delayed packets if the impairment has no `queue_packets`. It
+        is not copied into experiments. Raises ShapingError.
         """
         with changing:
             before = self._impairments[side], self._limits[side]
@@ -187,7 +188,7 @@ class Cable:
 
     @staticmethod
     def draw_seed() -> int:
-        """Returns the seed of a cable's losses. `random.seed` in a script repeats them."""
+        """Draws a seed for a cable's losses from `random`, so that a script can seed them."""
         return random.getrandbits(32)
 
     def _apply(self) -> None:

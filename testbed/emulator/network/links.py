@@ -185,8 +185,8 @@ class Intf(mininet.link.Intf):
 
 
 def cut_to_mtu(intf: Any) -> None:
-    """Makes an end of a stock link pass only packets up to its MTU, as the links of this module
-    do."""
+    """Makes an interface of a stock Mininet link pass only packets up to its MTU, instead of large
+    TCP segments."""
     with channel_of(intf.node) as channel:
         try:
             index = rtnetlink.get_link(channel, intf.name).index
@@ -225,7 +225,8 @@ class Link(mininet.link.Link):
 
     @classmethod
     def existing(cls, ends: Sequence[tuple[str, Any, int, str, Sequence[Request]]]) -> Any:
-        """Wraps a link that exists and is up."""
+        """Returns a Link for a veth pair that exists and is up. Each of the two `ends` is
+        (interface name, node, port, MAC, requests that restore its settings)."""
         link = cls.__new__(cls)
         link.fast = link.made = True
         link.intf1, link.intf2 = (
@@ -245,8 +246,8 @@ class Link(mininet.link.Link):
         node2: Any = None,
         deleteIntfs: bool = True,
     ) -> None:
-        """Creates the veth pair in the namespaces of its nodes. With `fast=False` it does so like
-        Mininet."""
+        """Creates the veth pair in the namespaces of its nodes. Without nodes, Mininet's own method
+        creates it."""
         check_name(intfname1, node1)
         check_name(intfname2, node2)
         if node1 is None or node2 is None:

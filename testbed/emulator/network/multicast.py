@@ -71,8 +71,9 @@ class Multicast:
     def __init__(
         self, net: Nodes, graph: Graph, sides: Mapping[str, Mapping[str, str]] | None = None
     ) -> None:
-        """`sides` is as for `Counters`; with it, only the routers' rules are made. Raises
-        `TestbedError` if nftables refuses the rules."""
+        """Installs the routers' multicast rules and the hosts' routes. For a network that was not
+        built from the graph, `sides` maps each router's devices to where they lead, and hosts get
+        no routes. Raises `TestbedError` if nftables refuses the rules."""
         self._graph = graph
         self._nft: dict[str, Nft] = {}
         self._down: dict[Port, int] = {}
@@ -144,7 +145,8 @@ class Multicast:
                     self._withheld[port[:2]] = self._withheld.get(port[:2], 0) + missed
 
     def _count_expected_copies(self, port: Port, fanned: MulticastCounts) -> int:
-        """Returns the number of multicasts so far of which a port should get a copy."""
+        """Returns how many multicast copies a port should have got so far, given its router's
+        counts `fanned`."""
         router, side, _ = port
         if side in (subnet.name for subnet in self._graph.subnets_of(router)):
             return multicast_reach.count_flooded(self._graph, side, fanned)

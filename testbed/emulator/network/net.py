@@ -287,7 +287,8 @@ def _copy_address(intf: Any, end: bulk_build.End) -> None:
 
 
 def _raise_descriptor_limit(nodes: int) -> None:
-    """Raises this process's own limit of open files, as far as it may."""
+    """Raises this process's limit of open files to what this many nodes need. Fails with UsageError
+    if the hard limit is too low."""
     wanted = nodes + _SPARE_DESCRIPTORS
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if hard != resource.RLIM_INFINITY and wanted > hard:

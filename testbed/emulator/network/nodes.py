@@ -286,7 +286,8 @@ class Node(mininet.node.Node):
             channel.ask([route])
 
     def add_waiting_route(self) -> bool:
-        """Tries again to add a default route that waits. Returns whether it still does."""
+        """Retries a default route whose gateway or interface was unavailable. Returns whether the
+        route is still pending."""
         if self.waiting_route is not None:
             self.setDefaultRoute(self.waiting_route)
         return self.waiting_route is not None
@@ -342,7 +343,7 @@ class CPULimitedHost(Host):
         return results
 
     def setCPUFrac(self, f: float, sched: str | None = None) -> None:
-        """Warns, once, that a share of the processor above 0 is not applied."""
+        """Ignores the CPU share `f`, and warns once if it is above 0."""
         if f > 0:
             _warn_cpu_share_ignored()
 

@@ -37,8 +37,8 @@ class OSPFRouter(Router):
         self._prefixes: Sequence[IPv4Network] = ()
 
     def start_routing(self, prefixes: Sequence[IPv4Network]) -> None:
-        """Starts the daemons, when all interfaces have their addresses. `prefixes` are those of the
-        network. Raises TestbedError."""
+        """Starts the OSPF daemons; call it once all interfaces have addresses. `prefixes` are the
+        subnets that `wait_for_routes` waits for. Raises TestbedError."""
         if not (DAEMONS / "ospfd").exists():
             raise TestbedError(f"{self}: there is no {DAEMONS}/ospfd; install the package frr")
         self._prefixes = prefixes

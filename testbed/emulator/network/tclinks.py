@@ -93,8 +93,8 @@ class TCIntf(Intf, mininet.link.TCIntf):
         return results
 
     def _limit_bandwidth(self, bw: float | None, queue: int | None, how: dict[str, Any]) -> str:
-        """Replaces the interface's bandwidth limit. Returns where a further queue would attach, in
-        the words of `tc`."""
+        """Sets the interface's limit to `bw` Mbit/s and `queue` packets; `how` has options of
+        Mininet's `bwCmds`. Returns the `tc` words, such as "root", that attach a further queue."""
         netns, parent = netns_of(self.node), "root"
         try:
             bandwidth.remove(netns, self.name)

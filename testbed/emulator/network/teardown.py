@@ -35,7 +35,8 @@ _log = logging.getLogger(__name__)
 
 @contextmanager
 def wait_for_teardown(nodes: Sequence[Any]) -> Iterator[None]:
-    """Ends the nodes' namespaces in the block. Returns when the kernel has removed them.
+    """A context in which the caller stops `nodes`. On exit, it waits until the kernel has removed
+    their namespaces.
 
     If a foreign process is still in a namespace, the namespace stays, and a warning names the
     process.

@@ -13,7 +13,8 @@ _KEYS = ("start", "each_peer", "join", "rejoin", "beside", "multicast")
 
 
 def propose_lines(program: Program, base_port: int) -> list[str]:
-    """Returns lines of TOML: the key, and each command that must name its ports differently."""
+    """Returns the TOML lines to suggest for a program's description: `base_port`, and each command
+    rewritten to use placeholders for its ports."""
     lines = [f"# in {program.path.name}", f"base_port = {base_port}"]
     for key in _KEYS:
         words = getattr(program, key)
@@ -26,8 +27,8 @@ def propose_lines(program: Program, base_port: int) -> list[str]:
 def _insert_port_placeholders(key: str, words: Sequence[str], base_port: int) -> Iterator[str]:
     """Yields the words of a command, with placeholders for the ports that it spells out.
 
-    "800{number}" names a port only up to the tenth node. The base port itself is the first node's
-    port in a command that joins, and elsewhere the node's own, unless the command has that already.
+    "800{number}" becomes "{port}". The base port itself becomes "{first_port}", "{peer_port}" or
+    "{port}", depending on the command's `key` in the description.
     """
     # With the base port 8000, these are 800{number} and 8000 as a number of its own.
     stem = rf"(?<!\d){base_port // 10}" if base_port % 10 == 0 else "(?!)"

@@ -82,7 +82,8 @@ class Evidence:
         """By destination, the last packet that no other host took, after its sender."""
 
     def record_packet(self, number: int, packet: Packet, id: str) -> None:
-        """Notes a packet that has arrived at a host. `id` is that of an awaited multicast."""
+        """Records a packet that has arrived at the host `number`. `id` is the id of the awaited
+        multicast, or ""."""
         node = self._nodes[number]
         sender = self._find_host(packet.sender, packet.sender_port) or node
         has_id = bool(id) and id.encode() in packet.data
@@ -137,8 +138,8 @@ class Evidence:
         return min(causes, key=lambda cause: cause.certainty.value, default=None)
 
     def _diagnose_sockets(self, is_proven: bool) -> Iterator[Cause]:
-        """Yields a cause if the program listens as on one machine: only on loopback, or on another
-        port on each host. `is_proven` says whether its packets show that it cannot work."""
+        """Yields a cause if the program listens only on loopback, or on a different port on each
+        host. `is_proven` says whether its packets show that it cannot work."""
         sockets = [each for node in self._nodes[:SAMPLE] for each in node.sockets()]
         base_port = self.find_base_port()
         own = sorted(each for each in sockets if each[1] in {*self._program_ports, base_port})
@@ -155,8 +156,8 @@ class Evidence:
             yield self._offer_base_port(text, Certainty.LIKELY, base_port)
 
     def find_base_port(self) -> int | None:
-        """Returns the port of the first host, if each further host has opened the next port instead
-        of it. Hosts without an open port may still be starting."""
+        """Returns the port P if host 0 listens on P, host 1 on P + 1 instead, and so on; otherwise
+        None. Later hosts without an open port are ignored, since they may be starting."""
         opened = [{port for _, port in node.sockets()} for node in self._nodes[:SAMPLE]]
         if len(opened) < 2 or not opened[1]:
             return None
@@ -177,8 +178,8 @@ class Evidence:
         )
 
     def _offer_base_port(self, text: str, certainty: Certainty, port: int) -> Cause:
-        """Returns a cause whose text also proposes the key `base_port`. `port` is the base if the
-        sockets show none."""
+        """Returns a cause with `text` and the advice to set `base_port`. `port` is proposed if the
+        open sockets suggest no base port."""
         base_port = self.find_base_port() or port
         lines = "".join(f"\n    {line}" for line in propose_lines(self._program, base_port))
         remedy = (
@@ -190,8 +191,9 @@ class Evidence:
     def _diagnose_stray(
         self, sender: HostProgram, packet: Packet, has_id: bool, *, is_awaited: bool
     ) -> Iterator[Cause]:
-        """Yields the cause for a packet that no other host took. `is_awaited` says whether a source
-        has got the command to multicast, and `has_id` whether the packet has that multicast."""
+        """Yields the reason, if one is found, why no other host accepted a packet. `is_awaited`
+        says whether a source has got the command to multicast, and `has_id` whether the packet has
+        that multicast."""
         sends = f"{sender.name} sends {packet.protocol.upper()} to {packet.address}:{packet.port}"
         target = self._find_host(packet.address, packet.port)
         certain = self._limit_certainty(Certainty.CERTAIN)
@@ -281,7 +283,8 @@ class Evidence:
 
     def find_output_cause(self, source: HostProgram, id: str, any_report: bool) -> Cause | None:
         """Returns the likely reason why no program has printed the delivery of a multicast.
-        `any_report` says whether a source's line has."""
+        `any_report` says whether the output patterns have already matched a source's own
+        multicast."""
         pattern = self._program.patterns.get("delivered", "")
         no_line = (
             f"no line matches the pattern delivered = '{pattern}'"
@@ -347,8 +350,8 @@ def _is_listening(node: HostProgram, packet: Packet) -> bool:
 
 
 def read_host_counters(node: HostProgram) -> dict[str, int]:
-    """Returns a host's counters of IP, UDP and TCP, and as "lo" its packets on loopback. Empty
-    without a program."""
+    """Returns a host's counters of IP, UDP and TCP, and as "lo" its packets on loopback. Empty if
+    its program is not running."""
     with suppress(OSError):
         if node.life is not None:
             folder = Path(f"/proc/{node.life.pid}/net")

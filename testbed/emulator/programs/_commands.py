@@ -52,7 +52,8 @@ class Commands:
         self._running: dict[int, _Command] = {}
 
     def __len__(self) -> int:
-        """Returns the number of commands that are to end."""
+        """Returns the number of running commands, except long-lived ones whose output is
+        streamed."""
         return sum(command.ends for command in self._running.values())
 
     def run(
@@ -65,8 +66,7 @@ class Commands:
         patient: bool = False,
     ) -> None:
         """Runs a command on a host, and calls `then` when it has ended. `hear` gets its output as
-        it comes. Such a command may run as long as it likes, and so may one for which the driver is
-        `patient`."""
+        it comes. The command is killed after a timeout, unless `hear` or `patient` is given."""
         assert node.life is not None
         terminal = hear is not None and node.wants_terminal
         env = node.environment()
@@ -80,7 +80,8 @@ class Commands:
             self._loop.at(monotonic_ns() + PATIENCE_NS, partial(self._kill_overdue, pid))
 
     def handle_exit(self, pid: int, status: int) -> bool:
-        """Handles the end of a process. Returns whether it was a command."""
+        """Passes the result of an ended command to its callback. Returns False if `pid` is not one
+        of the commands."""
         command = self._running.get(pid)
         if command is None:
             return False

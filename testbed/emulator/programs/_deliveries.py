@@ -86,7 +86,8 @@ class Runs:
         report: Callable[[dict[str, Any]], None],
         renames: bool = False,
     ) -> None:
-        """`renames` says whether the system gives ids of its own to multicasts."""
+        """`report` sends a message to the runner. `renames` says whether the program gives
+        multicasts ids of its own."""
         self.active: dict[int, ProgramRun] = {}
         self.has_deliveries = False
         """Whether any program has delivered a multicast, even after its run."""
@@ -142,8 +143,8 @@ class Runs:
         return [each for each in self._unnamed.get(node, ()) if each.run in self.active]
 
     def assign_id(self, node: int, id: str, now_ns: int) -> None:
-        """Gives an id that a node has printed to its oldest multicast without one, unless the node
-        only sends a message again or passes it on."""
+        """Assigns an id that a node has printed as sent to the node's oldest multicast without one.
+        Known ids are ignored: the node is resending or forwarding."""
         printed = self._printed.setdefault(node, set())
         if id not in printed and self._names.get(id) not in self._known and self.list_unnamed(node):
             oldest, *self._unnamed[node] = self.list_unnamed(node)
@@ -151,13 +152,14 @@ class Runs:
         printed.add(id)
 
     def forget_ids(self, node: int) -> None:
-        """Records that a program has ended. The next one has no orders, and may count anew."""
+        """Forgets a node's printed and awaited ids when its program ends. After a restart, the
+        program may use the same ids again."""
         self._unnamed.pop(node, None)
         self._printed.pop(node, None)
 
     @property
     def has_names(self) -> bool:
-        """Whether any multicast has got an id from the system."""
+        """Whether the program has given any multicast an id of its own."""
         return bool(self._names)
 
     def get_program_id(self, multicast: Multicast) -> str:
@@ -165,7 +167,7 @@ class Runs:
         return next((id for id, ours in self._names.items() if ours == multicast.id), multicast.id)
 
     def rename(self, multicast: Multicast, id: str, now_ns: int) -> None:
-        """Records that the system has given an id of its own to a multicast, and that the source
+        """Records that the program has given an id of its own to a multicast, and that the source
         has the multicast. Others may have delivered it before the source's command ended."""
         self._names[id] = multicast.id
         # An earlier multicast may have had the same id.
@@ -187,9 +189,10 @@ class Runs:
     ) -> None:
         """Records that a program has delivered the multicast with that id.
 
-        `asked` says that the program did not report it by itself. If it does so as well, that is no
-        duplicate. `lag_ns` is how much earlier a question would have found the multicast. `wait_s`
-        is how much earlier a polled program may have had it."""
+        `asked` means that the delivery was polled or inferred, so the program's own report of it is
+        no duplicate. `lag_ns` estimates how long before `now_ns` a Maelstrom node had the
+        multicast. `wait_s` is the longest that a polled program may have had it unnoticed.
+        """
         self.has_deliveries = True
         if self._renames and self._names.get(id, id) not in self._known:
             self._early.setdefault(id, {}).setdefault(node, (now_ns, wait_s))
@@ -282,7 +285,8 @@ class MaelstromRuns(Runs):
     _credits_sources = False
 
     def begin(self, order: Mapping[str, Any], at_ns: int) -> Iterator[Multicast]:
-        """Several sources broadcast at random times within each interval, not all at once."""
+        """Begins a run, and yields its multicasts. With several sources, each multicast gets a
+        random delay, so that they do not all start at once."""
         random = Random(order["seed"])
         spread_s = min(order["interval_s"], STAGGER_S) if len(order["sources"]) > 1 else 0
         for each in super().begin(order, at_ns):

@@ -89,7 +89,7 @@ class Diagnosis:
 
     def explain_unready(self, node: HostProgram, others: int) -> str:
         """Says why a program is not ready, with the likely cause if the programs cannot reach each
-        other."""
+        other. `others` is the number of hosts that it should know."""
         cause = self._evidence.find_network_cause() if self._is_needed else None
         return node.explain_not_ready(others) + (f" (likely cause: {cause.text})" if cause else "")
 
@@ -190,7 +190,8 @@ class Diagnosis:
             self._report_cause(cause, now_ns, is_over)
 
     def _check_broadcasts(self, run: ProgramRun) -> None:
-        """Warns if a program broadcasts, and no multicast has left its subnet so far."""
+        """Warns if a program sends IP broadcasts or IP multicasts, and no host of another subnet
+        has delivered its message so far."""
         if not run.has or self._crosses_routers or "broadcasts" in self._said:
             return
         first, ids = next(iter(run.has.items()))

@@ -22,12 +22,14 @@ class EventLoop:
         self._serials = count()
 
     def read(self, source: int, reader: Work) -> None:
-        """Calls `reader` whenever the descriptor can be read, until `forget`."""
+        """Registers `reader` to be called, with the time in ns, whenever the descriptor `source` is
+        readable. `forget` unregisters it."""
         self._handlers[source] = reader
         self._epoll.register(source, EPOLLIN)
 
     def write(self, sink: int, writer: Work) -> None:
-        """Calls `writer` whenever the descriptor has room, until `forget`."""
+        """Registers `writer` to be called, with the time in ns, whenever the descriptor `sink` is
+        writable. `forget` unregisters it."""
         self._handlers[sink] = writer
         self._epoll.register(sink, EPOLLOUT)
 

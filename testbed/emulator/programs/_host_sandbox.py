@@ -98,9 +98,9 @@ def start(
 ) -> RunningProgram:
     """Starts a program on a host whose network namespace the caller is in.
 
-    `stop` is the signal that ends the program. `terminal` asks for one as its standard output,
-    and `interactive` as its standard input.
-    A command that cannot be run says so on its output and ends with `NOT_STARTED`.
+    `stop` is the signal that ends the program. `terminal` makes its standard output a
+    pseudo-terminal, and `interactive` its standard input. A command that cannot be run says so on
+    its output and ends with `NOT_STARTED`.
     """
     stdin, to_stdin = open_input(interactive)
     from_stdout, stdout = open_output(terminal)
@@ -126,9 +126,8 @@ def run(
     env: Mapping[str, str],
     terminal: bool = False,
 ) -> tuple[int, int]:
-    """Runs a command on the host whose first process has the number `first`. Returns the number of
-    the process to wait for, and a pipe or a `terminal` with its output.
-    """
+    """Runs a command in the host sandbox whose init process has the PID `first`. Returns the PID to
+    wait for, and a descriptor of the output: a pipe, or a pseudo-terminal if `terminal`."""
     output, written = open_output(terminal)
     pid = os.fork()
     if pid == 0:
@@ -187,10 +186,12 @@ def _run_init(
 
 
 def _supervise_program(program: int, stop: int, heard: set[signal.Signals]) -> Ending:
-    """Obeys the driver's signals until the program ends.
+    """Pauses, continues or ends a host's processes on the driver's signals, and returns how the
+    process `program` ended. `stop` is the signal that asks it to end; `heard` are the signals to
+    wait for.
 
-    If the driver told it to end, its other processes may finish, too: a news feed reports its
-    counts then. The driver kills this host if that takes too long.
+    After a requested end, it also waits for the program's other processes, which may still print
+    counts. The driver kills the host if that takes too long.
     """
     ended: int | None = None
     signalled = False

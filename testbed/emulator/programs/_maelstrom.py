@@ -133,8 +133,8 @@ class MaelstromNode(HostProgram):
         return ""
 
     def ask(self, now_ns: int, all_up: bool) -> None:
-        """Asks the node which multicasts it has, if a read is due. It first gets its neighbours,
-        once all nodes are up."""
+        """Asks the node which multicasts it has, if a read is due. The first time that `all_up` is
+        true, it also sends the node its neighbours."""
         if all_up and not self._bridge.introduced:
             self._bridge.send_topology()
         self._bridge.client.read(now_ns)
@@ -276,8 +276,8 @@ class Bridge:
         )
 
     def _encode_with_id(self, message: dict[str, Any], line: str = "") -> bytes:
-        """Encodes a message with a new `id`, as Maelstrom hands it to a node. With the message's
-        `line`, it need not be encoded again."""
+        """Encodes a message with a new `id`, as Maelstrom hands it to a node. `line` is its JSON
+        text, if known, which saves encoding it again."""
         id = next(self._cluster.message_ids)
         if line and "id" not in message:
             return f'{{"id":{id},{line[1:]}'.encode()

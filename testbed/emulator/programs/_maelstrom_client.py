@@ -50,7 +50,8 @@ class Client:
         send: Callable[[dict[str, object]], None],
         log: Callable[[str], None],
     ) -> None:
-        """`ids` has the multicast of each value; all clients share it. `send` takes a body."""
+        """`ids` maps each broadcast value to its multicast's id; all clients share it. `send`
+        passes the body of a request to the node."""
         self.done: set[str] = set()
         """Which of `init` and `topology` the node has answered."""
         self.has_sent = False
@@ -67,7 +68,7 @@ class Client:
         self._forgotten = 0
 
     def set_up(self, kind: str, **fields: object) -> None:
-        """Sends `init` or `topology`."""
+        """Sends the node a setup request; `kind` is "init" or "topology"."""
         self._set_up[self._send_request(kind, **fields)] = kind
 
     def broadcast(self, id: str, now_ns: int) -> None:
@@ -82,7 +83,7 @@ class Client:
         self._inputs_ns += now_ns
 
     def read(self, now_ns: int) -> None:
-        """Sends a `read` if one is due."""
+        """Sends the node a `read` request, which asks for its broadcast values, if one is due."""
         self._expire_reads(now_ns - TIMEOUT_NS, now_ns)
         idle = self._inputs == self._answered.inputs and not self.has_sent
         pauses = len(self._reads) or idle
@@ -121,8 +122,8 @@ class Client:
                 self._runs.note(self._node, FAILED_READS, 1, now_ns)
 
     def _record_read_values(self, values: Any, read: _Read, now_ns: int) -> None:
-        """Records the values that are new, and the number of those that are gone. Each reply lists
-        all values so far, and a loop over them would keep the driver busy."""
+        """Records the new `values` in a node's reply to a `read` as deliveries, and counts the
+        earlier values that it no longer lists."""
         try:
             listed = set(values)
         except TypeError:
@@ -152,8 +153,8 @@ class Client:
 
 
 def _estimate_readable_ns(missed: _Read, current: _Read) -> int:
-    """Estimates when a value became readable between two reads: the mean time of the node's inputs
-    between them, which is exact for a single one. Without inputs it is the time of the second."""
+    """Estimates when a node got a value that one read `missed` and the `current` read found. That
+    is the mean time of the node's inputs between them, or else the time of `current`."""
     inputs = current.inputs - missed.inputs
     return (current.inputs_ns - missed.inputs_ns) // inputs if inputs else current.sent_ns
 

@@ -89,9 +89,9 @@ class Group:
         self._numbers = {word.lower(): n for n, row in enumerate(self._rows) for word in row}
 
     def number(self, word: str) -> int | None:
-        """Returns the number of the host with this name or address. A port or an incarnation may
-        follow after a colon. With `base_port`, a port names its host, too. It counts more than the
-        name before it, because all names then stand for one machine."""
+        """Returns the number of the host with this name or address, or None. A port or an
+        incarnation may follow after a colon. With `base_port`, a node's port identifies the host,
+        and takes precedence over the name."""
         name, _, suffix = word.partition(":")
         if self.ports and _PORT.fullmatch(suffix) and int(suffix) in self.ports.listening:
             return self.ports.owner(int(suffix))
@@ -228,18 +228,18 @@ class HostProgram:
 
     @property
     def runs(self) -> bool:
-        """Whether the host is set up, and its program has been started."""
+        """Whether the host's sandbox is set up, and its program is running."""
         return self.life is not None and bool(list_children(self.life.pid))
 
     def sources(self) -> Mapping[int, Callable[[int], Iterator[ProgramEvent]]]:
-        """Returns the descriptors to watch while the program runs. Each has the method that reads
-        it."""
+        """Returns the descriptors to watch while the program runs, each mapped to the method that
+        reads it."""
         assert self.life is not None
         return {self.life.stdout: self.hear, self.life.stderr: self._read_stderr}
 
     def tell(self, values: Mapping[str, object]) -> str:
-        """Has the program multicast by a line to its standard input. `values` are those of its
-        placeholders. Returns why that was not possible, or ""."""
+        """Writes the command to multicast to the program's standard input. `values` fill the
+        command's placeholders. Returns why that failed, or ""."""
         if len(self.unsent) > MOST_UNSENT:
             return FULL
         self._command, self._echo_pieces = self.program.tell.format_map(values).encode(), 0
@@ -295,12 +295,13 @@ class HostProgram:
         yield from self._parse_output(self._errors.take(data), data, now_ns, "errors")
 
     def parse_beside_output(self, data: bytes, now_ns: int) -> Iterator[ProgramEvent]:
-        """Yields the events in output of the command that runs beside the program."""
+        """Yields the events in a piece of output of the helper command (`beside`) that runs
+        alongside the program."""
         yield from self._parse_output(self._beside.take(data), data, now_ns, "beside")
 
     def parse_answer(self, answer: str) -> list[ProgramEvent]:
-        """Reads what the program has answered to `ask`, and returns what is new in it. The log has
-        the first answer, so that patterns can be compared with it."""
+        """Returns the events in the program's answer to a poll (`ask`) that its previous answer
+        lacked. The first answer is logged, to help with writing patterns."""
         if self.answers.none:
             self._log.keep("answer", f"(first answer)\n{answer}\n".encode())
         return self.answers.find_new_events(
@@ -312,14 +313,14 @@ class HostProgram:
         self._log.keep("testbed", f"(testbed) {text}\n".encode())
 
     def find_sent_id(self, output: str) -> str:
-        """Returns the id that the system has given to a multicast, in the output of the command
-        that sent it, or ""."""
+        """Returns the program's own id for a multicast, found in the `output` of the command that
+        sent it; "" if there is none."""
         return next(
             (match["id"] for match in find_matches(self.program.patterns["sent"], output)), ""
         )
 
     def read_syslog(self, now_ns: int) -> Iterator[ProgramEvent]:
-        """Reads what the program has sent to syslog(3) so far, or the first `AT_ONCE` lines."""
+        """Yields the events in the program's pending syslog(3) lines, one batch per call."""
         for _ in range(AT_ONCE):
             try:
                 data = self.syslog.recv(_terminal.READ_BYTES)
@@ -330,8 +331,8 @@ class HostProgram:
             yield from self._parse_output([text], line + b"\n", now_ns, "syslog")
 
     def end(self) -> tuple[list[ProgramEvent], str]:
-        """Closes the pipes of a program that has ended. Returns its last output and how it
-        ended."""
+        """Closes the pipes of a program that has ended. Returns the events in its last output, and
+        a sentence on how it ended."""
         assert self.life is not None
         events: list[ProgramEvent] = []
         for source, lines, name in (
@@ -361,8 +362,8 @@ class HostProgram:
         return f"its last output: {last!r}" if last else "it had printed nothing"
 
     def look(self, others: int) -> bool:
-        """Checks whether the program is ready. `others` is the number of hosts that it must
-        know."""
+        """Updates and returns whether the program is ready. `others` is the number of hosts that it
+        must know."""
         if not self.up and "ready" not in self.program.patterns:
             self.up = not self.closed_ports()
         knows_all = not self.tells_members or len(self.known) >= others
@@ -406,14 +407,14 @@ class HostProgram:
 
     @property
     def has_unread_order(self) -> bool:
-        """Whether a line of `tell` still waits in its standard input. One that does not even fit
-        there voids its run instead."""
+        """Whether a command to multicast waits unread in the program's standard input. False while
+        a command does not fit there, which voids the run instead."""
         if self.life is None or self.program.multicast or self.unsent:
             return False
         return _terminal.has_unread(self.life.stdin)
 
     def describe_missing_id(self) -> str:
-        """Says that the program has printed no id for a multicast."""
+        """Returns the error text for a program that has printed no id for its multicast."""
         return (
             f"printed no new id that matches the pattern sent; {self._quote_nearest_line('sent')}"
         )
@@ -434,7 +435,7 @@ class HostProgram:
         return open_ports.list_sockets(self.life.pid, protocol) if self.life else set()
 
     def describe_open_ports(self) -> str:
-        """Returns the lowest open ports, for a message."""
+        """Returns a phrase that names up to four open ports, such as "UDP port 7946 open"."""
         ports = sorted({(port, each) for each in ("udp", "tcp") for _, port in self.sockets(each)})
         named = ", ".join(f"{protocol.upper()} port {port}" for port, protocol in ports[:4])
         return f"{named or 'no port'} open"
@@ -511,7 +512,8 @@ class HostProgram:
 def _compute_placeholders(
     program: Program, group: Group, number: int, folder: Path, seed: int
 ) -> dict[str, object]:
-    """Returns the value of each of `description.PLACEHOLDERS` on one host."""
+    """Returns the values that placeholders in a program's commands, such as `{port}` and `{peers}`,
+    have on the host `number`."""
     addresses = group.seen_addresses
     peers = [
         (address, program.port_of(other))

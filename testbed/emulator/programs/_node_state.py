@@ -80,7 +80,8 @@ class NodeState:
     """The last measurement of its memory and processor time."""
 
     def apply(self, change: Change) -> Phase:
-        """Moves to the next phase, and returns the previous one. A pause ends with its program."""
+        """Moves to the next phase, and returns the previous one. Clears `is_paused` if the program
+        is then neither running nor queued."""
         previous = self.phase
         self.phase = NEXT_PHASE.get((previous, change), previous)
         if self.phase in _WITHOUT_PROGRAM:
@@ -88,7 +89,8 @@ class NodeState:
         return previous
 
     def set_paused(self, is_paused: bool) -> None:
-        """Pauses or continues the program, if there is one that runs or is queued."""
+        """Records whether the program is paused. One that is neither running nor queued never
+        is."""
         self.is_paused = is_paused and self.phase not in _WITHOUT_PROGRAM
 
     @property

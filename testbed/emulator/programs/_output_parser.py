@@ -61,7 +61,7 @@ class Lines:
         return [line.decode(errors="replace") for line in lines]
 
     def unfinished(self, most: int) -> str:
-        """Returns the first bytes of the line that has no newline yet."""
+        """Returns the first `most` bytes of the line that has no newline yet."""
         return self._rest[:most].decode(errors="replace")
 
     def end(self) -> list[str]:
@@ -106,8 +106,8 @@ def make_printable(line: str, most: int = 200) -> str:
 
 
 def find_nearest_line(lines: Sequence[str], pattern: str) -> str:
-    """Returns the latest of the lines that share the most groups of three letters with a pattern,
-    or ""."""
+    """Returns the line that most resembles the regular expression `pattern`, by shared trigrams.
+    The latest line wins a tie; "" if there are no lines."""
     words = re.sub(r"\(\?P<\w+>|\\\w", " ", pattern).lower()
     groups = set(re.findall(r"(?=(\w{3}))", words))
     return max(

@@ -57,7 +57,8 @@ class Get:
         return self._epoll.fileno()
 
     def read(self) -> str | None:
-        """Returns the body when the answer is complete, "" if there is none, and None before."""
+        """Continues the request without blocking. Returns the response body when it is complete,
+        None until then, and "" if the request failed."""
         try:
             if self._unsent:
                 self._socket.sendall(self._unsent)

@@ -80,7 +80,8 @@ def open_input(terminal: bool) -> tuple[int, int]:
 
 
 def has_unread(written: int) -> bool:
-    """Returns whether bytes wait in the pipe with this end (pipe(7)). A terminal does not tell."""
+    """Returns whether unread bytes wait in the pipe whose write end is `written`. Always False for
+    a terminal."""
     return not os.isatty(written) and any(fcntl.ioctl(written, termios.FIONREAD, bytes(4)))
 
 
@@ -100,8 +101,8 @@ def read(source: int) -> bytes:
 
 
 def is_echo(data: bytes, command: bytes) -> bool:
-    """Returns whether a piece of output is a few letters of a command. A full buffer has 1 kB or
-    more."""
+    """Returns whether a piece of output looks like an echo of `command`: a short part of it,
+    without a newline."""
     return 0 < len(data) < 1000 and b"\n" not in data and data in command
 
 

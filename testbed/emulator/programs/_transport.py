@@ -58,7 +58,7 @@ class UdpTransport:
         return self._socket.fileno()
 
     def send(self, to: int, message: bytes) -> None:
-        """Raises `TooLong` for more than a datagram can hold."""
+        """Sends a message to the node `to`. Raises `TooLong` if it does not fit into a datagram."""
         try:
             self._socket.sendto(message, self._addresses[to])
         except OSError as error:
@@ -169,7 +169,7 @@ class TcpTransport:
         yield from map(bytes, lines)
 
     def _flush(self, to: int) -> None:
-        """Sends what the connection has room for."""
+        """Sends as many of the bytes that wait for the node `to` as its connection accepts."""
         link = self._outgoing[to]
         try:
             del link.waiting[: link.socket.send(link.waiting)]

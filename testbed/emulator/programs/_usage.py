@@ -44,9 +44,9 @@ class Usage(NamedTuple):
 
 
 def measure(first: int) -> Usage:
-    """Returns the usage of all descendants of this process, without the process itself. Reading all
-    of /proc would take 20 ms with 128 hosts, and make their timers late.
-    """
+    """Returns the memory and processor time of all descendants of the process `first`, without that
+    process itself. Reading all of /proc would take 20 ms with 128 hosts, and make their timers
+    late."""
     pids: list[int] = []
     pages = ticks = 0
     waiting = list_children(first)

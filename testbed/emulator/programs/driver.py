@@ -204,9 +204,9 @@ class Driver:
             os.close(namespace)
 
     def _rejoin(self, node: HostProgram, now_ns: int) -> None:
-        """Lets a host join again if it does not know all others some time after they are up. The
-        reason is that gossip about new members may miss a host, which would then wait long for
-        it."""
+        """Runs the `rejoin` command on a host that still does not know all others, unless a program
+        has started, or this host has rejoined, only just now. Gossip about new members may have
+        missed the host."""
         if self._list_queued() or len(self._commands) >= AT_ONCE:
             return
         started_ns = max(other.since_ns for other in self.nodes if other.life is not None)
@@ -215,7 +215,8 @@ class Driver:
             self._commands.run(node, self.program.filled(self.program.rejoin, node.values))
 
     def _run_step(self, node: HostProgram) -> None:
-        """Runs the next step `once_up` of a host if all programs are up, until it succeeds."""
+        """Starts a host's next setup command (`once_up`) if all programs are up, and no earlier one
+        is in progress."""
         if self._list_queued() or not all(each.up for each in self.nodes if each.life is not None):
             return
         if not node.state.is_in_step:
@@ -224,7 +225,8 @@ class Driver:
             self._commands.run(node, node.steps[0], partial(self._finish_step, node), patient=True)
 
     def _finish_step(self, node: HostProgram, result: Result) -> None:
-        """Allows the next step of a host, or after a pause another attempt at a failed one."""
+        """Handles the result of a host's setup command: allows the next command, or a retry after a
+        pause if it failed."""
 
         def allow_step(_due_ns: int) -> None:
             node.state.is_in_step = False
@@ -235,7 +237,8 @@ class Driver:
         self._loop.at(monotonic_ns() + (AGAIN_NS if result.status else 0), allow_step)
 
     def _run_beside(self, node: HostProgram, _due_ns: int = 0, life: object = None) -> None:
-        """Runs the command `beside` the program, and again whenever it ends."""
+        """Starts the helper command (`beside`) that runs alongside a program, and restarts it
+        whenever it ends. Does nothing if `life` is an earlier incarnation of the program."""
         if node.life is None or (life is not None and node.life is not life):
             return
         life = node.life
@@ -356,7 +359,8 @@ class Driver:
                     self._runs.note(node.number, EXCHANGED, sent, now_ns)
 
     def _ask_next_program(self, due_ns: int) -> None:
-        """Asks the programs what they know, one after the other."""
+        """Polls the next program in turn for its state, by command or HTTP, and schedules the next
+        poll."""
         node = next(self._next_to_ask)
         self._loop.at(
             due_ns + int(self.program.ask_s * 1e9) // len(self.nodes), self._ask_next_program
@@ -385,7 +389,8 @@ class Driver:
             record(answer)
 
     def _record_answer(self, node: HostProgram, asked_ns: int, answer: str) -> None:
-        """Records what is new in a program's answer to `ask`, and how late that may be."""
+        """Records the new events in a program's answer to a poll sent at `asked_ns`, and how long
+        they may have gone unnoticed."""
         node.state.owes_answer = False
         now_ns = monotonic_ns()
         wait_s = (now_ns - self._asked_ns.get(node.number, node.since_ns)) / 1e9
@@ -471,7 +476,8 @@ class Driver:
         self._runs.end([run])
 
     def _check_commands(self, node: HostProgram, run: int, now_ns: int) -> None:
-        """Voids a run whose source has not taken all its commands."""
+        """Voids a run if the node has not read all its commands to multicast, or has printed no id
+        for one of its multicasts."""
         unnamed = self._runs.list_unnamed(node.number)
         if node.unsent:
             self._void_run(node, run, FULL)
@@ -520,7 +526,8 @@ class Driver:
             self._loop.forget(node.life.stdin)
 
     def _finish_multicast(self, node: HostProgram, multicast: Multicast, result: Result) -> None:
-        """Checks whether a command that multicasts has succeeded."""
+        """Handles the result of a command to multicast: records the multicast as accepted, or voids
+        its run if the command failed."""
         if node.life is None or node.state.is_paused:
             return
         command = self.program.multicast[0]

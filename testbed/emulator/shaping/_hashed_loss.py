@@ -45,7 +45,7 @@ def apply(net: Nodes, graph: Graph) -> Shaper:
 
 
 def is_random(graph: Graph) -> bool:
-    """Returns whether this kernel would lose datagrams of a graph by chance, and not by their
-    tickets."""
+    """Returns whether the graph's losses will differ between repetitions, because this kernel
+    cannot drop datagrams by a hash."""
     is_lossy = any(0 < each.loss_ratio < 1 for each in graph.impairments())
     return is_lossy and probe_backend(_BACKEND) is not None

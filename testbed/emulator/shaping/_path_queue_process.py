@@ -106,7 +106,8 @@ class Paths(Lateness):
         self.forget_lateness()
 
     def enter(self, sent_ns: int, packet: nfqueue.Held) -> None:
-        """Puts a packet on its path. A packet that no host has sent has no path."""
+        """Starts a packet on the links of its path at `sent_ns`. A packet whose source or
+        destination is no host gets no delay."""
         header = packet[2]
         sender, receiver = self.hosts.get(header[12:16]), self.hosts.get(header[16:20])
         if sender is None or receiver is None:
@@ -202,7 +203,8 @@ def serve(channel: socket.socket) -> None:
 
 
 def _wait_for_work(poller: select.epoll, tick_ns: int, due_ns: int | None) -> None:
-    """Waits for the next tick, and then until a packet is due or there is something to read."""
+    """Sleeps until `tick_ns`, and then until `due_ns` (None: no limit) or until there is something
+    to read."""
     if (left_ns := tick_ns - time.monotonic_ns()) > 0:
         time.sleep(left_ns / 1e9)
     if due_ns is None:

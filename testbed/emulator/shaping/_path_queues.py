@@ -49,7 +49,8 @@ _nftables = Nftables()
 
 
 def supports(graph: Graph, ports: Sequence[Port]) -> bool:
-    """Returns whether one wait for the whole path can emulate all impairments of these ports."""
+    """Returns whether these ports' impairments can be emulated by queueing each packet once for its
+    whole path, instead of once per link."""
     # A packet that nftables drops would be missing in the queues of the links before that place.
     fits_earlier = _is_stateless if _list_early_losses(ports) else _is_supported
 
@@ -121,7 +122,8 @@ class PathQueues(Nfqueue):
             )
 
     def _install_queues(self, router: str, netns: int) -> None:
-        """Hands the packets that a router forwards to its hosts to the process."""
+        """Installs the netfilter queues that pass packets for a router's hosts to the queue
+        process."""
         bridges = map(bridge_device, self._graph.subnets_of(router))
         rules = [nfqueue.Queued(nfqueue.FORWARD, bridge) for bridge in bridges]
         try:
@@ -165,8 +167,8 @@ class PathQueues(Nfqueue):
         )
 
     def read_back(self, netns: int) -> dict[str, Impairment]:
-        """Returns the impairments of a router's ports, by `Port.way`. The kernel holds only the
-        early losses, and the rules that `_install_queues` has read back."""
+        """Returns the impairments of a router's ports, by `Port.way`. Only losses before the
+        receiver's link are read from the kernel; the rest are the wanted values."""
         lost = _nftables.read_back(netns) if netns in self._with_early_loss else {}
         return {
             port.way: port.impairment

@@ -155,8 +155,8 @@ class Backend(abc.ABC):
         raise ShapingError(f"{port.words}: {self.name} cannot change while traffic runs")
 
     def redraw_states(self, ports: Sequence[tuple[int, Port]]) -> None:  # noqa: B027 - most have none
-        """Draws the states of bursts and correlated jitter anew. `ports` are all ports that have
-        such a state, each with its namespace."""
+        """Draws new random states for burst loss and correlated jitter. `ports` has (namespace,
+        port) for every port with such a state."""
 
     def clear(self, netns: int) -> None:
         """Removes all impairments of this backend from a namespace. Packets that are being delayed
@@ -164,8 +164,8 @@ class Backend(abc.ABC):
         self.apply(_OneNode(netns), "shaping", (), seed=0)
 
     def going_down(self, netns: int, way: str) -> AbstractContextManager[None]:
-        """Returns the context in which a link must be set down. A backend needs it if it then loses
-        packets without counting them."""
+        """Returns a context manager to hold while the link of the port `way` is set down. A backend
+        can count in it the queued packets that the kernel drops silently."""
         return nullcontext()
 
     def held(self, netns: int) -> int:

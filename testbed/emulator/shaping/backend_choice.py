@@ -27,7 +27,8 @@ FOR_CABLES: tuple[Backend, ...] = (Nftables(), Netem(), Relay())
 
 
 def choose(graph: Graph, only: str | None = None, later: Later | None = None) -> Backend | None:
-    """Returns the backend that supports the impairments of `graph`; None if it has none.
+    """Returns the backend that supports the impairments of `graph`; None if the graph has none.
+    `later` has the impairments that ports may get during a run.
 
     The kernel is probed in new namespaces, so nothing is changed. `only` names the only backend to
     consider. Raises ShapingError with the reason of each backend, and UsageError for an unknown
@@ -61,7 +62,8 @@ def usable_backends() -> list[str]:
 
 
 def unsupported_field(backend: Backend, wanted: list[Port]) -> str | None:
-    """Returns the first wanted field that the backend does not support on any kernel."""
+    """Returns why the backend cannot apply the impairments of these ports on any kernel; None if it
+    can."""
     for port, impairment in _list_impairments(wanted):
         if port.later and not backend.changes:
             return f"cannot change {port.to}'s link during a run"

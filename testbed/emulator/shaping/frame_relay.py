@@ -44,7 +44,7 @@ class Relay(Nfqueue):
 
     def apply(self, nodes: Nodes, node: str, ports: Sequence[Port], seed: int) -> None:
         """Makes a queue process relay the frames of a cable, in place of its bridge. `ports` are
-        the two of the cable, in both orders."""
+        the cable's two directions."""
         netns = nodes.get(node).netns
         entries = [{"1": "2", "2": "1"}[port.device] for port in ports]
         links = [
@@ -128,7 +128,7 @@ os.register_at_fork(after_in_child=_lent.clear)
 
 
 def _set_bridged(netns: int, bridged: bool) -> None:
-    """Joins the ends of a cable by the bridge of the kernel, or parts them."""
+    """Attaches both ends of a cable to its Linux bridge if `bridged`, or else detaches them."""
     with in_netns(netns), NetlinkSocket(BRIDGE) as channel:
         bridge = rtnetlink.get_link(channel, BRIDGE).index if bridged else 0
         channel.ask(

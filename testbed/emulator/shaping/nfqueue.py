@@ -201,8 +201,8 @@ class Nfqueue(Backend):
         return drops
 
     def late_ms(self) -> float:
-        """Returns the p99 of how late packets were released since the last call. If that is larger
-        than the counted range, the largest lateness."""
+        """Returns the p99 of how late packets were released since the last call. If the p99 is
+        beyond the histogram's range, returns the maximum."""
         answers = [process.ask({"do": "late"}) for process in self._processes]
         if not answers:
             return 0.0
@@ -312,7 +312,7 @@ def impairment_to_dict(impairment: Impairment) -> dict[str, Any]:
 
 
 def _name_link(port: Port) -> str:
-    """Returns the name of the random source that the simulator has for a port's link."""
+    """Returns the simulator's name for a port's link, from which its random seed is derived."""
     if not port.far:
         return f"{port.router}>{port.to}"
     return port.router if port.inward else f"{port.router}>"
@@ -332,8 +332,8 @@ def _describe_port(port: Port, link: rtnetlink.LinkInfo) -> dict[str, Any]:
 
 
 def _open_copy_socket(nodes: Nodes, port: Port) -> socket.socket:
-    """Returns a socket for a port's copies. Packets that are sent through it do not pass the port
-    again."""
+    """Returns a raw socket for the packets that the queue process duplicates or resends at a port.
+    They bypass the port's queue."""
     if port.inward:
         # From the other end of the host's link, with an address that the rule ignores.
         with in_netns(nodes.get(port.to).netns):

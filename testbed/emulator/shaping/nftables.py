@@ -144,7 +144,8 @@ def _replace_tables(netns: int, node: str, ports: Sequence[Port], hashed: bool =
 
 
 def threshold(loss_ratio: float) -> int:
-    """Returns the x of `numgen random mod 2^31 < x`: threshold(0.3) = 644245094"""
+    """Returns the number below which a random 31-bit value drops a packet: threshold(0.3) =
+    644245094"""
     return round(loss_ratio * MODULUS)
 
 
@@ -180,7 +181,7 @@ def _get_node_number(port: Port) -> int:
 
 
 def table_text(place: Place, ports: Sequence[Port]) -> str:
-    """Returns the commands that replace a table by one with these ports.
+    """Returns the nft commands that replace the table of `place` by the loss rules of `ports`.
 
     Each element of a set counts the packets that match it. So losses are known for each device,
     without a dynamic set that could fill up.

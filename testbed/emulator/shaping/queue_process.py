@@ -94,14 +94,15 @@ class Link:
         )
 
     def note(self, what: str, udp: bool) -> None:
-        """Counts one event of `NOTED` for a packet, and again if the packet is UDP."""
+        """Counts one event ("lost", "full", "copies" or "stranded"), also in its UDP count if
+        `udp`."""
         self.counts[what] += 1
         if udp:
             self.counts[f"{what}_udp"] += 1
 
     def overflows(self) -> int:
-        """Returns how many packets were dropped because they arrived faster than they were read,
-        where the kernel keeps no total."""
+        """Returns how many frames a relay's socket has dropped unread. 0 for a netfilter queue,
+        whose drops the kernel counts."""
         return 0
 
     def send(self, payload: bytes) -> None:
@@ -121,7 +122,7 @@ class Link:
                 self._send(part)
 
     def _read_mtu(self) -> int:
-        """Returns the most bytes of a packet that the device for copies takes."""
+        """Returns the MTU of the device through which this link resends packets."""
         assert self.copies is not None
         if self.frame is None:
             name = self.copies.getsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, 16)
@@ -183,7 +184,7 @@ class QueuedNamespace:
         self.verdicts: list[bytes] = []
 
     def tell(self) -> None:
-        """Sends the collected verdicts in one system call."""
+        """Sends the collected accept and drop verdicts to the kernel, in batches."""
         for first in range(0, len(self.verdicts), AT_ONCE):
             self.queue.send(b"".join(self.verdicts[first : first + AT_ONCE]))
         self.verdicts.clear()
@@ -299,7 +300,8 @@ class Queues(Lateness):
     def hold(
         self, link: Link, release_ns: int, now_ns: int, udp: bool, id: bytes, payload: bytes | None
     ) -> None:
-        """Holds a packet until `release_ns`, or releases it at once if that time has come."""
+        """Holds a packet until `release_ns`, or releases it at once if that time has come. `id`
+        names a packet in the kernel's queue; without one, `payload` is sent anew."""
         if release_ns <= now_ns:
             if release_ns < now_ns:
                 self.note_late(now_ns - release_ns)

@@ -45,8 +45,8 @@ class Shaper:
     def __init__(
         self, net: Nodes, backend: Backend | None, wanted: Sequence[Port], seed: int = 0
     ) -> None:
-        """`seed` is for a backend that draws random numbers itself. For the others the kernel does
-        that."""
+        """`wanted` are the ports to impair. `seed` matters only if the backend, and not the kernel,
+        draws the random numbers."""
         self.backend = "none" if backend is None else backend.name
         self.datagram_cost = 1 if backend is None else backend.datagram_cost
         self._backend = None if backend is None else backend.fresh()
@@ -131,8 +131,8 @@ class Shaper:
 
     @property
     def longest_s(self) -> float:
-        """The longest time that a packet may spend on all links together, in any weather, if no
-        link has a rate."""
+        """The longest delay that a packet may get on its whole path, with the present or any later
+        impairments. Waits for rate limits are not included."""
         now = _compute_max_delay_ms(port.impairment for port in self._wanted.values())
         return max(now, self._later_ms) / 1e3 * MOST_LINKS
 
@@ -249,7 +249,7 @@ def apply(
     kernel.
 
     `only` names a backend; by default the kernel is probed. `later` has the impairments that ports
-    may get during a run. A network that has applied them itself lets go of them. Raises
+    may get during a run. Any shaping that the network has applied itself is removed first. Raises
     ShapingError.
 
     `whole_paths` promises that only unicasts between hosts matter, that no link goes down, and that

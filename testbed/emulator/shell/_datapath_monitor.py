@@ -72,7 +72,7 @@ class DatapathMonitor:
 
     def check(self, *, final: bool = True) -> None:
         """Reports new packet drops and ineffective settings of Open vSwitch. Unless `final`, drops
-        wait until they cease, to make one line."""
+        are reported only once they have stopped, in one message."""
         with self._lock, suppress(FileNotFoundError):  # the script has removed the daemon's files
             before = self._dropped.total()
             self._check_sockets()

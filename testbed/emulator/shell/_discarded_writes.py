@@ -82,7 +82,7 @@ def list_changed_files() -> list[str]:
 
 
 def _read_mount_points() -> dict[bytes, Path]:
-    """Returns the place of each mount, by its number."""
+    """Returns the path of each mount point, by its mount id."""
     mounts = {}
     for line in Path("/proc/self/mountinfo").read_bytes().splitlines():
         number, _, _, _, escaped, *_ = line.split()
@@ -111,8 +111,8 @@ def _has_files(path: Path) -> bool:
 
 
 def _find_mount_free_folders(folder: Path, mounts: Collection[Path]) -> Iterator[Path]:
-    """Yields the largest folders in this one that have no mount below them. Only they can be a
-    layer."""
+    """Yields the topmost folders at or below `folder` that contain no mount point. Only these can
+    get an overlay."""
     with suppress(OSError):
         if not _has_files(folder) or folder.is_symlink() or not folder.is_dir():
             return

@@ -60,8 +60,8 @@ def read(net: network.Network) -> Wiring:
 
 
 def read_for_gossip(net: network.Network, has_cycles: bool) -> Wiring:
-    """Returns the wiring of a running network, with only those omissions in `left_out` that may
-    drop or divert the packets of agents."""
+    """Returns the wiring of a running network. Its `left_out` names only the features that may drop
+    or divert agents' packets. With `has_cycles`, routes are traced between more hosts."""
     reader = _Reader(net, _MOST_TRACED if has_cycles else _MOST_SAMPLED)
     with impaired_links.changing:
         wiring = reader.read_wiring()
@@ -225,7 +225,8 @@ class _Reader:
             self._left["routing rules by mark ({}: no packet has a mark)"].append(node.name)
 
     def _read_queues(self, members: dict[str, bytes], traces: _Traces) -> None:
-        """Gives each interface its impairment. `members` has the address of each host."""
+        """Reads the impairment of each interface from its queues and its cable. `members` has the
+        address of each host, and `traces` the paths between them."""
         flows = defaultdict(list)
         for (_, receiver), trace in traces.items():
             if trace:

@@ -16,7 +16,8 @@ from testbed.emulator.network.links import channel_of, check_name
 
 
 def install(left_out: Callable[[str], None]) -> None:
-    """Lets `Intf` and `Bridge.attach` make stand-ins, and tells `left_out` of each."""
+    """Patches `Intf` and `Bridge.attach` to create an unconnected stand-in for a missing interface,
+    such as the machine's eth1. `left_out` is called with a message for each."""
     make: Callable[..., None] = Intf.__init__
     attach = Bridge.attach
 

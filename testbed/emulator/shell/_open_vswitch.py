@@ -58,8 +58,9 @@ _monitor = DatapathMonitor(FOLDER, warn)
 
 
 def start_if_needed(script: Path, arguments: Sequence[str]) -> dict[str, Any]:
-    """Starts Open vSwitch if the script needs it, and returns the classes that replace Mininet's.
-    If it is needed and not started, a warning says what will not work."""
+    """Starts Open vSwitch if the script needs it, and returns the classes that replace Mininet's,
+    by name; empty if it is not started. If it is needed and not started, a warning says what will
+    not work."""
     choice, uses = os.environ.get(CHOICE, ""), ", ".join(_openflow_use.find_uses(script, arguments))
     installed = all(map(shutil.which, ("ovs-vswitchd", "ovsdb-server", "ovs-vsctl")))
     if choice not in ("", "0", "1") or (choice == "1" and not installed):

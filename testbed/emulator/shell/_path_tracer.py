@@ -92,9 +92,9 @@ class PathTracer(ExitStack):
         }
 
     def _list_arp_answers(self, intf: Any) -> list[tuple[bytes, int, bool]]:
-        """Returns the addresses for which an interface answers, each with the device that then gets
-        the packets, and whether the address is that device's own. Linux answers for the whole
-        node."""
+        """Returns the addresses for which an interface answers ARP requests, each with the device
+        that then gets the packets, and whether the address is that device's own. Linux answers for
+        the whole node."""
         if isinstance(intf.node, Switch):
             return []
         devices = self._devices(intf.node)[intf]

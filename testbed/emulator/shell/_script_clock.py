@@ -91,7 +91,7 @@ class ScriptClock:
 
 
 def wait_for_commands() -> bool:
-    """Waits until the lab's other processes rest: the script may have started `tc` by `popen`.
+    """Waits until the lab's other processes are idle: the script may have started `tc` by `popen`.
     Long programs are not waited for. Returns False if commands are still running."""
     start, quiet = time.monotonic(), 0
     while quiet < 2:  # one poll may miss a process that is forked

@@ -81,9 +81,8 @@ def _select_device_entries(entries: list[Entry], name: str) -> list[Entry]:
 
 
 def _insert_netem(entries: list[Entry], device: str, netem: Netem) -> None:
-    """Turns the listed queue at a netem's position into that netem, or adds an entry for it. The
-    kernel does not list the default queue of a class, whose packets then are those of its
-    parent."""
+    """Turns the listed queue at a netem's position into that netem, or adds an entry for it. A new
+    entry copies its parent's counters."""
     own = _select_device_entries(entries, device)
     entry = next((each for each in own if each.get("parent") == netem.parent), None)
     if entry is None:

@@ -27,8 +27,8 @@ class Chosen(NamedTuple):
 
 
 def makers(found: Mapping[str, Any]) -> dict[str, Callable[..., Any]]:
-    """Returns the class or function that makes each Topo of a file, by name. `found` has the names
-    that the file defines."""
+    """Returns the class or function that makes each Topo of a file, by name. `found` has the file's
+    global variables."""
     if isinstance(table := found.get("topos") or found.get("TOPOS"), Mapping):  # mn takes both
         return dict(table)
     own = [
@@ -55,8 +55,8 @@ def get_signature(make: Any) -> inspect.Signature:
 def replace_values(
     found: Mapping[str, Any], values: Mapping[str, Any], replaced: Callable[[], None]
 ) -> None:
-    """Gives the file's Topo these values wherever the script makes it, and then calls `replaced`.
-    It changes Mininet's `Topo` for the rest of the process."""
+    """Patches Mininet's `Topo`, so that `values` override the arguments whenever the script creates
+    its Topo; `replaced` is called each time. `found` has the file's global variables."""
     seen = set()
 
     def create_topo(cls: Any, /, *_args: Any, **_params: Any) -> Any:
@@ -73,8 +73,9 @@ def replace_values(
 def _map_to_class_parameters(
     make: Callable[..., Any], cls: type, values: Mapping[str, Any]
 ) -> dict[str, Any]:
-    """Returns the values by their names in the class: `lambda n=4: Star(n)` may pass `n` as `size`.
-    Empty unless `make` passes all of them to that class unchanged."""
+    """Returns `values`, keyed by the parameters of `cls` to which `make` passes them:
+    `lambda n=4: Star(n)` may pass `n` as `size`. Empty unless `make` passes all of them to that
+    class unchanged."""
     marks, given = {name: object() for name in values}, dict[str, Any]()
 
     def record(made: type, /, *args: Any, **params: Any) -> None:
@@ -118,8 +119,10 @@ def make_topo(
     /,
     **values: Any,
 ) -> Chosen:
-    """Makes a Topo of the file. `arguments` are `--topo star,5` and other options of `mn`, or only
-    `star,5` or `5`. `classes` are those of Open vSwitch, if it runs. Raises UsageError."""
+    """Creates a Topo from a file's global variables, `found`. `which` names the Topo unless
+    `arguments` do, and `values` override its parameters. `arguments` are `--topo star,5` and other
+    options of `mn`, or only `star,5` or `5`. `classes` are the switch and controller classes for
+    Open vSwitch, if it runs. Raises UsageError."""
     known = makers(found)
     if not known:
         raise UsageError("makes no network and defines no Topo; add one of them")

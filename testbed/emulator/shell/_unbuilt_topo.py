@@ -30,7 +30,8 @@ class _NeedsNetwork(SystemExit):
 
 
 def prepare() -> None:
-    """Keeps files from making a network in this process, and from changing other files."""
+    """Patches this process, so that a topology file stops where it would create a network, and
+    cannot change files."""
 
     def refuse(*_args: Any, **_params: Any) -> NoReturn:
         raise _NeedsNetwork
@@ -42,7 +43,7 @@ def prepare() -> None:
 
 
 def _import_file(path: Path, arguments: list[str]) -> tuple[dict[str, Any], bool]:
-    """Returns the names that a file defines, and whether it has a main program."""
+    """Imports a file. Returns its global variables, and whether it has a main program."""
     module = ModuleType("topology_file")
     with _script_files.prefer_local_modules(path), suppress(_NeedsNetwork):
         _script_files.execute(path, module, arguments)
@@ -53,8 +54,9 @@ def _import_file(path: Path, arguments: list[str]) -> tuple[dict[str, Any], bool
 def read(
     path: Path, arguments: str, which: str, values: dict[str, Any], make: Callable[[], Any] | None
 ) -> tuple[Wiring | Graph, str]:
-    """Returns the network of the file's Topo, or of the one that `make` returns, and how it was
-    read. Call it only in a process of its own. Raises GraphError."""
+    """Returns the network of the file's Topo, or of the one that `make` returns, and a phrase for
+    the user on the limits of reading it unbuilt. `arguments` and `which` choose the Topo, and
+    `values` are its parameters. Call it only in a process of its own. Raises GraphError."""
     prepare()
     try:
         chosen = (
@@ -83,7 +85,8 @@ def read(
 
 
 def _add_options_of_class(options: dict[str, Any], maker: Any) -> None:
-    """Gives a link the options in `partial(TCLink, loss=5)`, or in Mininet's `custom`."""
+    """Adds to a link's `options` those bound in its class `maker`, as by `partial(TCLink, loss=5)`
+    or Mininet's `custom`. Raises GraphError for a user's own class."""
     if isinstance(maker, partial):
         options.update(maker.keywords | options)
         return _add_options_of_class(options, maker.func)

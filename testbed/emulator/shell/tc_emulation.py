@@ -78,9 +78,9 @@ def install(
 ) -> None:
     """Replaces `tc` in this lab, also for callers that give its whole path.
 
-    Scripts seldom read the answer of `tc`. So `failed` is told of a command that would also fail in
-    Mininet or that adds a queue in place of others, and `impossible` of one that cannot be carried
-    out here.
+    Scripts seldom read the answer of `tc`. So `failed` is called with a message if a command would
+    also fail in Mininet, or if its `add` replaces other queues. `impossible` is called with an
+    error if a command cannot be emulated here.
     """
     if _FOLDER.exists():
         return
@@ -124,7 +124,9 @@ def install(
 
 
 def execute(netns: int, words: list[str], flags: Sequence[str] = (), folder: str = "/") -> Answer:
-    """Carries out `tc FLAGS WORDS` in a namespace. Raises ShapingError if that is impossible."""
+    """Carries out `tc FLAGS WORDS` in a namespace, with `folder` as its working directory. Returns
+    the exit status, standard output and standard error. Raises ShapingError if the command cannot
+    be emulated."""
     name = _get_word_after("dev", words)
     with impaired_links.changing:
         named = [name] if name else impaired_links.list_cabled_interfaces(netns)
@@ -160,8 +162,8 @@ class Device:
             return qdiscs.Queues(channel, self.name, flows)
 
     def netems(self, queues: qdiscs.Queues) -> dict[qdiscs.Qdisc, NetemQueue]:
-        """Returns the queues that are netem or its placeholders. Those that are gone are
-        forgotten."""
+        """Returns those of `queues` that `tc` commands have created as netem, whether real or
+        emulated by a placeholder. Forgets the ones that no longer exist."""
         there = [each for each in queues.qdiscs if each.rate_mbit in (None, _UNLIMITED_MBIT)]
         for gone in self._made.keys() - there:
             del self._made[gone]
@@ -330,7 +332,7 @@ def _get_word_after(key: str, words: Sequence[str]) -> str:
 
 
 def _find_addressed_queue(words: Sequence[str], queues: qdiscs.Queues) -> qdiscs.Qdisc | None:
-    """Returns the queue at the place that a command names."""
+    """Returns the queue that a `tc` command addresses by `root`, `parent` or `handle`, or None."""
     if "root" in words:
         return queues.below(qdiscs.ROOT)
     major, _, minor = (
