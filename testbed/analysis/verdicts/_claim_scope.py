@@ -64,8 +64,9 @@ def _describe_hosts(metric: str, runs: pd.DataFrame) -> str:
 
 
 def _depends_on_round_length(metric: str, runs: pd.DataFrame, cell: Conditions) -> bool:
-    """Whether the metric's value depends on the length of a round. Seconds follow the round unless
-    the protocol forwards at once. Times and counts in rounds follow it if hops take time."""
+    """Whether the metric's value depends on the length of a round. Rates per second do, and so do
+    seconds unless the protocol forwards at once. Times and counts in rounds do if hops take time.
+    Always False for a program."""
     if cell.is_program or not cell.rounds_s:
         return False
     if "second" in metrics.load(metric).UNIT:

@@ -20,7 +20,8 @@ _FLAT = 0.1
 
 def assess_constant_load(claim: Claim, part: str, arm: Arm) -> Finding:
     """Returns the finding on whether the core's load is O(1) in a series of saturated runs. It
-    states the law of the load even without a verdict."""
+    describes the load even without a verdict, unless `_predicted_load.list_blocks` rejects the
+    runs."""
     expected = _predicted_load.predict_core_load_by_size(arm, target_laws.NESTED)
     if blocks := _predicted_load.list_blocks(arm, expected):
         return claim.finding(part, arm, blocks=blocks)

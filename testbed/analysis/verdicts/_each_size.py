@@ -26,10 +26,12 @@ def apply_size_tests(
     fields: Mapping[str, Any], each: Mapping[str, Estimate | Proportion]
 ) -> dict[str, Any]:
     """Tests the estimate of each size against the margin in a finding's `fields`, and returns the
-    updated fields. `each` has the estimates by a label such as "N=64".
+    updated fields. `each` has the estimates by a label such as "N=64". A single size is not tested
+    again.
 
-    A size that is surely outside refutes the part, and its figure replaces the pooled one. Half of
-    the error rate is for the pooled figure, and the sizes share the other half.
+    A size that is surely outside refutes the part, and its figure replaces the pooled one if it
+    refutes more strongly. Half of the error rate is for the pooled figure, and the sizes share the
+    other half.
     """
     if len(each) < 2:
         return {**fields}
@@ -88,7 +90,8 @@ class Reach:
     @property
     def unproven(self) -> list[int]:
         """The sizes at which a run missed a host, and the share of complete runs is not shown to
-        exceed `COMPLETE`. The worst is first."""
+        exceed `COMPLETE`. If a size's own share is above that, the runs of larger groups may show
+        it. The worst is first."""
         unproven = [
             nodes
             for nodes, share in self.shares.items()

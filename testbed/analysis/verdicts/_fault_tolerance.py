@@ -97,8 +97,9 @@ def predict_rounds_until(left: float, arm: Arm, nodes: int, crashed: int = 0) ->
 
 
 def interpolate_rounds(left: float, missing: Floats) -> float:
-    """Returns the round at which `left` nodes lack the multicast on average; nan if never.
-    `missing` has the mean number of such nodes after round 0, 1, 2, ..."""
+    """Returns the round at which `left` nodes lack the multicast on average; nan if never, or if
+    the mean falls from above `left` straight to 0. `missing` has the mean number of such nodes
+    after round 0, 1, 2, ..."""
     some = missing > 0
     if not some.any():
         return math.nan

@@ -198,8 +198,8 @@ def list_doubts(rows: pd.DataFrame) -> tuple[str, ...]:
 
 
 def suggest_settings(tables: RunTables, cell: int, rows: pd.DataFrame) -> dict[str, int]:
-    """Returns the settings with which to measure a cell's load again without its omissions. `rows`
-    are the cell's valid rows of `annotate_batches`."""
+    """Returns the settings with which to measure a cell's load again, for those of its omissions
+    that a setting removes. `rows` are the cell's valid rows of `annotate_batches`."""
     longer = 4 * cell_conditions.read_conditions(tables)[cell].run.warmup_rounds
     return {
         name: max(value, longer) if omission.settings is _WARM_UP else value
@@ -210,7 +210,8 @@ def suggest_settings(tables: RunTables, cell: int, rows: pd.DataFrame) -> dict[s
 
 def suggest_metric(rows: pd.DataFrame, metric: str) -> str:
     """Returns the metric of the experiment latency that includes what saturated runs miss of this
-    load; "" if they miss nothing. The rows are those of `mark_metric_omissions`."""
+    load; "" if no omission has `needs_spread`, or `metric` is not the load of a core, link or
+    router. The rows are those of `mark_metric_omissions`."""
     load = _find_load(metric)
     is_needed = any(omission.needs_spread for omission in list_omissions(rows))
     return load.per_multicast if load and is_needed else ""

@@ -157,7 +157,7 @@ def find_missing_metric(bound: Bound, cell: Conditions) -> Obstacle | None:
 
 def suggest_skipping_clock(cell: Conditions, runs: pd.DataFrame) -> Change | None:
     """Returns the change to `clock = "skip"` if some of a cell's runs are void because the machine
-    was too slow; otherwise None."""
+    was too slow. Otherwise None, and also for a program or a cell that has that clock."""
     were_late = "causes" in runs and runs["causes"].str.contains(void_reasons.LATE).any()
     if cell.is_program or cell.skips_idle_time or not were_late:
         return None

@@ -123,6 +123,7 @@ def report_too_few_sizes(claim: Claim, part: str, arm: Arm, span: int = 1) -> Fi
 def report_unmet_assumption(
     claim: Claim, part: str, arm: Arm, assumed: str, instead: str
 ) -> Finding:
-    """Returns a skipped finding with the reason "it assumes that `assumed` (here: `instead`)"."""
+    """Returns a skipped finding with the reason "it assumes that `assumed` (here: `instead`)". If
+    the arm breaks one of the claim's own assumptions, the reason names that one."""
     unmet = assume.Assumption(assumed, lambda _: False, lambda _: instead)
     return claim.outside(part, arm, also=[unmet]) or claim.finding(part, arm, skipped=instead)

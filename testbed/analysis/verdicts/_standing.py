@@ -192,8 +192,8 @@ def describe_standing(standing: Standing) -> str:
 
 def explain_standing(standing: Standing) -> list[str]:
     """Returns sentences on why a claim does not hold. For an open claim, they say what a verdict
-    still needs. Otherwise they say what the runs showed of the title's refuted or unjudged parts;
-    [] if one of the title's parts has several verdicts."""
+    still needs; [] if a failed check keeps it open. Otherwise they say what the runs showed of the
+    title's refuted or unjudged parts; [] if one of the title's parts has several verdicts."""
     if standing.word == IS_OPEN:
         return [] if standing.fails_a_check else [_describe_missing(standing.failed)]
     rows = [row for row in standing.rows if row.part in standing.title_parts and not row.from_model]
@@ -205,8 +205,8 @@ def explain_standing(standing: Standing) -> list[str]:
 
 
 def _describe_missing(rows: Sequence[Verdict]) -> str:
-    """Returns a clause on what these inconclusive verdicts need to be decided. It blames too few
-    runs only if there is no other obstacle."""
+    """Returns a clause on what one of these inconclusive verdicts needs to be decided. It blames
+    too few runs only if there is no other obstacle."""
     row = min(rows, key=lambda row: (not row.blocked, bool(row.needs or row.more_runs)))
     if row.blocked and row.reasons:
         return row.reasons[0]

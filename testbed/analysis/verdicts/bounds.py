@@ -64,10 +64,10 @@ _MAX_ADVISED_RUNS = 10_000
 
 
 def judge(tables: RunTables) -> list[Verdict]:
-    """Returns a verdict for each bound in each cell; none if the experiment expects nothing.
+    """Returns a verdict for each bound with a numeric limit, in each cell that it is about.
 
-    The experiment's baseline is not judged. If nothing else ran, the bounds stay open. The
-    `details` of a verdict have a row for each of its cells.
+    The experiment's baseline is judged only by a bound that names it. If nothing else ran, the
+    other bounds stay open. The `details` of a verdict have a row for each of its cells.
     """
     bounds = [*filter(has_numeric_limit, read_bounds(tables.manifest))]
     if not bounds:
@@ -407,7 +407,8 @@ def _judge_mean(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
 def _suggest_load_remedy(
     bound: Bound, cell: Arm, batches: pd.DataFrame, tables: RunTables
 ) -> Change | None:
-    """Returns the remedy for the doubts about a saturated load; None if there are none."""
+    """Returns the remedy for the doubts about a saturated load; None if there are none, or if
+    neither a setting nor a converted bound removes them."""
     if metric := _load_samples.suggest_metric(batches, bound.metric):
         place = metric.removeprefix("added_").partition("_packets")[0]
         packets, per_round = 1.0, f"{place}_packets_per_round"

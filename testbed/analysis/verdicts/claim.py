@@ -157,7 +157,9 @@ class Claim:
 
     def outside(self, part: str, *arms: Arm, also: Sequence[Assumption] = ()) -> Finding | None:
         """Checks whether the arms are outside the assumptions of the claim, of the part, or in
-        `also`. Returns a skipped finding that names the first unmet one; None if all hold."""
+        `also`. Returns a skipped finding that names the first unmet one; None if all hold.
+        `DATAGRAMS` is always assumed. An assumption with `if_unfinished` counts only in cells with
+        an unfinished run."""
         own = self.parts[part].requires if part in self.parts else ()
         for assumption in (DATAGRAMS, *self.requires, *also, *own):
             for arm in arms:

@@ -28,8 +28,8 @@ def time_until(left: Floats, times: Floats, level: float) -> Estimate:
     """The time when the mean number of missing nodes has fallen to `level`, which is above 0.
 
     `left` is what `count_missing` returns. Between two times the logarithm of the mean is
-    interpolated linearly. The result is nan if the mean never falls to that level, and for fewer
-    than two runs.
+    interpolated linearly. The result is nan for fewer than two runs, and if the mean never falls to
+    that level, is there from the start, or falls from above it straight to 0.
     """
     if len(left) < 2:
         return Estimate(math.nan, math.nan)

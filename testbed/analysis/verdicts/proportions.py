@@ -59,9 +59,9 @@ def group_by_evidence(arms: Sequence[Arm]) -> list[list[Arm]]:
 
 
 def group_by_conditions(arms: Sequence[Arm]) -> list[list[Arm]]:
-    """Groups the arms that have the same evidence, timing, links and settings of `[run]`. Within a
-    group are the variants that a claim names together: protocols, options, topologies, faults,
-    losses."""
+    """Groups the arms that have the same evidence, timing, links and settings of `[run]`, apart
+    from how long runs were observed. Within a group are the variants that a claim names together:
+    protocols, options, topologies, faults, losses."""
     shared = {"timing", "network", *networks.UNIMPAIRED, *(f.name for f in fields(RunSettings))}
     settings = [pair for arm in arms for cell in arm.cells for pair in cell.settings.items()]
     shared |= {name for name, value in settings if impairs_level(name, value)}

@@ -206,7 +206,8 @@ def reference_runs(nodes: int) -> int:
 
 def has_reference(arm: Arm) -> bool:
     """Whether the independent reference simulation models an arm: uniform or topology-aware push
-    with unsynchronised timers that never stops, and has no impairment but uniform loss."""
+    with unsynchronised timers that never stops, and has no fault and no impairment but uniform
+    loss. Topology-aware push also needs equal subnets."""
     modelled = arm.meets(
         assume.FREE_TIMING,
         assume.KEEP_GOSSIPING,
@@ -226,7 +227,8 @@ def estimate_column_mean(arm: Arm, column: str, nodes: int) -> estimates.Estimat
 
 
 def mean_time(arm: Arm, nodes: int) -> estimates.Estimate:
-    """The mean time until a multicast has reached every node; infinite if a run left one out."""
+    """The mean time until a multicast has reached every node; infinite if a run left one out, and
+    nan for fewer than two runs."""
     return estimate_column_mean(arm, "rounds_to_all", nodes)
 
 
@@ -305,7 +307,7 @@ def compute_oracle_ratios(
     arm: Arm, column: str, oracle: Callable[[int], estimates.Estimate]
 ) -> dict[int, estimates.Estimate]:
     """Returns the ratio of a column's measured mean to the prediction `oracle(size)`, for each size
-    in which at least two runs finished."""
+    in which at least two runs finished and the mean is above 0."""
     ratios = {}
     for nodes in arm.sizes:
         values = arm.values(column, nodes)

@@ -93,7 +93,7 @@ class Arm:
         return any(fault.kind == kind for fault in self.faults)
 
     def meets(self, *assumed: Assumption) -> bool:
-        """Whether these assumptions hold at all sizes."""
+        """Whether these assumptions hold at all sizes, and the arm does not run over TCP."""
         return hold(assumed, self.cells)
 
     @property
@@ -109,9 +109,8 @@ class Arm:
 
     @property
     def unfinished_cells(self) -> list[Conditions]:
-        """The cells of the runs that ended before every node had everything. If runs went on past a
-        cell's `horizon_rounds`, that is raised to the length of the shortest such unfinished
-        run."""
+        """The cells of the runs that ended before every node had everything. If all such runs of a
+        cell went on past its `horizon_rounds`, that is raised to the length of the shortest."""
         rows, cells = self.unfinished, []
         for cell in self.cells:
             if len(runs := rows[rows["nodes"] == cell.nodes]):
@@ -130,7 +129,8 @@ class Arm:
 
     @property
     def runs(self) -> int:
-        """The number of multicasts, including voided ones. A row for a batch has several."""
+        """The number of rows, including voided ones. A row for a batch counts once for each of its
+        runs."""
         return int(self.rows["runs"].sum()) if "runs" in self.rows else len(self.rows)
 
     @property
@@ -249,8 +249,8 @@ def cached_arms(select: Select) -> Select:
 
 @cached_arms
 def select_dissemination_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
-    """Returns a protocol's arms of single multicasts from one node. There is a row for each run,
-    with its metrics and its infection curve."""
+    """Returns a protocol's arms that are not streams, and whose `sources` is not "all". There is a
+    row for each run, with its metrics and its infection curve."""
     frames = [
         _tabulate_runs(t).assign(directory=i) for i, t in tables_with_protocol(tables, protocol)
     ]
@@ -276,7 +276,8 @@ def select_uniform_loss_arms(tables: Sequence[RunTables], protocol: str) -> list
 
 
 def select_undisturbed_arms(tables: Sequence[RunTables], protocol: str, timing: str) -> list[Arm]:
-    """Arms of `select_dissemination_arms` without losses and faults, in which nodes never stop."""
+    """Arms of `select_dissemination_arms` with this `timing`, in which nodes never stop, there are
+    no faults, and every message arrives once and at once."""
     return [
         arm
         for arm in select_dissemination_arms(tables, protocol)
@@ -285,7 +286,8 @@ def select_undisturbed_arms(tables: Sequence[RunTables], protocol: str, timing: 
 
 
 def link_loss(tables: Sequence[RunTables], rows: pd.DataFrame) -> tuple[float, float] | None:
-    """The smallest and the largest loss between two hosts; None if every path has `loss_ratio`."""
+    """The smallest and the largest loss between two hosts, over the rows' cells in which some path
+    does not have `loss_ratio`; None if there is no such cell."""
     losses: list[float] = []
     for cell in find_manifest_cells(tables, rows):
         ends = networks.path_loss(cell) or ()
@@ -314,8 +316,8 @@ def select_saturated_arms(tables: Sequence[RunTables], protocol: str) -> list[Ar
 
 
 def select_spreading_arms(tables: Sequence[RunTables], protocol: str) -> list[Arm]:
-    """Returns a protocol's arms that are neither saturated nor streams. There is a row for each
-    part of a batch, with the packets that the core forwarded."""
+    """Returns a protocol's arms that are not streams, and whose `sources` is not "all". There is a
+    row for each part of a batch, with the packets that the core forwarded."""
     return group_into_arms(
         [f[f["sources"] != "all"] for f in _iterate_batch_rows(tables, protocol)], protocol
     )

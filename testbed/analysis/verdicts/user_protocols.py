@@ -77,7 +77,9 @@ def describe_against_push(
 ) -> Iterator[str]:
     """Yields a sentence on each variant of the user's protocols, in the order of the cells: whether
     it reaches every host, and how fast it is compared with push. `name_arms` gives the names of a
-    protocol's variants. A protocol with more than `max_variants` gets no sentence."""
+    protocol's variants. A variant needs healthy runs, unsynchronised timers, datagrams, no faults
+    and no path that loses everything. A protocol gets no sentence if it has more than
+    `max_variants`, or never sends the payload."""
     for protocol in list_user_protocols(tables):
         arms = select_dissemination_arms(tables, protocol)
         arms.sort(key=lambda arm: (arm.rows["directory"].min(), arm.rows["cell"].min()))

@@ -326,7 +326,8 @@ def _make_verdict(
 
 def _estimate_more_runs(finding: Finding, level: float) -> int:
     """Returns how many more runs would take the interval clear of the margin's bounds, if the
-    measured value stays the same. 0 if more runs would not lead to a verdict."""
+    measured value stays the same. 0 if more runs would not lead to a verdict, or their number
+    cannot be estimated."""
     if finding.measured is None or finding.margin is None or not finding.runs:
         return 0
     low, high = finding.measured.interval(level)
@@ -351,7 +352,8 @@ def _estimate_more_runs(finding: Finding, level: float) -> int:
 
 def _suggest_run_length(finding: Finding, more: int, level: float) -> dict[str, int]:
     """Returns the values of `repeats` or `rounds` that are likely to decide a finding; {} if more
-    runs would not help. `more` is the estimated number of further runs needed."""
+    runs would not help, or if `Finding.length` names no setting. `more` is the estimated number of
+    further runs needed."""
     if finding.blocks or finding.skipped or finding.remedy:
         return {}
     interval = finding.measured.interval(level) if finding.measured else None
@@ -363,7 +365,7 @@ def _suggest_run_length(finding: Finding, more: int, level: float) -> dict[str, 
 
 
 def _advise_on_more_runs(finding: Finding, more: int, needs: Mapping[str, int]) -> str:
-    """Says what more runs would do for an open part; "" if something else stands in the way."""
+    """Says what more runs would do for an open part; "" if it has doubts or another remedy."""
     if finding.doubts or finding.remedy:
         return ""
     if finding.length:

@@ -42,8 +42,12 @@ class Upload(NamedTuple):
 
 
 def read_uploads(source: Path) -> list[Upload]:
-    """Returns all files of a folder or zip archive, sorted, except hidden ones and libraries.
-    Raises `UsageError`."""
+    """Returns the files and empty folders of a folder or zip archive, sorted. Raises `UsageError`.
+
+    It skips hidden names, names that begin with `__`, libraries, `Thumbs.db` and `desktop.ini`, and
+    subfolders on disk that hold the grader's cache. A student's archive is replaced by its .py
+    files. Only .py, .txt and .yml files have their `data`.
+    """
     if not os.path.isdir(source) and source.suffix.lower() != ".zip":
         raise UsageError(f"{source}: not a folder or a .zip file; name the one with the solutions")
     uploads, size, top = [], 0, PurePosixPath()
