@@ -77,7 +77,8 @@ class Grid:
     def series(self, axis: str, cells: Sequence[TableCell]) -> Iterator[list[TableCell]]:
         """Yields each list of cells of one protocol that differ only in `axis`, sorted by it.
         Values without an order, such as networks, give pairs: of the first value and each other
-        one, and then, if they are few, of the later values."""
+        one, and then, if they are few, of the later values. In a random search, where other
+        settings change too, the lowest value is paired with each other one."""
         others = [name for name in self.axes if name != axis]
         for own in group_by((c for c in cells if axis in c.settings), lambda c: c.row["protocol"]):
             if axis not in self.numeric:

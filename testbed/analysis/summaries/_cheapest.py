@@ -55,8 +55,9 @@ def list_bound_figures(rows: Sequence[Row]) -> list[Figure]:
 
 
 def choose_cheapest_cell(grid: Grid, shown: Figures) -> Choice | None:
-    """Returns the cheapest cell that keeps the bounds. Only cells with the same size, loss, faults
-    and bounds are rivals. Of several groups, it takes the largest size, then the highest loss."""
+    """Returns the cheapest cell that keeps the bounds; None if no group of rivals has one that can
+    be named. Rivals are two or more cells with the same size, loss, faults and bounds. Of the
+    groups that have one, it takes the largest size, then the highest loss."""
     judged = [cell for cell in grid.cells if cell.row.get("bounds")]
     groups = group_by(judged, lambda cell: _make_rivalry_key(cell.row))
     groups.sort(key=lambda cells: (cells[0].row["nodes"], cells[0].row["loss_ratio"]))

@@ -58,7 +58,7 @@ def format_title(standing: Standing) -> str:
 
 def describe_reach_limit(standing: Standing) -> str:
     """Returns a note on the largest size for which 95% of the runs are shown to reach every host;
-    "" if no size has too few runs for that."""
+    "" if that is shown for all sizes, or for none."""
     rows = [row for row in standing.held if row.reach_shown_up_to and not row.from_model]
     rows = [row for row in rows if row.part in standing.title_parts]
     rows = [row for row in rows if row.reach_shown_up_to < max(row.conditions["sizes"])]

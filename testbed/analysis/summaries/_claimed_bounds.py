@@ -61,8 +61,9 @@ def summarize_bounds(rows: Sequence[Row], verdicts: Sequence[Verdict]) -> Iterat
 def _describe_remedy(
     cells: Sequence[Mapping[str, Any]], rows: Sequence[Row], advise: Advise
 ) -> str:
-    """Returns one remedy that joins the changes which would decide a bound in its cells; "" if
-    there are none. More runs come last, because they help only if nothing else blocks a verdict."""
+    """Returns one remedy for the changes that would decide a bound in its cells; "" if there are
+    none. A change of the claim is given alone. Otherwise the settings are joined, and "more runs"
+    names the remedy only if nothing else blocks a verdict."""
     changes = [Change(**each["change"]) for each in cells if each.get("change")]
     if not changes:
         return ""

@@ -197,9 +197,9 @@ def _find_obstacles(cells: Sequence[Evidence]) -> Iterator[Obstacle]:
 def _choose_more_runs_or_size(
     rows: Sequence[Row], means: _laws.Means, law: str, decision: _laws.Decision
 ) -> Change:
-    """Returns the change that is likely to decide an open law: more runs if up to 8 times as many
-    would decide it with the same means, or else a larger size. The runs are doubled as a
-    reserve."""
+    """Returns the change that is likely to decide an open law: more runs if `decision` asks for no
+    size and up to 8 times as many would decide it, or else a larger size, perhaps with more runs.
+    The needed runs are doubled as a reserve."""
     runs = {row["nodes"]: row["runs"] for row in rows}
     for factor in () if decision.hosts else (2, 4, 8):
         wanted = factor * min(runs.values())

@@ -32,8 +32,8 @@ def split_by_kind(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
 
 
 def split_for_answer(rows: Sequence[Row]) -> dict[str, Sequence[Row]]:
-    """Groups the rows by their kind of run. It drops the runs that spread one rumor if they only
-    prepared the saturated runs, one for each."""
+    """Groups the rows by their kind of run. It drops the runs that spread one rumor if there are
+    more than two, and as many as saturated cells: they then only prepared those cells."""
     kinds = split_by_kind(rows)
     rumors = sum(row["runs"] for row in kinds.get(SPREADING, ()))
     if 2 < rumors == len(kinds.get(SATURATED, ())):

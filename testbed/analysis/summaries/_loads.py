@@ -65,7 +65,7 @@ class Load(Figure):
 
 def choose_loads(rows: Sequence[Row]) -> list[Load]:
     """Returns the loads that describe some rows: the core's, or without a core the load between the
-    top-level groups; and the busiest router's if a network has no core or a doubtful one."""
+    top-level groups; and the busiest router's if a core is missing, doubtful or idle."""
     loads = (
         choose_core_load(rows),
         choose_load_between_groups(rows),
@@ -75,8 +75,8 @@ def choose_loads(rows: Sequence[Row]) -> list[Load]:
 
 
 def needs_busiest_router(rows: Sequence[Row]) -> bool:
-    """Returns whether the network of some row has no core, or a doubtful one; or no core had a
-    load."""
+    """Returns whether the network of some row has no core, or a doubtful one; or the runs are
+    saturated and no core had a load."""
     has_no_core = any("busiest_router" in row and "core_routers" not in row for row in rows)
     return has_no_core or any(map(get_busier_router, rows)) or _is_core_idle(rows)
 
@@ -89,7 +89,8 @@ def _is_core_idle(rows: Sequence[Row]) -> bool:
 
 
 def choose_core_load(rows: Sequence[Row]) -> Load | None:
-    """Returns the core's load; None if no row has a count of it."""
+    """Returns the core's load; None if no row has a count of it in a suitable unit. A program's
+    load that is not measurable counts as one."""
     if figures.has_detection_only(rows):
         return _choose_load_metric(
             {"core_bytes_per_second": "byte{s} a second"}, rows, "core load", CORE
@@ -125,9 +126,9 @@ def choose_busiest_load(rows: Sequence[Row]) -> Load | None:
 def _choose_load_metric(
     units: dict[str, str], rows: Sequence[Row], head: str, place: Place
 ) -> Load | None:
-    """Returns a `Load` for the metric in `units` that the most rows have; None if no row has one.
-    Rates per round are skipped where rounds mean little: for streams, programs, and protocols that
-    forward at once."""
+    """Returns a `Load` for the metric in `units` that the most rows have or mark as not measurable;
+    None if no row does. Unless the runs are saturated or only detect failures, rates per round are
+    skipped for streams, programs, and rows whose times are all in milliseconds."""
     has_streams = any(map(_row.is_stream, rows))
     has_rounds = not (has_streams or figures.has_programs(rows) or all(map(is_shown_in_ms, rows)))
     has_rounds |= figures.is_saturated(rows) or figures.has_detection_only(rows)
@@ -142,7 +143,7 @@ def _choose_load_metric(
 
 def mixes_rounds(metric: str, rows: Sequence[Row]) -> bool:
     """Returns whether a metric is a rate per round, and rows of one size were given different
-    rounds."""
+    rounds. Always false for saturated runs."""
     if not traits(metric).is_per_round or figures.is_saturated(rows):
         return False
     rounds = {(row["nodes"], row.get("given_round_s")) for row in rows}

@@ -19,5 +19,5 @@ class LongNote(str):
 
 
 def shorten_notes(notes: Iterable[str]) -> list[str]:
-    """Replaces each long note by its short form, if it has one."""
+    """Replaces each long note by its short form, and drops it if it has none."""
     return [*filter(None, (each.short if isinstance(each, LongNote) else each for each in notes))]

@@ -13,8 +13,8 @@ from testbed.analysis.summaries.figures import Figure, Figures, healthy, part_of
 
 
 def choose_figures(rows: Sequence[Row]) -> Figures:
-    """Returns the figures that a headline states. If no row has usable figures on its own topic,
-    such as flipped bits, then missed hosts are the topic."""
+    """Returns the figures that a headline states. If the topic is flipped bits or failure reports,
+    no row has usable figures on it, and some row missed hosts, then missed hosts are the topic."""
     shown, rows = figures.of(rows), [*filter(figures.has_result, rows)]
     if shown.topic is None:  # a cell without a receiver has no share of deliveries
         shown = figures.of(rows := [*filter(figures.has_receiver, rows)] or rows)
@@ -59,7 +59,8 @@ def has_figures(row: Row, shown: Figures) -> bool:
 
 
 def has_failed(row: Row, shown: Figures) -> bool:
-    """Returns whether a run missed a host, or a report of a failure."""
+    """Returns whether a run fell short in the topic of `shown`: it missed a host or a failure
+    report, or left outdated or wrong data. Always false for a load."""
     return bool(shown.topic and shown.topic.best is not None and not shown.is_whole(row))
 
 
@@ -170,8 +171,9 @@ def join_clauses(clauses: Sequence[str]) -> str:
 
 
 def describe_uncompared(rows: Sequence[Row], shown: Figures) -> str:
-    """Returns a result that all rows share although they cannot be compared; "" if there is none.
-    It continues the sentence `push ran with 8 hosts`."""
+    """Returns the overall result of rows that cannot be compared, such as the range of their
+    delivered shares; "" if there is none, or if all runs of a row are void. It continues the
+    sentence `push ran with 8 hosts`."""
     if not all(map(healthy, rows)):  # nothing is known of a cell whose runs are all void
         return ""
     topic, rows = shown.topic, [*filter(figures.has_result, rows)]
@@ -279,8 +281,9 @@ def _describe_time(row: Row, shown: Figures) -> str:
 
 
 def format_with_interval(mean: figures.Mean) -> tuple[str, str]:
-    """Returns a mean and its interval as texts: `4.5` and ` (95% interval 4.1 to 4.9)`. If the runs
-    are too few for an interval, returns `about 4.5` and ""."""
+    """Returns a mean and its interval as texts: `4.5` and ` (95% interval 4.1 to 4.9)`. The second
+    is "" for a single run, or if the ends look equal. If Student's interval reaches below 0,
+    returns `about 4.5` and ""."""
     if mean.is_rough:
         return f"about {figures.number(mean.value)}", ""
     if not (mean.scatters or mean.binomial_trials):

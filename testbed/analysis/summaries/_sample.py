@@ -12,9 +12,9 @@ _SIMULATED, _ON_HOSTS = "simulated", "on emulated hosts"
 
 
 def describe_sample(grid: Grid, cells: Sequence[TableCell] = ()) -> str:
-    """Says which runs the means are of, as in `means of 10 simulated runs with 16 hosts and fan-out
-    2 at 5% loss`. Without `cells`, it is about the whole grid, and leaves out the size, the loss
-    and other shared settings."""
+    """Says which runs the means are of, as in
+    `means of 10 simulated runs with 16 hosts and fan-out 2 at 5% loss`. Without `cells`, it is
+    about the whole grid, and names no setting but the fan-out."""
     rows = [cell.row for cell in cells or grid.cells]
     count = figures.span([*filter(None, map(figures.healthy, rows))] or [0])
     number, noun = f"means of {count}", "runs"

@@ -53,8 +53,9 @@ def find_varied(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict[str
 
 
 def describe_fixed_settings(rows: Sequence[Row], swept: Sequence[str] = ()) -> dict[str, str]:
-    """Returns the settings in which protocols or topologies differ, although nobody varied them.
-    Each name has its words: `fan_out = 2 for push, 1 for pull and push_pull`."""
+    """Returns the settings in which protocols or topologies differ, although nobody varied them,
+    and the retention `infect_and_die` even if all have it. Each name has its words:
+    `fan_out = 2 for push, 1 for pull and push_pull`."""
     settings = _find_readable_differences(rows, swept)
     owner_of = _find_fixed(rows, settings, swept)
     if "retention" not in list_differing(settings):
@@ -282,8 +283,9 @@ def describe_loss(rows: Sequence[Row]) -> str:
 
 
 def describe_shared_loss(rows: Sequence[Row], grid: Sequence[Row]) -> str:
-    """Returns the loss that `rows` share in words; "" if they differ in it, or if nothing is lost.
-    `grid` has all rows of the table."""
+    """Returns the `loss_ratio` that `rows` share, as `at 20% loss` or `without loss`; "" if they
+    differ in it. If it is 0 in the whole table (`grid`), returns `on lossy links` if all `rows`
+    have such links throughout, and otherwise ""."""
     if not any(row["loss_ratio"] for row in grid):
         return "on lossy links" if all(map(_has_lossy_links, rows)) else ""
     return describe_loss(rows) if len({row["loss_ratio"] for row in rows}) == 1 else ""
@@ -291,7 +293,8 @@ def describe_shared_loss(rows: Sequence[Row], grid: Sequence[Row]) -> str:
 
 def describe_path_loss(rows: Sequence[Row]) -> str:
     """Returns the loss between hosts, as in `(39% between hosts)`, if the rows have one
-    `loss_ratio` and their paths lose another share; otherwise ""."""
+    `loss_ratio` and their paths lose another share; otherwise "". Also "" if that ratio is only the
+    initial one, or if it is 0 and not all rows have lossy links throughout."""
     ends = [100 * end for row in rows for end in row.get("path_loss") or ()]
     ratio, *others = {row["loss_ratio"] for row in rows}
     is_lossy = ratio or all(map(_has_lossy_links, rows))

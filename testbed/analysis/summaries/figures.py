@@ -225,7 +225,8 @@ class Figures:
         return 1 - value if self.topic.best == 0 else value
 
     def is_whole(self, row: Row) -> bool:
-        """Returns whether nothing went wrong in any run."""
+        """Returns whether nothing went wrong in any run. Always false for a load, or without a
+        topic."""
         return self.topic is not None and self.topic.best is not None and self.share(row) == 1
 
     def narrowed(self, rows: Sequence[Row]) -> Figures:

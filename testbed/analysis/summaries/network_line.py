@@ -28,8 +28,8 @@ from topologies.parts import _rule_version
 
 
 def describe_run_networks(tables: Sequence[RunTables]) -> list[str]:
-    """Returns the lines on the networks of stored runs of one experiment; none if their topology is
-    not known here. Those on a script's saves come first."""
+    """Returns the lines on a script's saves, the faults and the networks of stored runs of one
+    experiment; only those on the saves if the topology is not known here."""
     saves = [line for each in tables for line in _saves.describe_saves(each)]
     manifests = [each.manifest for each in tables]
     cells = (
@@ -99,7 +99,8 @@ def _locate_fault_subnets(cells: Sequence[Mapping[str, Any]]) -> str:
 
 
 def _describe_transport(cells: Sequence[Mapping[str, Any]]) -> list[str]:
-    """Returns a line on the cells that went over the model of TCP; none if there are none."""
+    """Returns a line on the cells that went over the model of TCP; none if there are none, or if
+    protocol and size do not tell them from the other cells."""
     if all(cell.get("run", {}).get("transport") != "tcp" for cell in cells):
         return []
     every = [parse_conditions(cell) for cell in cells]

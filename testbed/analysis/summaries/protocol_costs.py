@@ -218,7 +218,7 @@ def _summarize_cells(tables: RunTables, runs: pd.DataFrame) -> Iterator[dict[str
 
 
 def _estimate_mean_of_sum(rows: pd.DataFrame, parts: Sequence[str]) -> Estimate:
-    """Returns the mean of a sum of columns. It has no error if there are fewer than two numbers."""
+    """Returns the mean of a sum of columns. Its error is NaN with fewer than two numbers."""
     values = rows[[*parts]].sum(axis=1, skipna=False).dropna()
     return estimates.mean(values) if len(values) > 1 else Estimate(float(values.mean()), np.nan)
 

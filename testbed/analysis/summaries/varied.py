@@ -36,8 +36,9 @@ class Varied:
 
 
 def find_main_cells(rows: Sequence[Row], swept: Sequence[str] = ()) -> Varied | None:
-    """Returns the cells that differ only in the main varied setting; None if no cell has a result,
-    or if the cells have no conditions in common. Rows of a sweep also have the `swept` settings."""
+    """Returns the cells that differ only in the main varied setting. None if no cell has a result,
+    or if the cells form no numeric series, and either two share a name or more than two remain with
+    unequal sizes or losses. Rows of a sweep also have the `swept` settings."""
     named = [
         pair for pair in zip(label_rows(rows, swept), rows, strict=True) if has_result(pair[1])
     ]

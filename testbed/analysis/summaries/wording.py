@@ -113,8 +113,9 @@ def format_measurement(row: Verdict) -> str:
 
 
 def choose_decisive_verdict(rows: Sequence[Verdict], says: Mapping[str, str]) -> Verdict | None:
-    """Returns the worst verdict of a claim that has a measurement; None if none has. It prefers a
-    part that has a sentence in `says`, which maps parts to their templates."""
+    """Returns the worst verdict of a claim that has a measurement and is no check; None if there is
+    none. Among equals, it prefers a part that has a sentence in `says`, which maps parts to their
+    templates."""
     measurements = [row for row in rows if not (row.check or math.isnan(row.measured))]
     for worse in (REFUTED, INCONCLUSIVE):
         measurements = [row for row in measurements if row.verdict == worse] or measurements
@@ -126,7 +127,8 @@ def choose_decisive_verdict(rows: Sequence[Verdict], says: Mapping[str, str]) ->
 
 def describe_measurement(row: Verdict, words: str) -> str:
     """Returns a sentence with a verdict's measured value and the values that the claim allows.
-    `words` is its template (`Part.says`); if it is empty, the verdict's unit is used."""
+    `words` is its template (`Part.says`); without one, or if the verdict has a `summary`, the unit
+    is used. A template with `{note}` states the verdict's first note instead, if it has one."""
     words = "" if row.summary else words
     if "{note}" in words and row.notes:
         text = words.format(note=row.notes[0])
@@ -181,14 +183,16 @@ def explain_verdict(row: Verdict, registered: Part | None, name: str) -> str:
 
 
 def _make_sentence(text: str) -> str:
-    """Returns the text with a full stop. It may begin with a name, which keeps its first letter."""
+    """Returns the text with a full stop. It is capitalized if its first word has only letters, so
+    `push_pull` stays as it is."""
     first = text.partition(" ")[0]
     return f"{text[0].upper()}{text[1:]}." if first.isalpha() else f"{text}."
 
 
 def describe_margin(row: Verdict) -> str:
-    """Returns the values for which a part holds: `at most 1.4`, `within 25% of 1`, `53.1 to 56.9`.
-    Returns "see the reason" if the part did not hold although its interval lies within these."""
+    """Returns the values for which a part holds: `at most 1.4`, `within 25% of 1`, `53.1 to 56.9`;
+    "" without a margin. Returns "see the reason" if the part is refuted or open although its
+    interval lies within these, except for a user's bound."""
     if row.margin is None:
         return ""
     low, high = row.margin
