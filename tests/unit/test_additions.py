@@ -93,8 +93,8 @@ DRAW = """
 import sys, testbed
 result = testbed.load(sys.argv[1])
 assert list(result.runs["doubled"]) == [24, 24]
-from testbed.reports.text_tables import of_cells
-columns = {column.head: column.cells for column in of_cells(result.summary)}
+from testbed.reports.text_tables import make_summary_columns
+columns = {column.head: column.cells for column in make_summary_columns(result.summary)}
 assert "rounds to half, alive, rounds to all" in ", ".join(columns)
 assert columns["alive"] == ["12"]
 axis = result.plot(x="nodes").axes[-1]

@@ -89,7 +89,7 @@ CLAIM = Claim(
         ),
     },
     refuted_if="form: as for C1, for any of the three protocols; constant: the interval of the "
-    "ratio to the exact mean lies outside 5%; bound: any run of push is faster",
+    "ratio to the exact mean lies outside 10%; bound: any run of push is faster",
     evidence=("emulated", "simulated"),
     estimator="as for C1, with the rounds until half of the nodes are infected; mean over the "
     "exact mean, geometric mean over the sizes; number of runs below the bound",

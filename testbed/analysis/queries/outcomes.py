@@ -170,7 +170,7 @@ def count_watched_rounds(tables: RunTables) -> pd.Series[float]:
 def count_stalled_rounds(tables: RunTables) -> pd.Series[float]:
     """Returns, by run, the rounds at its end in which no host sent a payload or delivered one.
 
-    NaN unless these are at least half of the `count_watched_rounds`, and no payload can still be
+    NaN unless these are at least half of the watched rounds, and no payload can still be
     under way or wait for `check_ms`. Always NaN for programs, whose payloads are not known. A
     stalled run may not have died out, but a later horizon would hardly have helped it.
     """

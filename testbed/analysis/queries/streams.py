@@ -179,7 +179,7 @@ def select_while_sending(
 
 
 def select_source_events(events: pd.DataFrame, sent: pd.DataFrame) -> pd.DataFrame:
-    """Returns the events at the sources of their run. `sent` are its `tabulate_multicasts`."""
+    """Returns the events at the sources of their run. `sent` has the multicasts of all runs."""
     sources = sent[["run", "origin"]].drop_duplicates()
     return events.merge(sources.rename(columns={"origin": "host"}), on=["run", "host"])
 

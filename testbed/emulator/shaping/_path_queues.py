@@ -162,7 +162,7 @@ class PathQueues(Nfqueue):
         return "".join(
             f"table {family} {TABLE} {{\n"
             f"{bridge_hooks.format_chains(family, hook, hook, nfqueue.PRIORITY - 1, ports, rule)}"
-            "}}\n"
+            "}\n"
             for family, hook, rule in dict.fromkeys(rules)
         )
 

@@ -43,7 +43,7 @@ from testbed.teaching.site import run_button
 from topologies import catalog
 for name in registry.names():
     registry.load(name)
-catalog.builder("two_subnets")
+catalog.find_builder("two_subnets")
 for name, module in list(sys.modules.items()):
     if name.partition(".")[0] in {ROOTS} and getattr(module, "__file__", None):
         print(name.count(".") + module.__file__.endswith("__init__.py"), module.__file__)

@@ -140,7 +140,7 @@ import os, select, signal
 from testbed.emulator.lab import parent_watch
 parent_watch.watch_ancestors()
 os.kill(os.getppid(), signal.SIGKILL)
-(descriptor,) = parent_watch.held()
+(descriptor,) = parent_watch.open_watched_ancestors()
 select.select([descriptor], [], [], 10)
 print(select.select([descriptor], [], [], 0)[0] == [descriptor])
 """

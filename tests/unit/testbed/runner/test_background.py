@@ -38,7 +38,7 @@ def no_fork():
     "patch",
     [
         (background, "allowed", False),
-        (machine, "processors", lambda: 1),
+        (machine, "count_processors", lambda: 1),
         (os, "fork", no_fork),
     ],
     ids=["library", "one processor", "too many processes"],

@@ -16,7 +16,7 @@ class Router:
     name = "r0"
     popen = staticmethod(subprocess.Popen)
 
-with pcap.captured(Router, pathlib.Path(sys.argv[1])) as complaints:
+with pcap.capture_packets(Router, pathlib.Path(sys.argv[1])) as complaints:
     udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     udp.bind(("127.0.0.1", 7000))
     for size in range(20):
