@@ -131,7 +131,8 @@ class Extension:
 
     def _plan_saturated_runs(self, cell: Cell, stored: StoredCell | None) -> _Addition:
         """Returns the runs to add so that a stored saturated cell gets the requested repeats and
-        rounds. New runs are as long as the stored ones, unless the request needs longer ones."""
+        rounds. New runs are at least as long as the average stored one, unless the load is steady:
+        then they share the missing rounds, and may be shorter."""
         if stored is None:
             return _Addition(0, {"rounds": cell.run.rounds}, {})
         cells = schema_checks.read_table(self._run_dir / "runs.parquet", "runs")["cell"]
@@ -294,7 +295,7 @@ def _list_size_settings(wanted: Experiment, typed: Arguments) -> set[str]:
 
 def _describe_changes(old: Cell, new: Cell, by_size: Collection[str]) -> list[str]:
     """Returns a clause for each setting in which two cells differ, apart from their size and their
-    number of runs."""
+    number of runs. If the protocol or the topology differs, other settings are left out."""
     both = [parse_conditions(_to_stored_cell(asdict(cell))) for cell in (old, new)]
     was, now = asdict(old.run) | {**both[0].settings}, asdict(new.run) | {**both[1].settings}
     free = {*_list_length_settings(new.run.kind), *(by_size if old.nodes != new.nodes else ())}
@@ -307,8 +308,8 @@ def _describe_changes(old: Cell, new: Cell, by_size: Collection[str]) -> list[st
 
 
 def _merge_arguments(steps: Sequence[Arguments]) -> dict[str, Any]:
-    """Merges the arguments of several commands into those of one. Later values replace earlier
-    ones."""
+    """Merges the arguments of several commands into those of one. Settings and claims add up;
+    otherwise later values replace earlier ones."""
     arguments: dict[str, Any] = {"settings": [], "protocols": [], "expect": []}
     for step in steps:
         arguments["settings"] = [*arguments["settings"], *step["settings"]]

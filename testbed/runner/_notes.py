@@ -65,8 +65,8 @@ def describe_user_networks(
     """Yields notes on the networks that come from a user's file; nothing if there are none.
 
     A user's network may not fit a claim, so each claim that got no verdict is listed with its
-    assumptions. Claims about protocols that did not run are skipped. Then a note for each network
-    gives the sizes of its subnets.
+    assumptions. Claims about protocols that did not run are skipped, unless a user's protocol ran.
+    Then a note for each network gives the sizes of its subnets.
     """
     graphs = (
         (cell["topology"], networks.rebuild_graph(cell)) for cell in cells if cell.get("network")

@@ -91,7 +91,8 @@ def store_sources_and_command(
     verb: str, experiments: Iterable[Experiment], seed: int, folder: Path
 ) -> dict[str, Any]:
     """Copies the user's files of a validation or a sweep below `folder`. Returns the manifest's
-    entries for them and for the repeat command; empty if there are no such files."""
+    entries for them and, if the user typed `testbed VERB`, for the repeat command; empty if there
+    are no such files."""
     sources = Sources()
     for experiment in experiments:
         sources.merge(experiment.sources)
@@ -142,9 +143,9 @@ def _join_names(names: Sequence[str]) -> str:
 
 
 def _rewrite_command_line(typed: Sequence[str], sources: Sources) -> Iterator[str]:
-    """Yields the user's arguments with the paths of the stored copies, and without the options that
-    concern only this machine. `--over` keeps its paths, because a trial's seed is derived from its
-    values."""
+    """Yields the user's arguments with the paths of the stored copies, and without `--results`,
+    `--junit`, `--seed` and `--resume`. `--over` keeps its paths, because a trial's seed is derived
+    from its values."""
     split = (word.split("=", 1) if word.startswith("--") else [word] for word in typed)
     words = (word for pair in split for word in pair)
     for word in words:

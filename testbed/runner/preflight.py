@@ -22,8 +22,8 @@ _Result = TypeVar("_Result")
 
 
 def preflight_check(cells: Iterable[Cell]) -> None:
-    """Simulates each user's protocol briefly, and warns if it fails. Raises `UsageError` if a
-    protocol hangs."""
+    """Simulates each user's protocol briefly, and warns if it fails, unless its first cell has no
+    multicasts. Raises `UsageError` if a protocol hangs."""
     for cell in _select_user_protocol_cells(cells):
         try:
             sandbox = _run_probe(cell, payload_probe.run_probe)
@@ -85,7 +85,7 @@ def _find_payload_setting(cell: Cell) -> str:
 
 def _hides_payloads(cell: Cell) -> bool:
     """Returns whether, in a brief simulation, the cell's protocol delivers a payload that it never
-    sent unchanged."""
+    sent unchanged. False if it declares `ENCODES` or `AGREES`, or only cuts payloads short."""
     try:
         return bool(cell.run.messages and _run_probe(cell, payload_probe.hides_payloads))
     except UsageError:

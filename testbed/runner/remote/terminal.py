@@ -24,8 +24,8 @@ _BLOCK = 65536
 def execute(connection: Connection, command: str | None) -> int:
     """Runs a command, or the login shell if it is None. Returns the exit status.
 
-    If standard input is a terminal, the command gets a terminal of the same size. So programs such
-    as sudo can ask for a password. Otherwise only a shell gets the input.
+    If standard input and output are terminals, the command gets a terminal of the same size. So
+    programs such as sudo can ask for a password. Otherwise only a shell gets the input.
     """
     terminal = sys.stdin.isatty() and sys.stdout.isatty()
     if connection.master:
@@ -38,8 +38,8 @@ def execute(connection: Connection, command: str | None) -> int:
 
 
 def _execute_by_ssh(master: Master, command: str | None, terminal: bool) -> int:
-    """Runs a command through OpenSSH's ssh, which uses the standard streams directly. Returns its
-    exit status."""
+    """Runs a command through OpenSSH's ssh, and returns its exit status. Without a `terminal`, a
+    command gets no input and prints to standard error, but the login shell keeps both streams."""
     quiet = not terminal and command is not None
     done = subprocess.run(
         master.command(command, terminal),

@@ -65,9 +65,9 @@ def pool_runs(
     chosen: Collection[str],
     stand_ins: Mapping[str, str],
 ) -> Experiment:
-    """Returns the experiment with more runs if the user chose a single group size: it gets the runs
-    that the `shipped` file spreads over all sizes, or claims would stay undecided. `chosen` are the
-    keys of the user's settings."""
+    """Returns the experiment with more runs if the user chose a single group size: it gets up to as
+    many hosts times runs as all sizes of the `shipped` file together. Only experiments that judge
+    growth change. `chosen` are the keys of the user's settings."""
     is_single = "nodes" in chosen and len({cell.nodes for cell in loaded.cells}) == 1
     if not (is_single and any(_judges_growth(claim, loaded.name) for claim in claims)):
         return loaded

@@ -332,7 +332,7 @@ def _check_stand_ins_are_used(
 
 def _choose_looks(wanted: Sequence[Claim], variant: str) -> dict[str, tuple[float, ...]]:
     """Returns the cumulative share of the runs at each interim analysis, for each family of claims
-    that has several. A full validation omits families that share experiments."""
+    that registers several. A full validation omits families that share experiments."""
     by_family = {claim.family: claim.looks for claim in wanted if claim.looks != ONCE}
     if variant != DIVIDED:
         return dict.fromkeys(by_family, TWICE)
