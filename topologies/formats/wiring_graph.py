@@ -121,7 +121,7 @@ def _trace_walks(net: Any, wiring: Wiring) -> _Walks:
 
 
 class _Layout:
-    """The routers, links and subnets that the nodes of a `extract_usable_network` network become."""
+    """The routers, links and subnets that the nodes of a usable network become."""
 
     def __init__(
         self,
