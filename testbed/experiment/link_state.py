@@ -77,7 +77,7 @@ def announce_serial_runs(cells: Sequence[Cell]) -> None:
 
 
 def warn_of_shared_links(cells: Sequence[Cell]) -> None:
-    """Warns once if a chosen `concurrent` lets runs change each other's result."""
+    """Warns once if the user lets several runs at a time share the state of links."""
     for cell in filterfalse(uses_skip_clock, reversed(cells)):
         several = cell.run.repeats != 1
         if several and (cell.run.concurrent or 1) > 1 and (shared := describe_link_states(cell)):

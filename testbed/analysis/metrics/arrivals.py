@@ -79,8 +79,8 @@ def seconds_to_p99(tables: RunTables) -> pd.Series[float]:
 
 
 def _read_percent_of_hosts(name: str, tables: RunTables) -> Fraction:
-    """Returns the percentage of hosts that the experiment's bound on a metric names; 99.9 without
-    one. It is exact, because 0.07 * 100 hosts would be rounded up to 8."""
+    """Returns the `hosts` of the experiment's claim on a metric, in percent; 99.9 without a claim.
+    It is a fraction, because floats would round 7% of 100 hosts up to 8."""
     bounds = tables.manifest.get("experiment", {}).get("expect", ())
     shares = (bound["hosts"] for bound in bounds if bound["metric"] == name)
     return next((100 * Fraction(str(share)) for share in shares), Fraction("99.9"))

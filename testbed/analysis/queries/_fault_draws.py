@@ -69,8 +69,8 @@ def _find_first_runs(tables: RunTables) -> dict[int, int]:
 
 def _identify_draw(timeline: dict[str, Any], cell: Conditions) -> Any:
     """Returns a key that is equal for timelines with the same draw of faults. Older results do not
-    number their draws. Equal faults then count as one draw, unless the runs took place one by one,
-    and are equal by chance."""
+    number their draws, so their faults are the key. A run that took place alone drew its own
+    faults, so its key is its number."""
     if "draw" in timeline:
         return timeline["draw"]
     is_serial = cell.run.concurrent == 1 or (cell.run.kind == "stream" and not cell.run.concurrent)

@@ -47,7 +47,7 @@ def get_impairment_rule(cell: Mapping[str, Any]) -> int:
 def path_loss(cell: Mapping[str, Any]) -> tuple[float, float] | None:
     """Returns the smallest and the largest loss on the way between two hosts.
 
-    None if every path has the cell's `loss_ratio`. The group may then be too large for a network.
+    None if every path has the cell's `loss_ratio`. With plain links, no network is built.
     """
     if has_plain_links(cell.get("parameters", {}), cell.get("network", "")):
         return None

@@ -10,7 +10,7 @@ from topologies.parts._setting_names import impairs_level
 
 
 def find_levels(parameters: Sequence[Mapping[str, Any]]) -> list[str]:
-    """Returns the levels that any of the cells impair, sorted."""
+    """Returns the sorted names of the network's levels, such as "level1", that any cell impairs."""
     return sorted({name for own in parameters for name in own if impairs_level(name, own[name])})
 
 

@@ -395,7 +395,7 @@ def _describe_routers(
     tables: RunTables, cell: Mapping[str, Any], busiest_router: str
 ) -> dict[str, Any]:
     """Returns the fields of a row that say whether the busiest router is a switch, how many core
-    routers the network has, and which router puts a chosen core in doubt."""
+    routers the network has, and which router is busier than a core that the testbed chose."""
     if cell.get("topology", "two_subnets") == "two_subnets":  # most cells: no need to build them
         return {"busiest_is_switch": False, "core_routers": 1}
     graph = networks.rebuild_graph(cell)

@@ -38,8 +38,8 @@ _STUCK_ROUNDS = 20
 
 
 def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterator[dict[str, Any]]:
-    """Yields a record for each growth law or comparison that the user claimed about the cell, or
-    against it as a baseline. The record has the obstacles to a verdict, and their remedies.
+    """Yields a record for each claimed law or comparison in which the cell takes part, also as a
+    baseline. The record says why the cell's runs may be unfit to judge, and what would help.
     `forwards_at_once` means that the protocol forwards without waiting for a round."""
     conditions, extra = (
         cell_conditions.read_conditions(tables)[cell],

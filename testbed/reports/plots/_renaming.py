@@ -63,8 +63,8 @@ def apply_labels(phrases: Mapping[Label, Sequence[str]]) -> Iterator[None]:
 
 
 def rename(name: str, *, shown_as: str | None = None) -> str:
-    """Returns the name with the user's labels. If a plot words the name in its own way, that text
-    is `shown_as`, and a label may have either."""
+    """Returns the name with the user's labels. `shown_as` is a plot's own wording of the name. It
+    is renamed in place of the name, unless the labels match only the name."""
     if renaming := _current.get():
         renaming.seen.update(re.split(_SEPARATOR, name.partition(": ")[0]))
         longest_first = sorted(renaming.by_phrase, key=len, reverse=True)
