@@ -163,7 +163,7 @@ class WorkerProgress(RemoteProgress):
         task."""
         self._sender.send(("value", value))
 
-    def _tell(self, step: str, value: float | str) -> None:
+    def _write_step(self, step: str, value: float | str) -> None:
         self._sender.send((step, value))
 
 
