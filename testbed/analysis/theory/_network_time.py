@@ -94,8 +94,7 @@ def find_longest_wait(
 
     `nested_groups` has the groups of each host or subnet, from the subnet up to all hosts.
     Beside two subnets of 95 hosts, a subnet of 2 waits (95 + 2) / 8 rounds if b = 2:
-    find_longest_wait([(g, range(192)) for g in (range(2), range(2, 97), range(97, 192))], 2)
-    returns (12.1, 2).
+    find_longest_wait([(g, range(192)) for g in map(range, (0, 2, 97), (2, 97, 192))], 2)[0] = 12.1.
     """
     nested = {*nested_groups}
     inflow = {group: 0.0 for groups in nested for group in groups if group != groups[-1]}
