@@ -9,7 +9,8 @@ A table of old names has three kinds of rows. Names leave out the table's own to
     "a.new:*": "a.one a.two"        the modules that have the rest of a module that was split
 
 Left of a colon stands the module as it is called today. A module still exists only once, so
-`import`, `from ... import`, `python -m`, patches and pickles all work by an old name.
+`import`, `from ... import`, `python -m`, patches and pickles all work by an old name. But
+our code calls a renamed function by its new name, so only a patch of that name reaches it.
 """
 
 from __future__ import annotations

@@ -20,6 +20,7 @@ from testbed.analysis.theory.push_chain import push_chain
 from testbed.analysis.verdicts import _each_size, _log_law, infection_curves
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.selection import Arm
+from testbed.experiment import _growth_laws
 from testbed.simulator.oracles import reference
 
 COMPLETE = _each_size.COMPLETE
@@ -34,7 +35,7 @@ DELTA_AIC = _growth.DELTA_AIC
 RIVALS = ("log log N", "log^2 N", "N^0.25", "sqrt N")
 """Laws that look like log N if the groups are small."""
 
-LEAST_SIZES, LEAST_SPAN = 5, 16
+LEAST_SIZES, LEAST_SPAN = _growth_laws.MIN_SIZES, _growth_laws.MIN_SPAN
 """The fewest sizes, and the smallest ratio of the largest to the smallest size. Over less than four
 doublings log N and sqrt N look alike."""
 
