@@ -80,7 +80,10 @@ def show(console: Terminal, answer: Answer, run_dir: Path | None = None) -> None
             indent = len(start) if 2 * len(start) < console.width else 4
             console.say(start + line.text.translate(signs), style=line.style, indent=indent)
         for remedy in block.remedies:
-            console.unbroken(_abbreviate_run_path(remedy, run_dir) if run_dir else remedy)
+            if ": testbed" in remedy:
+                console.unbroken(_abbreviate_run_path(remedy, run_dir) if run_dir else remedy)
+            else:
+                console.say(remedy, indent=4)
         if block.lines or block is blocks[-1]:
             console.line()
 
