@@ -188,10 +188,10 @@ def test_only_variables_that_differ_from_their_literals_count_as_set():
     assert load().variables.keys() == {"shapes.B", "shapes.C"}
 
 
-def sweep():
+def sweep(resume=False):
     """Returns the number of sweeps that are then stored."""
     options = {"protocols": "./mine.py", "repeats": 1, "plots": False, "progress": False}
-    testbed.sweep("latency", {"nodes": [4]}, simulate=True, workers=1, **options)
+    testbed.sweep("latency", {"nodes": [4]}, simulate=True, workers=1, resume=resume, **options)
     return len([*Path("results/sweeps").glob("latency-*")])
 
 
@@ -210,7 +210,9 @@ def test_one_process_continues_a_sweep_until_its_modules_data_are_edited():
     assert (sweep(), sweep()) == (1, 1)
     Path("late.txt").write_text("2")
     with pytest.raises(UsageError, match=r"late.txt has changed"):
-        sweep()
+        sweep(resume=True)
+    with pytest.warns(Notice, match="all trials run again"):
+        assert sweep() == 2
 
 
 @pytest.mark.long
@@ -232,13 +234,15 @@ def test_an_edit_renews_a_module_that_is_imported_by_its_name():
 
 
 @pytest.mark.long
-def test_a_sweep_refuses_an_edit_of_a_module_that_is_imported_by_its_name():
+def test_a_sweep_is_not_continued_after_an_edit_of_a_module_that_is_imported_by_its_name():
     Path("shapes.py").write_text("")
     Path("knobs.py").write_text("def read_once(): return __import__('kit.sizes').sizes.SIZE")
     assert (sweep(), sweep()) == (1, 1)
     Path("kit/sizes.py").write_text("SIZE = 2")
     with pytest.raises(UsageError, match=r"kit/sizes.py has changed"):
-        sweep()
+        sweep(resume=True)
+    with pytest.warns(Notice, match="all trials run again"):
+        assert sweep() == 2
 
 
 @pytest.mark.long
