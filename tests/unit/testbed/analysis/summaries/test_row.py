@@ -40,10 +40,17 @@ def test_a_later_field_never_replaces_a_swept_key(name: str) -> None:
     assert [*_row.flatten(row).items()] == [("trial", 0), (name, 2), ("protocol", "mine")]
 
 
-@pytest.mark.parametrize("name", LATER)
+@pytest.mark.parametrize("name", [name for name in LATER if name != "label"])
 def test_a_later_field_never_takes_the_column_of_an_option(name: str) -> None:
     row = {"protocol": "mine", "nodes": 8, "options": {name: 2}, "parameters": {}, name: {}}
     assert frames.make_cells_frame([row])[name].tolist() == [2]
+
+
+def test_an_option_named_label_keeps_its_column_unless_a_script_gives_a_label() -> None:
+    row = {"protocol": "mine", "nodes": 8, "options": {"label": 2}, "parameters": {}}
+    assert frames.make_cells_frame([row])["label"].tolist() == [2]
+    labelled = frames.make_cells_frame([row | {"label": "idle"}])
+    assert labelled[["label", "protocol.label"]].to_numpy().tolist() == [["idle", 2]]
 
 
 @pytest.mark.long
