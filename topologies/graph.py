@@ -192,7 +192,7 @@ class Graph(Tree):
         return unreachable(self, router)
 
     def impairments(self) -> set[Impairment]:
-        """Returns the different impairments of all links, those of the hosts included."""
+        """Returns the different impairments of all links, including the hosts' links."""
         of_hosts = {each for host in self.hosts for each in (host.send, host.receive)}
         return of_hosts | {each for link in self.links for each in (link.up, link.down)}
 

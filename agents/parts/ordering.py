@@ -57,7 +57,7 @@ class Fifo:
 
     def give_up_below(self, origin: NodeId, low: int) -> list[Deliver | Lost | Note]:
         """Stops waiting for an origin's multicasts below `low`. Returns a `Lost` for missing ones
-        and a `Deliver` for those that waited."""
+        and a `Deliver` for buffered multicasts."""
         at = self.next(origin)
         if low <= at:
             return []

@@ -248,8 +248,8 @@ class Cassandra(Protocol):
         return Send(node, kind(self.view.me, UNNAMED, 0, self.round, body))
 
     def _answer_digests(self, told: list[Digest], sender: NodeId) -> Actions:
-        """Answers digests with the states that are newer here, and with requests for those that are
-        newer at the sender."""
+        """Answers digests with the states that are newer here, and with requests for the sender's
+        newer states."""
         requests: list[Digest] = []
         states: list[State] = []
         for each in told:

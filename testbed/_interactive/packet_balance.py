@@ -310,7 +310,7 @@ class PacketBalance:
 
     def _read_queues(self) -> Iterator[tuple[str, str, int, int]]:
         """Yields the sender, the receiver, and the packets dropped and waiting, of each interface
-        of a `Topo` that has a queue, as for `bw`. The shaper counts those of other networks."""
+        of a `Topo` that has a queue, as for `bw`. The shaper counts other networks' queues."""
         net = self._net
         for node in (*net.hosts, *net.routers, *net.switches) if net.graph is None else ():
             with channel_of(node) as channel:

@@ -30,7 +30,7 @@ agent needs to send it. The fastest shipped experiment, with 20,000 small datagr
 
 def describe_link_states(cell: Cell) -> list[str]:
     """Returns the stateful features of the cell's links, such as "rates" or "queues", including
-    those that weather sets."""
+    features set by weather."""
     fields = {*_effects.list_used_fields(cell.graph().impairments(), *_effects.STATE)}
     if "rate_mbit" in fields and _rates_are_ample(cell):
         fields.remove("rate_mbit")

@@ -95,7 +95,7 @@ def _qualify_setting(setting: str, rows: Sequence[Row]) -> str:
 
 def _choose_measures(rows: Sequence[Row], shown: Figures) -> list[Measure]:
     """Returns the measures that get CSV columns: those of the terminal's table except the coverage,
-    and those that have a bound."""
+    and every measure with a bound."""
     if not rows:
         return []
     found = _chosen.choose_columns(

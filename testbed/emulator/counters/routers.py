@@ -126,7 +126,7 @@ class Counters:
 
     def offered(self, router: str) -> dict[str, Offered]:
         """Returns, by host name, how many packets the router has sent towards each of its hosts,
-        including those that the link then lost."""
+        including packets lost on the link."""
         listed = self._list_objects(router, f"table {self._family} {TABLE}")
         udp, other = parse_ports(listed, "offered_udp"), parse_ports(listed, "offered_other")
         return {host: Offered(udp[port], other[port]) for port, host in self._ports[router].items()}

@@ -38,7 +38,7 @@ def measure_text_width(text: str) -> float:
 @cache
 def _measure_letter_width(letter: str) -> float:
     """Returns a letter's width in multiples of the font size. It is measured in matplotlib's own
-    font, which is wider than those that papers use."""
+    font, which is wider than the usual fonts of papers."""
     font = FontProperties(family=["DejaVu Sans"], size=100)
     measure = text_to_path.get_text_width_height_descent
     return float(measure(f"|{letter}|", font, False)[0] - measure("||", font, False)[0]) / 100

@@ -352,7 +352,7 @@ class _TrialRunner:
 
 def _keep_finished_trials(plan: Plan, place: Path) -> dict[int, Path]:
     """Returns the directories of the finished trials by index. In an unfinished sweep it first
-    deletes those that are void for lateness, so that they run again."""
+    deletes trials that are void for lateness, so that they run again."""
     whole = plans.find_finished_trials(plan, place)
     if plan.evidence == EMULATED and not (place / TABLE).exists():
         for index in [index for index, path in whole.items() if _read_lateness(path)[0]]:
