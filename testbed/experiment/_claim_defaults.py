@@ -14,8 +14,6 @@ from topologies.parts import _effects
 
 MAX_REPEATS = 100
 """Default repeats rise to at most this. More would make a first try slow."""
-_CORE_TOTALS = {"stream": "core_packets_per_multicast", "dissemination": "added_core_packets"}
-"""Tables give both metrics one head. Each kind of run has only one of them."""
 
 
 def raise_repeats(cells: Sequence[Cell], bounds: Sequence[Bound]) -> tuple[Cell, ...]:
@@ -60,7 +58,7 @@ def fit_metrics(bounds: Sequence[Bound], cells: Sequence[Cell]) -> tuple[Bound, 
     if len(kinds) != 1:
         return tuple(bounds)
     [kind] = kinds
-    names = dict.fromkeys(_CORE_TOTALS.values(), _CORE_TOTALS[kind])
+    names = dict.fromkeys(_metric_names.CORE_TOTALS.values(), _metric_names.CORE_TOTALS[kind])
     names |= {"coverage": "delivery_ratio"} if kind == "stream" else {}
     fitted = (replace(bound, metric=names.get(bound.metric, bound.metric)) for bound in bounds)
     return tuple(dict.fromkeys(fitted))

@@ -58,9 +58,11 @@ def is_baseline(bound: Bound, cell: Conditions) -> bool:
 
 def has_protocol(text: str, protocol: str) -> bool:
     """Returns whether a text names a protocol, perhaps by the path of its file."""
-    return any(
-        protocol in (each, PurePath(each).stem) for each in parse_choice(text).get(PROTOCOL, ())
-    )
+    return any(_is_name_or_path(each, protocol) for each in parse_choice(text).get(PROTOCOL, ()))
+
+
+def _is_name_or_path(text: str, name: str) -> bool:
+    return name in (text, PurePath(text).stem)
 
 
 def has_value(cell: Conditions, key: str, text: str) -> bool:
@@ -68,7 +70,7 @@ def has_value(cell: Conditions, key: str, text: str) -> bool:
     path."""
     value = get_setting(cell, key)
     if key in (PROTOCOL, "topology"):
-        return value in (text, PurePath(text).stem)
+        return _is_name_or_path(text, value)
     return value is not None and text_matches_value(text, value)
 
 

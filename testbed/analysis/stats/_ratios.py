@@ -35,7 +35,9 @@ def estimate_gaps(own: Side, baseline: Side, factor: float) -> tuple[Estimate, E
     return combine(weights, [own.down, baseline.up]), combine(weights, [own.up, baseline.down])
 
 
-def test_pair(own: Side, baseline: Side, factor: float, *, upper: bool, strict: bool) -> PairTest:
+def compute_p_values(
+    own: Side, baseline: Side, factor: float, *, upper: bool, strict: bool
+) -> PairTest:
     """Returns the p-values for and against `own <= factor * baseline` if `upper`, and else for and
     against `>=`. `strict` excludes equality."""
     down, up = estimate_gaps(own, baseline, factor)

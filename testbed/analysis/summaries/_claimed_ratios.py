@@ -146,7 +146,7 @@ def _find_baselines(
 
 
 def _name_cells(cells: Sequence[TableCell], axes: Sequence[str]) -> Iterator[str]:
-    """Yields a phrase for each cell, with those of the axes in which the cells differ."""
+    """Yields a phrase for each cell, with its values on the axes where cells differ."""
     differing = _settings.list_differing([cell.settings for cell in cells])
     for cell in cells:
         shown = [axis for axis in axes if axis in differing and axis in cell.settings]
@@ -174,7 +174,9 @@ def _test_pair(pair: _Pair, table: Sequence[Row]) -> _Pair:
         reason = f"both are 0 in all runs {pair.where}".strip()
         return replace(pair, obstacle=Obstacle(f'{reason}; claim "{bound.metric} = 0" instead'))
     [(_, factor)], upper = list_limits(bound), bound.most is not None
-    test = _ratios.test_pair(ratio.own, ratio.baseline, factor, upper=upper, strict=bound.strict)
+    test = _ratios.compute_p_values(
+        ratio.own, ratio.baseline, factor, upper=upper, strict=bound.strict
+    )
     # A limit at or beyond 1 is passed only by means that differ, and the table must agree on that.
     if not _is_clear_in_table(bound.metric, [cell.row for cell in cells], table):
         is_above = ratio.value > 1
@@ -193,7 +195,7 @@ def _compute_ratio_interval(baseline: Estimate, own: Estimate, level: float) -> 
 
 def make_side(mean: figures.Mean) -> Side:
     """Converts a mean of the table to one side of a ratio test, with its downward and upward
-    errors. Those of a binomial interval are unequal."""
+    errors. The two are unequal for a binomial interval."""
     student = mean.estimate
     if not mean.binomial_trials:
         return Side(student, student, mean.samples)
@@ -269,8 +271,8 @@ def _judge_protocol(pairs: Sequence[_Pair], among: int, kind: str) -> tuple[Verd
 def _split_pairs(
     pairs: Sequence[_Pair], among: int
 ) -> tuple[list[_Pair], list[_Pair], list[_Pair]]:
-    """Returns three lists: the pairs that support the claim, those that refute it, and the failing
-    ones. Failing are the refuting pairs or, if there are none, all that do not support it."""
+    """Returns three lists: the supporting, the refuting and the failing pairs. Failing are the
+    refuting pairs or, if there are none, all pairs that do not support the claim."""
     held = [pair for pair in pairs if _ratios.join_tests([pair.test], among).p_support <= ALPHA]
     refuting = [pair for pair in pairs if _ratios.join_tests([pair.test], among).p_refute <= ALPHA]
     return held, refuting, refuting or [pair for pair in pairs if pair not in held]

@@ -16,6 +16,7 @@ from testbed.analysis.queries import _cell_choice, cell_conditions, spread, stre
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.experiment import void_reasons
 from testbed.experiment._bound import Bound, format_expect_argument, has_numeric_limit
+from testbed.experiment._metric_names import CORE_TOTALS
 from testbed.records.tables import RunTables
 
 _OF_STREAMS = {
@@ -23,7 +24,6 @@ _OF_STREAMS = {
     "seconds_to_all": "seconds_to_last",
 }
 """For a metric of one multicast, the closest one of a stream."""
-_CORE_TOTALS = ("core_packets_per_multicast", "added_core_packets")
 _SPREAD_ROUNDS = 10
 """About the time of a multicast. It only turns a limit for a round into a first one for a total."""
 
@@ -123,7 +123,7 @@ def find_missing_metric(bound: Bound, cell: Conditions) -> Obstacle | None:
         return None
     metric, kind = metrics.load(bound.metric), cell.run.kind
     needs, reason = getattr(metric, "NEEDS", None), f"these runs have no {bound.metric}"
-    of_spread = traits(bound.metric).is_infinite_if_missed or bound.metric in _CORE_TOTALS
+    of_spread = traits(bound.metric).is_infinite_if_missed or bound.metric in CORE_TOTALS.values()
     if cell.is_program and getattr(metric, "TRACED", False):
         return Obstacle(
             f"{reason}, because the sends of a program are not traced; the routers count its "
