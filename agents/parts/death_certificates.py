@@ -29,7 +29,7 @@ def appoint(rng: Random, view: View, number: int) -> bytes:
 
 
 def kept_by(certificate: Entry, node: NodeId) -> bool:
-    """Returns whether a node is one of those chosen to keep a death certificate longest."""
+    """Returns whether a node was chosen to keep a death certificate longest."""
     whole = len(certificate.value) // NODE.size * NODE.size
     return (node,) in NODE.iter_unpack(certificate.value[:whole])
 

@@ -12,7 +12,7 @@ from testbed.analysis.summaries.cell_summary import names
 
 def of(rows: Sequence[Row]) -> list[str]:
     """Returns a headline for each protocol under each set of conditions, about the largest size.
-    Those without loss come first."""
+    The headlines without loss come first."""
     groups: dict[tuple[float, str], list[Row]] = {}
     for name, row in zip(names(rows), rows, strict=True):
         groups.setdefault((float(row["loss_ratio"]), name), []).append(row)

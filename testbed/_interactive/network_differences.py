@@ -25,7 +25,7 @@ def name_differences(
     graphs: Sequence[Graph], groups: Sequence[Hashable], taken: Collection[str] = ()
 ) -> dict[str, list[Any]]:
     """Returns properties that tell apart the different networks of each group, with their value for
-    each graph. The core is no such property, and no name is among those `taken`.
+    each graph. The core is no such property, and no property has a name in `taken`.
 
     A property with few values is preferred, because one that grows with the size would make a
     series of its own of each size.

@@ -192,7 +192,7 @@ class PacketBalance:
     @cached_property
     def _nodes_with_firewalls(self) -> str:
         """The names of the nodes with firewall rules, as one text. Rules that are added later, and
-        those in a `Topo`, void runs already: no experiment describes them."""
+        rules in a `Topo`, void runs already: no experiment describes them."""
         nodes = [*self._net.hosts, *self._net.routers] if self._net.graph else []
         return abbreviate_distinct_names(node.name for node in nodes if _has_firewall(node))
 

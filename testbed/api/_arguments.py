@@ -262,7 +262,7 @@ class Arguments:
         repeats: Any,
         keywords: Mapping[str, Any],
     ) -> dict[str, Any]:
-        """Converts a call's arguments into those of `testbed.experiment.load`."""
+        """Converts a call's arguments into the arguments of `testbed.experiment.load`."""
         name = check_name_or_path(
             "experiment", name, 'give a name such as "latency", or a TOML file'
         )

@@ -204,7 +204,7 @@ class _Stored:
 
 
 class _Judged(_Stored):
-    """The base class of results with verdicts: those of an experiment and of a validation."""
+    """The base class of results with verdicts: an experiment's result and a validation's."""
 
     verdicts: Sequence[Verdict]
 

@@ -46,7 +46,7 @@ class Bound:
     """If true, a value that equals `least` or `most` breaks the bound."""
     cells: str = ""
     """The cells that the claim is about, such as "mine" or "push, loss_ratio=0.5"; by default all
-    but those of the `baseline`."""
+    but the cells of the `baseline`."""
     baseline: str = ""
     """The cells to compare with, such as "push" or "loss_ratio=0". `least` and `most` are then
     factors of their means."""

@@ -137,7 +137,7 @@ def _list_calls(setup: Setup, seed: int) -> Iterator[tuple[int, _dry_run.Call]]:
 
 
 def has_higher_peak(early: Sequence[int], late: Sequence[int]) -> bool:
-    """Returns whether the packet counts by round in `early` peak clearly higher than those in
+    """Returns whether the packet counts by round in `early` peak clearly higher than the counts in
     `late`. It compares sums over 1, 4 and 16 consecutive rounds."""
 
     def find_peak(loads: Sequence[int], width: int) -> int:

@@ -60,8 +60,8 @@ def attach_timers(cell: Cell, *, has_bounds: bool = True) -> Cell:
 
 
 def knows_options(protocol: type[Protocol], hook: str) -> bool:
-    """Returns whether the protocol's `Options` still derive from those of the class that defines
-    `hook`. Otherwise the hook cannot read them."""
+    """Returns whether the protocol's `Options` still derive from the `Options` of the class that
+    defines `hook`. Otherwise the hook cannot read them."""
     return issubclass(protocol.Options, getattr(find_owner(protocol, hook), "Options", object))
 
 

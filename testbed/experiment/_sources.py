@@ -262,8 +262,8 @@ class Sources:
         return f"{PLACEHOLDER}/{name}" if name else typed
 
     def relocate_setting(self, setting: str) -> str:
-        """Returns a setting `key=value` with the paths of copied files replaced by those of their
-        copies. The key may contain a path, too."""
+        """Returns a setting `key=value` with the paths of copied files replaced by the paths of
+        their copies. The key may contain a path, too."""
         key, _, typed = (part.strip() for part in setting.partition("="))
         if owned := re.fullmatch(r"(protocol|topology)\.(.+)\.(\w+)", key):
             key = f"{owned[1]}.{self.relocate(owned[2])}.{owned[3]}"

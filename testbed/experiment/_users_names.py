@@ -63,8 +63,8 @@ class UsersNames:
         return name in self._owners and name not in FIRST_SETTINGS
 
     def sort_settings(self, settings: Sequence[str]) -> list[str]:
-        """Returns the `key=value` settings with those for options of the user's files last, so that
-        they follow the settings that choose those files. Their own order is kept."""
+        """Returns the `key=value` settings, sorted so that settings for options of the user's files
+        come last, after the settings that choose those files. Their own order is kept."""
         keys = {setting: setting.partition("=")[0].strip() for setting in settings}
         names = {key for key in keys.values() if key in self} - self._kept_in_place
         return sorted(settings, key=lambda setting: not names.isdisjoint(keys[setting].split(".")))

@@ -72,7 +72,7 @@ class Cell:
     """Whether many runs may share one draw of random faults to save time, even in virtual time.
     `testbed.experiment.faults.sampling` says when that is harmless."""
     early_loads: tuple[str, ...] = ()
-    """For a saturated cell, those of "core", "link" and "router" that a spreading multicast loads
+    """For a saturated cell, the places ("core", "link", "router") that a spreading multicast loads
     with first copies or in its first rounds. The runs do not count these packets."""
     label: str | float | None = None
     """The name that a script has given to its conditions, with `Gossip.save`."""
@@ -133,7 +133,7 @@ class Experiment:
         for cell in values["cells"]:
             del cell["first_repeat"], cell["may_share_faults"]
             for name in ("dead_ratio", "label"):
-                if cell[name] is None:  # such cells must equal those of older manifests
+                if cell[name] is None:  # such cells must equal the cells of older manifests
                     del cell[name]
             if not cell["timers"]:
                 del cell["timers"], cell["max_run_rounds"]

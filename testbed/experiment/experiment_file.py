@@ -549,7 +549,7 @@ def _make_document(source: str, path: Path, table: Mapping[str, Any]) -> Documen
 
 def _resolve_plugin_paths(document: Document) -> None:
     """Rewrites the paths of protocols, programs and topologies to files beside the experiment,
-    where those exist."""
+    where such files exist."""
     for kind in ("protocol", "topology"):
         if kind in document.grid:
             document.grid[kind] = _resolve_paths(document, document.grid[kind])

@@ -137,8 +137,8 @@ def make_template_values(answer: Answer) -> dict[str, Any]:
 
 
 def _make_comparison_columns(table: Table) -> list[Column]:
-    """Returns the columns of a table that lists every comparison, including those along the outer
-    settings. Each factor has its interval."""
+    """Returns the columns of a table that lists every comparison, including the comparisons along
+    the outer settings. Each factor has its interval."""
     lines = [line.between_ends for line in table.lines]
     return [Column("comparison", [f"{line.name} {line.heading}" for line in lines])] + [
         Column(measure.head, [line.factor(at, interval=True) for line in lines])

@@ -68,7 +68,7 @@ def _repeat_options(
     run_dir: Path, manifest: Mapping[str, Any], change: Change, settings: Mapping[str, Any]
 ) -> list[str]:
     """Returns the options of the stored command that still apply after a change: its variant,
-    protocols, settings and metrics. `settings` are those that the new command replaces."""
+    protocols, settings and metrics. The new command replaces the settings in `settings`."""
     steps, words = manifest["arguments"], list[str]()
     if steps[0]["variant"] != "default":
         words.append(f"--{steps[0]['variant']}")

@@ -32,8 +32,8 @@ def judge_claims(tables: RunTables) -> list[Verdict]:
 
 def read_verdicts(run_dir: Path) -> list[Verdict]:
     """Returns the verdicts stored in a run directory. If it has none, its bounds and laws are
-    judged here, and so are the claims of a script. Those of another version are open if they rest
-    on a doubted load."""
+    judged here, and so are the claims of a script. The verdicts of another version are open if they
+    rest on a doubted load."""
     if run_directory.is_complete_run(run_dir) and not (run_dir / FILE).exists():
         manifest = schema_checks.read_document(run_dir / run_directory.MANIFEST)
         if "script" in manifest or manifest.get("experiment", {}).get("expect"):

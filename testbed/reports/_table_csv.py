@@ -94,8 +94,8 @@ def _qualify_setting(setting: str, rows: Sequence[Row]) -> str:
 
 
 def _choose_measures(rows: Sequence[Row], shown: Figures) -> list[Measure]:
-    """Returns the measures that get CSV columns: those of the terminal's table except the coverage,
-    and every measure with a bound."""
+    """Returns the measures that get CSV columns: the measures of the terminal's table except the
+    coverage, and every measure with a bound."""
     if not rows:
         return []
     found = _chosen.choose_columns(

@@ -229,9 +229,9 @@ def _make_group_heading(
 def _describe_held_claims(
     held: Sequence[Standing], *, named: bool, details: bool
 ) -> Iterator[ScreenLine]:
-    """Yields the lines on claims that hold: tables of those with a figure for each size, then a
-    line for each other claim. With `named`, one line only lists their ids. If the claims are only
-    `named`, they share a line. `details` adds what each finding showed."""
+    """Yields the lines on claims that hold: tables of the claims with a figure for each size, then
+    a line for each other claim. With `named`, one line only lists their ids. `details` adds what
+    each finding showed."""
     if not held:
         return
     if named:

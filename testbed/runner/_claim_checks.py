@@ -34,8 +34,8 @@ def check_claims(
     trials: Sequence[Experiment], verb: str = "", arguments: Arguments | None = None
 ) -> None:
     """Raises `UsageError` or warns if the planned runs cannot decide the user's claims. `trials`
-    has one experiment, or those of a sweep. Given the subcommand (`verb`) and its `arguments`, the
-    error suggests a corrected command."""
+    has one experiment, or the experiments of a sweep. Given the subcommand (`verb`) and its
+    `arguments`, the error suggests a corrected command."""
     if not any(trial.expect for trial in trials):
         return
     planned = [

@@ -210,7 +210,7 @@ class Extension:
                 self._refuse(f"the code of {name} was {stored[name][0]} and is {words}")
 
     def _select_runnable_cells(self, experiment: Experiment) -> list[Cell]:
-        """Returns an experiment's cells without those that the stored run has left out, such as
+        """Returns an experiment's cells without the cells that the stored run has left out, such as
         programs in a simulation."""
         ran = {cell["protocol"] for cell in self._cells.values()}
         typed = self._manifest["arguments"][0]["protocols"]
@@ -225,7 +225,7 @@ class Extension:
 
     def _arrange_cells(self, cells: Sequence[Cell], by_size: Collection[str]) -> list[Cell]:
         """Returns the stored cells in their order, with each cell of a new group size inserted
-        among those that differ from it only in the settings `by_size`. Of two equal cells, the
+        among the cells that differ from it only in the settings `by_size`. Of two equal cells, the
         later one counts."""
         latest = {_make_cell_key(asdict(cell)): cell for cell in cells}
         if lost := [cell for key, cell in self._cells.items() if key not in latest]:
@@ -308,8 +308,8 @@ def _describe_changes(old: Cell, new: Cell, by_size: Collection[str]) -> list[st
 
 
 def _merge_arguments(steps: Sequence[Arguments]) -> dict[str, Any]:
-    """Merges the arguments of several commands into those of one. Settings and claims add up;
-    otherwise later values replace earlier ones."""
+    """Merges the arguments of several commands into one command's arguments. Settings and claims
+    add up; otherwise later values replace earlier ones."""
     arguments: dict[str, Any] = {"settings": [], "protocols": [], "expect": []}
     for step in steps:
         arguments["settings"] = [*arguments["settings"], *step["settings"]]

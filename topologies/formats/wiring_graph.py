@@ -72,7 +72,7 @@ def convert(
 ) -> Converted:
     """Converts a Mininet wiring to a Graph, with a summary and the parts left out. `core` names the
     routers or switches of the core. Without names, the routes decide. `grouping` is "levels" or
-    "subnets". `links` and `levels` are those that settings will impair, so their switches become
+    "subnets". Settings will impair the given `links` and `levels`, so their switches become
     routers if necessary. Raises GraphError."""
     net, left_out = extract_usable_network(wiring, spanning_tree)
     walks, named = _trace_walks(net, wiring), parse_core_names(core)

@@ -80,8 +80,8 @@ def _find_node_ranges(network: Tree, groups: Sequence[Routers]) -> list[range | 
 
 
 def _sort_core_last(tree: Tree, core: Iterable[str]) -> list[Router]:
-    """Returns the routers by level, with those between the root and the core after their siblings.
-    The nodes of a group that contains the root are then consecutive."""
+    """Returns the routers by level, with the routers between the root and the core after their
+    siblings. The nodes of a group that contains the root are then consecutive."""
     on_the_way = {*core}
     for router in sorted(tree.routers, key=lambda router: -router.level):
         if router.name in on_the_way and router.parent is not None:

@@ -301,7 +301,7 @@ class Hierarchy:
         return [*filter(self._count_subnets, regions.values()), *dual_homed]
 
     def _find_evident_ring(self) -> Routers:
-        """Returns the ring that is clearly the backbone: its routers are exactly those without
+        """Returns the ring that is clearly the backbone: it consists of exactly the routers without
         hosts, or it has long links and most of the traffic. Empty unless there is exactly one."""
         rings = [
             ring

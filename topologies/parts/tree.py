@@ -177,7 +177,7 @@ class Tree:
         return self._spans[self.subnet(subnet).name]
 
     def below(self, router: str) -> range:
-        """Returns the nodes below a router, also those of its own subnets."""
+        """Returns the nodes below a router, including the nodes of its own subnets."""
         return self._spans[self.router(router).name]
 
     def subnets_of(self, router: str) -> tuple[Subnet, ...]:

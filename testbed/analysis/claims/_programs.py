@@ -45,7 +45,7 @@ def judge_program(tables: Sequence[RunTables], program: str, claim: str = "") ->
 
 
 def _adapt_claim(claim: Claim, *requires: assume.Assumption) -> Claim:
-    """Returns the claim with these assumptions in place of those of its own protocol's model."""
+    """Returns the claim with `requires` replacing the assumptions of its own protocol's model."""
     parts = {name: replace(part, requires=()) for name, part in claim.parts.items()}
     return replace(claim, parts=parts, requires=(*requires, assume.watched(rounds=HORIZON)))
 

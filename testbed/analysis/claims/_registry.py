@@ -255,7 +255,7 @@ def _add_target_checks(
     own: Collection[str],
 ) -> list[verdict.Finding]:
     """Returns the findings, followed by the checks of targets. A check that is not passed adds a
-    doubt to findings, except those on a user's protocol (`own`) that `Part.any_targets` or
+    doubt to findings, except the findings on a user's protocol (`own`) that `Part.any_targets` or
     `Part.set_by_targets` exempts."""
     other_constant = {
         each.conditions.get("protocol")

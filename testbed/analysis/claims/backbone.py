@@ -95,7 +95,7 @@ CLAIM = Claim(
 
 
 def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
-    """Returns each part's predicted value for large N. Findings have those for their own sizes."""
+    """Returns each part's predicted value for large N. A finding has the value for its size."""
     return {LINKS: 1.0, UNIFORM: 1.0, AWARE: 0.0}
 
 

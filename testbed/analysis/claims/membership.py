@@ -33,7 +33,7 @@ packets."""
 
 
 def _is_mild(fault: Fault) -> bool:
-    """Whether a fault is no worse than those of the shipped experiment `membership`."""
+    """Whether a fault is no worse than the faults of the shipped experiment `membership`."""
     hit = fault.nodes if isinstance(fault.nodes, int) else math.inf
     lasts_s = fault.for_s or fault.for_rounds or math.inf
     if fault.kind == "kill":

@@ -300,8 +300,8 @@ def assess_listeners(arm: Arm) -> Finding:
 
 
 def assess_control_messages(arm: Arm) -> Finding:
-    """Returns the finding on the requests and repairs that arrive for a multicast, divided by those
-    of the independent reference."""
+    """Returns the finding on the requests and repairs that arrive for a multicast, divided by their
+    number in the independent reference."""
     loss_ratio = float(arm.conditions["loss_ratio"])
     if loss_ratio == 1:
         return CLAIM.finding(SPOKEN, arm, blocks=("every packet is lost; lower loss_ratio",))

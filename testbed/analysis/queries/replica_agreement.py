@@ -31,7 +31,7 @@ def tabulate_states(tables: RunTables) -> pd.DataFrame:
 
 
 def _select_state_changes(tables: RunTables) -> pd.DataFrame:
-    """Returns the state notes of correct nodes, without those that repeat the node's previous
+    """Returns the state notes of correct nodes, without the notes that repeat the node's previous
     state, as after a restart."""
     rows = select_correct_nodes(tables, tabulate_states(tables))
     return rows[rows["state"] != rows.groupby(["run", "host"])["state"].shift()]

@@ -183,7 +183,7 @@ def _format_mean(value: float) -> str:
 
 def _find_obstacles(cells: Sequence[Evidence]) -> Iterator[Obstacle]:
     """Yields the reasons why a series of sizes cannot decide a growth law. Use only the first: each
-    check relies on those before it."""
+    check relies on the checks before it."""
     yield from _obstacles.find_obstacles(cells)
     sizes = [cell.row["nodes"] for cell in cells]
     if len({*sizes}) < len(sizes):

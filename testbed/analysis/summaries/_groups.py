@@ -11,8 +11,8 @@ from testbed.records.tables import RunTables
 
 
 def choose_group(tables: RunTables, name: str) -> Group:
-    """Returns the cells of a protocol, or those with `SETTING=VALUE`. Raises `UsageError` if there
-    are none."""
+    """Returns the cells of a protocol, or the cells with `SETTING=VALUE`. Raises `UsageError` if
+    there are none."""
     setting, equals, text = (part.strip() for part in name.partition("="))
     if not equals:
         known = sorted(set(tables.runs["protocol"]))

@@ -20,7 +20,7 @@ Advise = Callable[[Change, Sequence[Row]], str]
 
 def describe_remedy(change: Change, rows: Sequence[Row]) -> str:
     """Returns, as advice, a change that may decide an open claim. It is for results whose command
-    line is not known, such as those of a sweep or a script."""
+    line is not known, such as the results of a sweep or a script."""
     sizes, is_live = change.settings.get("nodes"), rows[0].get("live")
     if sizes and (is_live or has_size_in_parameters(rows)):
         remedy = f"{change.action}: also run with {_spelling.join_words(map(str, sizes))} hosts"

@@ -42,7 +42,7 @@ class Evidence(NamedTuple):
 
 def find_obstacles(cells: Sequence[Evidence]) -> Iterator[Obstacle]:
     """Yields the reasons against any verdict on these cells. Only the first one is valid, because
-    each check relies on those before it."""
+    each check relies on the checks before it."""
     rows, bound = [cell.row for cell in cells], Bound(**cells[0].entry["claim"])
     for cell in cells:
         yield from (Obstacle(each, join_remedies([cell, *cells])) for each in cell.entry["blocks"])

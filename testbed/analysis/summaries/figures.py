@@ -330,7 +330,7 @@ def _choose_load_topic(rows: Sequence[Row]) -> Topic | None:
 
 def columns(rows: Sequence[Row], shown: Sequence[str]) -> list[Figure]:
     """Returns the columns of a table: counts of hosts if not all were reached, the metrics in
-    `shown`, and those of the headline. A column that no row has is left out."""
+    `shown`, and the metrics of the headline. A column that no row has is left out."""
     stated = of(rows)
     by_metric = {name: figure(name) for name in shown}
     if LOAD in by_metric and any("added_core_packets" in row and LOAD not in row for row in rows):

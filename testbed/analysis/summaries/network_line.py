@@ -29,7 +29,7 @@ from topologies.parts import _rule_version
 
 def describe_run_networks(tables: Sequence[RunTables]) -> list[str]:
     """Returns the lines on a script's saves, the faults and the networks of stored runs of one
-    experiment; only those on the saves if the topology is not known here."""
+    experiment; only the lines on the saves if the topology is not known here."""
     saves = [line for each in tables for line in _saves.describe_saves(each)]
     manifests = [each.manifest for each in tables]
     cells = (

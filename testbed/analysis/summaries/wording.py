@@ -82,8 +82,8 @@ def name_part(row: Verdict, rows: Sequence[Verdict], *, title: str | None = None
 
 
 def _align_conditions(row: Verdict, other: Verdict) -> Mapping[str, Any]:
-    """Returns the conditions of the `other` verdict. If its protocol differs, those that not both
-    protocols have are taken from `row`."""
+    """Returns the conditions of the `other` verdict. If its protocol differs, a condition that
+    either protocol lacks is taken from `row`, and so are the options."""
     if row.conditions.get("protocol") == other.conditions.get("protocol"):
         return other.conditions
     shared = {

@@ -23,7 +23,7 @@ DECISIVE_SPAN = 256
 
 
 def drop_larger_sizes(tables: Sequence[RunTables]) -> list[RunTables]:
-    """Returns the run directories except those of the experiment `larger_sizes`."""
+    """Returns the run directories that do not belong to the experiment `larger_sizes`."""
     return [t for t in tables if t.manifest.get("experiment", {}).get("name") != EXPERIMENT]
 
 

@@ -118,8 +118,8 @@ def _add_load_omissions(
 
 
 def _is_stuck(tables: RunTables, runs: pd.DataFrame, timer_rounds: float) -> bool:
-    """Whether some runs lasted to the horizon, and all of those had their last delivery long before
-    it. `timer_rounds` is the period of the protocol's slowest timer."""
+    """Whether some runs lasted to the horizon, and all these runs had their last delivery long
+    before it. `timer_rounds` is the period of the protocol's slowest timer."""
     ended = outcomes.tabulate_outcomes(tables).loc[
         runs["run"][~runs["voided"].astype(bool)], "ended"
     ]

@@ -111,7 +111,7 @@ def annotate_batches(tables: RunTables) -> pd.DataFrame:
     """Returns `metrics.per_batch` with added columns: `sample` numbers the independent runs, and
     `has_memory` marks rounds that may depend on each other. The others are for `list_omissions`.
 
-    For a row's cell, `omissions` has keys of `_OMISSIONS`, and `load_omissions` those that apply
+    For a row's cell, `omissions` has keys of `_OMISSIONS`, and `load_omissions` the keys that apply
     only to the core's load. `timer` has the omission of a timer that biases the load.
     """
     rows, with_memory = metrics.per_batch(tables), []
@@ -198,8 +198,8 @@ def list_doubts(rows: pd.DataFrame) -> tuple[str, ...]:
 
 
 def suggest_settings(tables: RunTables, cell: int, rows: pd.DataFrame) -> dict[str, int]:
-    """Returns the settings with which to measure a cell's load again, for those of its omissions
-    that a setting removes. `rows` are the cell's valid rows of `annotate_batches`."""
+    """Returns the settings with which to measure a cell's load again, for the omissions that a
+    setting removes. `rows` are the cell's valid rows of `annotate_batches`."""
     longer = 4 * cell_conditions.read_conditions(tables)[cell].run.warmup_rounds
     return {
         name: max(value, longer) if omission.settings is _WARM_UP else value
@@ -211,7 +211,7 @@ def suggest_settings(tables: RunTables, cell: int, rows: pd.DataFrame) -> dict[s
 def suggest_metric(rows: pd.DataFrame, metric: str) -> str:
     """Returns the metric of the experiment latency that includes what saturated runs miss of this
     load; "" if no omission has `needs_spread`, or `metric` is not the load of a core, link or
-    router. The rows are those of `mark_metric_omissions`."""
+    router. The rows come from `mark_metric_omissions`."""
     load = _find_load(metric)
     is_needed = any(omission.needs_spread for omission in list_omissions(rows))
     return load.per_multicast if load and is_needed else ""
@@ -258,7 +258,7 @@ def estimate_core_rate(rows: pd.DataFrame) -> Estimate:
 
 
 def select_measured(rows: pd.DataFrame) -> pd.DataFrame:
-    """Returns the rows of `annotate_batches` that have a core load, which leaves out those after
+    """Returns the rows of `annotate_batches` that have a core load, which leaves out the rows after
     all hosts fell silent. If no row has a core load, returns all rows."""
     if _CORE.per_round in rows and (is_measured := rows[_CORE.per_round].notna()).any():
         return rows[is_measured]

@@ -82,7 +82,7 @@ def reference_exponent(arm: Arm, law: str) -> float:
 
 
 def _can_use_two_subnet_reference(arm: Arm, law: str) -> bool:
-    """Whether the arm's times should be those of two equal subnets without delay."""
+    """Whether the arm's times should match the times of two equal subnets without delay."""
     shape = law == UNIFORM or arm.meets(*LECTURES_NETWORK)
     return shape and arm.meets(*assume.LOSS_RATIO_ONLY)
 

@@ -236,8 +236,9 @@ def mean_time(arm: Arm, nodes: int) -> estimates.Estimate:
 def expected_time(
     nodes: int, conditions: Mapping[str, Any], crashed: int = 0
 ) -> estimates.Estimate:
-    """The mean time until push has reached every node but those that `crashed` before the start. It
-    is exact in synchronous rounds, and otherwise estimated by the reference simulation."""
+    """The mean time until push has reached every live node; `crashed` nodes are dead from the
+    start. It is exact in synchronous rounds, and otherwise estimated by the reference
+    simulation."""
     if conditions["timing"] == "sync":
         time, _ = _solve_push_chain(nodes, crashed, *(conditions[name] for name in _OF_CHAIN))
         return estimates.Estimate(time, 0.0)

@@ -255,8 +255,8 @@ def decide(
 def _test_family(
     tests: Sequence[Finding], registered: Mapping[str, int], alpha: float, among: int
 ) -> dict[int, tuple[estimates.Step, estimates.Step]]:
-    """Returns the results of Holm's procedure for one family: those for support and for refutation,
-    by the `id()` of each finding."""
+    """Returns the results of Holm's procedure for one family: the steps for support and for
+    refutation, by the `id()` of each finding."""
     counts = Counter(f.claim for f in tests if not f.assumption)
     family = sum(max(parts, counts.get(claim, 0)) for claim, parts in registered.items())
     family += sum(count for claim, count in counts.items() if claim not in registered)

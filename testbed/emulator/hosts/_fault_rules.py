@@ -75,8 +75,8 @@ class FaultRules:
             self._switches[name].close()
 
     def arrange(self, faults: Sequence[Fault], timeline: Timeline) -> None:
-        """Replaces all fault rules by those that `faults` need, switched off. `timeline` says which
-        nodes each fault hits."""
+        """Replaces all fault rules by the rules that `faults` need, switched off. `timeline` says
+        which nodes each fault hits."""
         sets = ["down", *(f"on_{place}" for place in range(len(faults)))]
         for name in self._routers:
             self._nft[name].change(

@@ -20,7 +20,7 @@ _NO_QUEUES = (b"noqueue", b"ingress", b"clsact", b"blackhole")
 
 def read(channel: NetlinkSocket) -> dict[str, tuple[int, int]]:
     """Returns the packet counts (dropped, queued) of each interface's queueing disciplines. Both
-    are upper bounds, because a discipline may count those of its children again."""
+    are upper bounds, because a discipline may count the packets of its children again."""
     by_index: dict[int, tuple[int, int]] = {}
     for answer in channel.fetch(_GETQDISC, _TCMSG.pack(0, 0, 0, 0, 0), "list the queues"):
         _, index, *_ = _TCMSG.unpack_from(answer)

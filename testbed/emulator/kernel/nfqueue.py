@@ -142,8 +142,8 @@ def _pack_nested(kind: int, *parts: bytes) -> bytes:
 
 
 def _pack_u32(kind: int, value: int) -> bytes:
-    """Packs an attribute with a number of 32 bits. Netfilter's numbers are big-endian, unlike those
-    of `netlink.pack_u32_attribute`."""
+    """Packs an attribute with a number of 32 bits. Netfilter's numbers are big-endian, unlike the
+    numbers of `netlink.pack_u32_attribute`."""
     return attribute(kind, struct.pack(">I", value))
 
 
@@ -230,8 +230,8 @@ def _pack_chain(hook: int) -> bytes:
 
 
 def _pack_rule(rule: Queued, action: bytes) -> bytes:
-    """Returns a packed nftables rule that applies `action` to the packets on a device, except those
-    that the queue process has sent itself."""
+    """Returns a packed nftables rule that applies `action` to the packets on a device, except the
+    packets that the queue process has sent itself."""
     if rule.hook == PREROUTING:
         device = _load_meta(_NFT_META_IIFNAME)
         is_no_copy = _load_ethernet_source() + _pack_comparison(_NFT_CMP_NEQ, SOURCE)
@@ -454,7 +454,7 @@ class HeaderQueue:
 
     def read(self, now_ns: int) -> Iterator[tuple[int, Held]]:
         """Yields the packets that have arrived by `now_ns`, and perhaps one more, each with its
-        time of arrival. Times are those of the wall clock."""
+        time of arrival. All times are wall-clock times."""
         stamp_ns = 0
         while stamp_ns <= now_ns:
             try:

@@ -44,8 +44,8 @@ def watch_ancestors() -> None:
 
 
 def open_watched_ancestors() -> list[int]:
-    """Returns pidfds of the ancestor processes whose end must end this command: those that
-    `watch_ancestors` has remembered, or else the present ones.
+    """Returns pidfds of the ancestor processes whose end must end this command: the ancestors that
+    `watch_ancestors` has remembered, or else the present ancestors.
 
     If an ancestor has ended since then, its descriptor is readable. The caller closes them.
     """

@@ -56,7 +56,7 @@ def resolve_class(kind: Any) -> Any:
 
 
 def resolve_link_class(cls: Any, params: dict[str, Any]) -> tuple[Any, dict[str, Any]]:
-    """Returns the link class and parameters to use in place of those given to `addLink`.
+    """Returns the link class and parameters that replace the `cls` and `params` of `addLink`.
 
     A plain link becomes a TCLink if an option or an interface of a TCLink is given.
     """

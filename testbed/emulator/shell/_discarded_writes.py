@@ -125,7 +125,7 @@ def _find_mount_free_folders(folder: Path, mounts: Collection[Path]) -> Iterator
 
 def _needs_own_overlay(folder: Path, layers: Collection[Path]) -> bool:
     """Returns whether the folder needs an overlay of its own. A write copies all folders up to the
-    layer's root, and a plain user's lab cannot copy those of other users."""
+    layer's root, and a plain user's lab cannot copy the folders of other users."""
     for each in (folder, *folder.parents):
         if each in layers:
             return False

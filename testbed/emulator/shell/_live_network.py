@@ -137,7 +137,7 @@ class _Reader:
         traces = self._trace_paths(hosts if hosts[1:] else addressed, links)
         if hosts[1:]:
             routers = {name for trace in traces.values() if trace for name in trace.routers}
-            kinds |= dict.fromkeys(routers, "router")  # also those with a single link
+            kinds |= dict.fromkeys(routers, "router")  # also routers with a single link
             addressed = [node for node in hosts if node.name not in routers]
         members = {node.name: self._addresses[node][0].ip.packed for node in addressed}
         traces = {pair: trace for pair, trace in traces.items() if members.keys() >= {*pair}}

@@ -85,8 +85,8 @@ def read(
 
 
 def _add_options_of_class(options: dict[str, Any], maker: Any) -> None:
-    """Adds to a link's `options` those bound in its class `maker`, as by `partial(TCLink, loss=5)`
-    or Mininet's `custom`. Raises GraphError for a user's own class."""
+    """Adds to a link's `options` the options bound in its class `maker`, as by
+    `partial(TCLink, loss=5)` or Mininet's `custom`. Raises GraphError for a user's own class."""
     if isinstance(maker, partial):
         options.update(maker.keywords | options)
         return _add_options_of_class(options, maker.func)

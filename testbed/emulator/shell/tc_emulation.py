@@ -162,8 +162,8 @@ class Device:
             return qdiscs.Queues(channel, self.name, flows)
 
     def netems(self, queues: qdiscs.Queues) -> dict[qdiscs.Qdisc, NetemQueue]:
-        """Returns those of `queues` that `tc` commands have created as netem, whether real or
-        emulated by a placeholder. Forgets the ones that no longer exist."""
+        """Returns the disciplines in `queues` that `tc` commands have created as netem, whether
+        real or emulated by a placeholder. Forgets the ones that no longer exist."""
         there = [each for each in queues.qdiscs if each.rate_mbit in (None, _UNLIMITED_MBIT)]
         for gone in self._made.keys() - there:
             del self._made[gone]

@@ -96,7 +96,7 @@ def find_environments(description: Path) -> set[Path]:
 
 
 def _list_named_files(description: Path) -> Iterator[Path]:
-    """Yields the files that a description names with `{here}`, and those in the folders that it
+    """Yields the files that a description names with `{here}`, and the files in the folders that it
     names."""
     for path in _list_named_paths(description):
         if find_environment(path) in (None, *description.parents):

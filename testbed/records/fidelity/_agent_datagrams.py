@@ -14,8 +14,7 @@ from agents.wire import Reason
 
 
 def select_datagrams(records: NDArray[Any]) -> tuple[NDArray[np.bool_], NDArray[np.bool_]]:
-    """Returns two masks over trace records: those of sent datagrams, and those of read
-    datagrams."""
+    """Returns two masks over trace records: one for sent datagrams, one for read datagrams."""
     # A message with its size in `parent` has further records for its datagrams.
     kinds = np.where(records["parent"] > 0, 0, records["event"])
     refused = (kinds == Event.drop) & (records["reason"] != Reason.send_error)

@@ -21,7 +21,7 @@ _WIDTH = 100
 
 
 def document_module(module: ModuleType, names: Sequence[str] = (), *, members: bool = True) -> str:
-    """Returns the Markdown reference for these names of a module, by default those of `__all__`.
+    """Returns the Markdown reference for these names of a module, by default its `__all__`.
     Without `members`, a class has only its docstring."""
     return "\n".join(_document_name(module, name, members) for name in names or module.__all__)
 

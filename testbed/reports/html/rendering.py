@@ -39,7 +39,7 @@ class Picture(NamedTuple):
 
 def render(template: str, folder: Path = TEMPLATES, **content: Any) -> str:
     """Renders a whole page from a template in `folder`. The page embeds the common script and
-    styles, and those beside the template."""
+    styles, and the script and styles beside the template."""
     script, style = (
         "".join(file.read_text("utf-8") for file in (common, own) if file.exists())
         for common, own in (
@@ -53,8 +53,8 @@ def render(template: str, folder: Path = TEMPLATES, **content: Any) -> str:
 
 
 def fill_template(template: str, folder: Path = TEMPLATES, **content: Any) -> str:
-    """Renders a template in `folder`, which may use those of `templates/`. Characters that change
-    the direction of text are escaped."""
+    """Renders a template in `folder`, which may use the templates in `templates/`. Characters that
+    change the direction of text are escaped."""
     text = _get_environment(folder).get_template(template).render(**content)
     return TURNING.sub(lambda found: f"\\u{ord(found[0]):04x}", text)
 

@@ -56,10 +56,10 @@ def describe_conditions(
     in_bytes: bool = False,
     with_paired: bool = True,
 ) -> str:
-    """Returns sentences for a footnote with the settings that all cells share, except those in
-    `but`, and with their network and faults. A plot `in_seconds` also gets the length of a round,
-    and one `in_bytes` the size of a payload. `with_paired` adds the settings that change with the
-    size."""
+    """Returns sentences for a footnote with the settings that all cells share, except the settings
+    in `but`, and with their network and faults. A plot `in_seconds` also gets the length of a
+    round, and one `in_bytes` the size of a payload. `with_paired` adds the settings that change
+    with the size."""
     cells = [cell for each in drawn for cell in (each.cells if isinstance(each, Arm) else [each])]
     evidence = _style.join_distinct((EVIDENCE[cell.evidence] for cell in cells), "and")
     words = [

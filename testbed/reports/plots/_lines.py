@@ -65,7 +65,7 @@ def split_table(rows: pd.DataFrame, owner: str, x: str, y: str) -> list[NamedLin
 
 def choose_coloured_arms(arms: Sequence[Arm]) -> list[Arm]:
     """Returns the at most `MOST` arms that are drawn in colour. The user's own protocols come
-    first, then the first variant of each other protocol, beginning with those in `FIRST`."""
+    first, then the first variant of each other protocol, led by the protocols in `FIRST`."""
 
     def rank_arm(arm: Arm) -> tuple[bool, int, int]:
         protocol, _ = arm

@@ -44,7 +44,7 @@ def is_varied(cells: Sequence[_general.PlotCell], setting: str) -> bool:
 def select_measured(
     cells: Sequence[_general.PlotCell], metrics: Collection[str]
 ) -> tuple[str, ...]:
-    """Returns those of the `metrics` that some cell has."""
+    """Returns the `metrics` that some cell has."""
     return tuple(name for name in metrics if any(name in cell.row for cell in cells))
 
 

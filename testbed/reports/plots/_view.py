@@ -59,8 +59,8 @@ class View:
         return bool(self.x or self.y or self.hue or self.col)
 
     def plots(self, named: Sequence[str]) -> Sequence[str]:
-        """Returns the plots to draw: those `named`, or the overview if none is named and the view
-        chooses axes. Raises `UsageError` if a named plot does not take the chosen roles."""
+        """Returns the plots to draw: the `named` plots, or the overview if none is named and the
+        view chooses axes. Raises `UsageError` if a named plot does not take the chosen roles."""
         if not self.is_chosen:
             return named
         for name in (name for name in named if name != OVERVIEW):

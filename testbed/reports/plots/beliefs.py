@@ -113,7 +113,7 @@ def _draw_panel(axes: Axes, tables: Sequence[RunTables], arm: Arm, name: str) ->
 
 def _count_believers(beliefs: Iterable[Belief]) -> dict[int, list[tuple[float, float, int]]]:
     """Returns, for each host, the intervals in which others take it for dead, as (start, end,
-    number of those hosts)."""
+    number of hosts that take it for dead)."""
     steps: dict[int, list[tuple[float, int]]] = {}
     for each in beliefs:
         steps.setdefault(each.other, []).extend(

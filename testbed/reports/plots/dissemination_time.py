@@ -76,8 +76,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 
 
 def _select_arms(tables: Sequence[RunTables], protocols: Sequence[str]) -> list[Arm]:
-    """Returns the arms with enough sizes and a finished run. Of shipped protocols, only those that
-    gossip forever count."""
+    """Returns the arms with enough sizes and a finished run. A shipped protocol's arm counts only
+    if it gossips forever."""
     brought = {name for t in tables for name in program_runs.get_programs(t)}
     brought.update(user_protocols.list_user_protocols(tables))
     return [

@@ -168,8 +168,8 @@ FURTHER = {"_types": tabulate_message_types}
 
 
 def _select_experiments(tables: Sequence[RunTables]) -> list[RunTables]:
-    """Returns the tables without those of experiments that have a plot of their own, because these
-    compare something else."""
+    """Returns the tables of the experiments that have no plot of their own, because an experiment
+    with its own plot compares something else."""
     own = set(plots.names()) - {NAME}
     return [one for one in tables if one.manifest["experiment"]["name"] not in own]
 

@@ -71,7 +71,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 
 
 def _make_footnote(pairs: Mapping[str, Sequence[tuple[Arm, Arm]]], pair_count: int) -> str:
-    """Returns the footnote on the drawn `pairs`. `pair_count` also counts those not drawn."""
+    """Returns the footnote on the drawn `pairs`. `pair_count` includes the undrawn pairs."""
     every_pair = [pair for each in pairs.values() for pair in each]
     losses = sorted({_get_loss_ratio(arm) for arm, _ in every_pair})
     return (
@@ -90,7 +90,7 @@ def _format_run_counts(arms: Sequence[Arm]) -> str:
 
 
 def _select_loss_extremes(pairs: Sequence[tuple[Arm, Arm]]) -> list[tuple[Arm, Arm]]:
-    """Returns the pairs with the lowest and the highest loss, among those that differ from the
+    """Returns the pairs with the lowest and the highest loss, among the pairs that differ from the
     first pair only in the loss."""
     first, _ = pairs[0]
     alike = [

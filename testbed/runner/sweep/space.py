@@ -51,8 +51,8 @@ class Axis:
     whole: bool = False
 
     def size(self) -> int:
-        """Returns the number of values that this axis has in a grid, before those that round to the
-        same number are merged."""
+        """Returns the number of values that this axis has in a grid, before values that round to
+        the same number are merged."""
         return len(self.values) or self.steps or 1
 
     def grid(self) -> list[Any]:

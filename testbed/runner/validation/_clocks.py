@@ -107,13 +107,13 @@ def make_real_time_check(experiments: Sequence[Experiment]) -> Experiment | None
 
 def _rank_for_real_time(cell: Cell) -> tuple[bool, bool, float]:
     """Returns the sort key for choosing the cells to rerun in real time. It prefers cells that are
-    not saturated, then those without loss and faults, then those nearest to 16 nodes."""
+    not saturated, then cells without loss and faults, then cells nearest to 16 nodes."""
     disturbed = bool(cell.loss_ratio or cell.faults)
     return cell.run.kind == "saturated", disturbed, abs(math.log(cell.nodes / NODES))
 
 
 def select_judged(tables: Iterable[RunTables]) -> list[RunTables]:
-    """Returns the tables without those of the real-time cross-check, which no claim judges."""
+    """Returns all tables except the real-time cross-check's tables, which no claim judges."""
     return [each for each in tables if not _real_time.is_real_time_copy(each)]
 
 
@@ -128,7 +128,7 @@ def block_if_clocks_disagree(
     findings: Iterable[Finding], tables: Sequence[RunTables]
 ) -> list[Finding]:
     """Returns the findings. If real time and `clock = "skip"` gave different results in `tables`,
-    those from hosts are marked as undecidable."""
+    the findings from hosts are marked as undecidable."""
     why = _describe_disagreement(tables)
     return [
         replace(f, blocks=(why, *f.blocks)) if why and _is_from_hosts(f) else f for f in findings
@@ -139,7 +139,7 @@ def reopen_if_clocks_disagree(
     verdicts: Iterable[Verdict], tables: Sequence[RunTables]
 ) -> list[Verdict]:
     """Returns the verdicts. If real time and `clock = "skip"` gave different results in `tables`,
-    those from hosts become inconclusive."""
+    the verdicts from hosts become inconclusive."""
     why = _describe_disagreement(tables)
     return [
         replace(row, verdict=INCONCLUSIVE, reasons=(why,)) if why and _is_from_hosts(row) else row

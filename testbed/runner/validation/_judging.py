@@ -80,7 +80,7 @@ class Family:
 
     def decide(self, of_runs: Sequence[Finding], plan: Plan, level: float) -> list[str]:
         """Updates the verdicts at the error rate `level`, from the findings on runs (`of_runs`) and
-        those on model samples. Returns a sentence for each newly decided claim."""
+        on model samples. Returns a sentence for each newly decided claim."""
         answers = [self.sampled[name] for name in self.claims if name in self.sampled]
         all_findings = [*of_runs, *(finding for findings, _ in answers for finding in findings)]
         self.samples += [row for _, rows in answers for row in rows if row not in self.samples]

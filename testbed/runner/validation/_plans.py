@@ -153,8 +153,8 @@ class Plan:
         return [name for name in self.claims if claim_registry.load(name).CLAIM.family == family]
 
     def with_baselines(self, experiments: Collection[str]) -> set[str]:
-        """Returns these experiments with those that they need: their baselines, the check in real
-        time for those that skip idle time, and the larger sizes of `latency`."""
+        """Returns these experiments and the experiments that they need: their baselines, the check
+        in real time if one of them skips idle time, and the larger sizes of `latency`."""
         steps = [step for step in self.steps if step.experiment.name in experiments]
         checks = {_real_time.EXPERIMENT for step in steps if step.skips}
         if _larger_sizes.CONTINUES in experiments:
@@ -186,7 +186,7 @@ def make(
     `UsageError`.
 
     Without `hosts`, experiments are simulated, or else left out. If the user has `named` the
-    claims, one without experiments in this variant takes those of a longer variant.
+    claims, a claim without experiments in this variant takes the experiments of a longer variant.
     """
     wanted: list[Claim] = [claim_registry.load(name).CLAIM for name in claims]
     loader = ExperimentLoader(wanted, variant, settings, stand_ins, hosts=hosts, named=named)

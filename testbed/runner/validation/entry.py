@@ -279,7 +279,7 @@ class PlanExecutor:
                     self.ledger.whole[name] = result.run_dir
 
     def carry_out(self, steps: Sequence[Step]) -> None:
-        """Runs those of the steps that are not finished, and waits for them."""
+        """Runs the steps that are not finished, and waits for them."""
         if new := [
             s
             for s in self.left(steps)

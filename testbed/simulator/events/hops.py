@@ -42,8 +42,8 @@ class Crossing:
 
 
 def cross_port(port: LinkModel, late: Sequence[int], size: int, bad: list[int]) -> Sequence[int]:
-    """Passes the copies of a datagram through a port, and returns the delays of those that leave it
-    intact. The delays of corrupted copies are appended to `bad`."""
+    """Passes the copies of a datagram through a port, and returns the delays of the copies that
+    leave it intact. The delays of corrupted copies are appended to `bad`."""
     if port.plain:
         if len(late) == 1:
             takes_ns = port.pass_ns()

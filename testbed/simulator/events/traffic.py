@@ -81,8 +81,8 @@ class Traffic(dict[tuple[Way, int, int], int]):
         other.clear()
 
     def at_core(self) -> dict[tuple[str, str, str], Crossing]:
-        """Returns the datagrams that left the core, by (router, input, output). Those that a router
-        returned to the core are negative, so the sum is the core's load."""
+        """Returns the datagrams that left the core, by (router, input, output). Datagrams that a
+        router returned to the core are negative, so the sum is the core's load."""
         found: dict[tuple[str, str, str], Crossing] = {}
         for (way, kind, size), datagrams in self.items():
             for place in way.exits + way.returns:
@@ -97,9 +97,9 @@ class Traffic(dict[tuple[Way, int, int], int]):
         self, graph: Graph, data: Container[int], *, with_own: bool = False
     ) -> npt.NDArray[np.int64]:
         """Returns the traffic of each router and link, with a row for each of `graph.places`: the
-        packets and IP bytes of the message types in `data`, then those of other types. `with_own`
-        adds the packets and bytes that a link got from its router's own subnets, or that a router
-        returned to the core."""
+        packets and IP bytes of the message types in `data`, then the packets and IP bytes of other
+        types. `with_own` adds the packets and bytes that a link got from its router's own subnets,
+        or that a router returned to the core."""
         import numpy as np  # the simulator also runs in browsers, without numpy
 
         if not self:

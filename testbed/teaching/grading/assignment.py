@@ -168,7 +168,7 @@ def _check_table(name: str, table: Mapping[str, Any]) -> None:
 
 
 def _check_model(name: str, model: str, like: str, options: Mapping[str, Any]) -> None:
-    """Raises `UsageError` if `like` or the options differ from those of the `model` assignment. No
+    """Raises `UsageError` if `like` or an option has another value in the `model` assignment. No
     solution could match both."""
     shipped = toml.loads(text.read(FOLDER / f"{model}.toml"))
     problem = f"does not fit model = {model!r}; leave model out, or"

@@ -106,7 +106,7 @@ class RunDrawing:
 
     @property
     def marks(self) -> Iterator[Mark]:
-        """The marks for the run's events. Those of the culprit in the last instant are marked as
+        """The marks for the run's events. The culprit's events in the last instant are marked as
         wrong, except messages without data beside other events."""
         culprit, rounds = self._example["culprit"], self._example["rounds"]
         last = [

@@ -153,7 +153,7 @@ def grade(
 
 
 def _choose_solutions(export: Export, assignment: Assignment) -> list[Submission]:
-    """Returns the solution of each student. Warns of those that the teacher should look at."""
+    """Returns the solution of each student. Warns of files that the teacher should look at."""
     students = []
     for solution, rivals in export.choose_solutions(assignment):
         students.append(solution)
