@@ -107,7 +107,9 @@ class GraphTopo(Topo):
 def _check_stock_mininet_support(graph: Graph) -> None:
     if graph.static_paths:
         raise GraphError(f"{graph.name}: has the paths of a script; use `testbed shell` with it")
-    impaired = [host.name for host in graph.hosts if not host.receive.perfect]
+    impaired = [
+        host.name for host in graph.hosts if not (host.receive.perfect and host.send.perfect)
+    ]
     impaired += [
         f"{link.upper}-{link.lower}"
         for link in graph.links
