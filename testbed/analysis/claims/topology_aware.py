@@ -360,6 +360,9 @@ def _assess_spreading_from_counters(arm: Arm, counted: Arm | None, own_load: flo
     in `counted`. `own_load` is the saturated load of a user's protocol, or 0. The senders' traces
     do not tell which datagrams get to the core of another network, or past a loss before the core.
     A shorter run counts as one round."""
+    if any(cell.run.kind == "saturated" for cell in arm.cells):
+        because = 'saturated runs count only after the warm-up; set kind = "dissemination"'
+        return CLAIM.finding(SPREADING, arm, skipped=because)
     if blocks := arm.blocks():
         return CLAIM.finding(SPREADING, arm, blocks=blocks)
     if counted is not None:
