@@ -136,8 +136,8 @@ class PushPull(Protocol):
             )
         if options.termination != "none" and options.exchange != "two_way":
             raise OptionError(
-                "termination=median_counter: it has no digests; choose exchange=two_way "
-                "(default two_way, none)"
+                "exchange=three_way needs digests, and termination=median_counter sends none; "
+                "choose exchange=two_way (default) or termination=none (default)"
             )
 
     def draw(self) -> list[NodeId]:

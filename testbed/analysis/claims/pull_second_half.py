@@ -87,12 +87,11 @@ CLAIM = Claim(
             pull=target_check.UNIFORM, push=target_check.UNIFORM
         ),
     },
-    refuted_if="the interval of the slope or of the ratio lies outside its margin; form: log N "
-    "fits better than log log N",
+    refuted_if="the interval of the slope or of the ratio lies outside its margin",
     evidence=("emulated", "simulated"),
     estimator="least-squares slope of the mean number of rounds from half to all nodes, over "
-    "log2 ln N or log2 N, unweighted; Akaike's criterion between log log N and log N; ratio of "
-    "means, geometric mean over the sizes",
+    "log2 ln N or log2 N, unweighted; form is supported only if log log N beats log N by more than "
+    f"{rules.DELTA_AIC:g} in Akaike's criterion; ratio of means, geometric mean over the sizes",
     expect=(
         "without loss: 2.1 to 3.3 rounds for N = 16..512, 5 at 2^30",
         "with loss: 1/log2(1/e') rounds for each doubling of N, where e' = 1 - (1-loss)^legs. At "
@@ -204,7 +203,8 @@ def _assess_log_log_growth(engines: ModelSampler) -> Finding:
     tails = {n: _sample_second_half(engines, RUNS, n, "pull") for n in SIZES}
     lead = _compute_log_log_aic_lead(tails)
     stated = make_conditions("pull", sizes=list(SIZES))
-    doubt = "these runs do not tell log log N from log N"
+    ranking = "log log N beats log N" if lead >= 0 else "log N beats log log N"
+    doubt = "these runs do not show that log log N fits better than log N"
     return CLAIM.modelled(
         FORM,
         stated,
@@ -213,7 +213,7 @@ def _assess_log_log_growth(engines: ModelSampler) -> Finding:
         unit="rounds of the second half per log2 ln N",
         runs=engines.runs(RUNS) * len(SIZES),
         doubts=() if lead > rules.DELTA_AIC else (doubt,),
-        notes=(f"log log N beats log N by dAIC {lead:.0f}", _describe_means(tails)),
+        notes=(f"{ranking} by dAIC {abs(lead):.0f}", _describe_means(tails)),
         curves=(
             make_curve(_ROUNDS, tails, "log2 ln N: predicts the slope", _log_log, name="pull"),
         ),

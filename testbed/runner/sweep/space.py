@@ -150,7 +150,7 @@ def list_points(axes: Sequence[Axis], number: int | None, seed: int) -> list[Poi
     rows: Iterable[Iterable[Any]]
     size = math.prod(axis.size() for axis in axes) if number is None else number
     if size > MOST:
-        raise UsageError(f"sweep: {size} trials; choose fewer than {MOST}")
+        raise UsageError(f"sweep: {size} trials; choose at most {MOST}")
     if number is None:
         rows = itertools.product(*(axis.grid() for axis in axes))
     else:

@@ -167,7 +167,7 @@ def test_under_the_median_counter_both_sides_send_their_active_rumors() -> None:
 @pytest.mark.parametrize(
     ("options", "words"),
     [
-        ({"termination": "median_counter", "exchange": "three_way"}, r"two_way .default"),
+        ({"termination": "median_counter", "exchange": "three_way"}, r"three_way needs digests"),
         ({"exchange": "three_way", "retention": "age"}, r"^retention=age: .*two_way.*, forever\)"),
         ({"termination": "median_counter", "retention": "coin"}, r"^retention=coin: .*=none.*"),
         ({"counter_limit": 3}, r"^counter_limit=3: .*median_counter; set that"),

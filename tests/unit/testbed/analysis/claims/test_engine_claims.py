@@ -15,7 +15,8 @@ import pytest
 
 from agents.parts.trees import Trees
 from testbed.analysis import claims
-from testbed.analysis.claims import log_is_low
+from testbed.analysis.claims import log_is_low, pull_second_half
+from testbed.analysis.stats.estimates import Estimate
 from testbed.analysis.summaries import wording
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.verdict import NOT_RUN, SUPPORTED, VERIFIED, Verdict, decide
@@ -198,3 +199,14 @@ def test_a_stand_in_is_not_judged_by_the_model_of_another(right: ModelSampler) -
     rows = claims.judge(["C4"], [], {"push": "mine"}, right)
     assert [(row.verdict, row.part) for row in rows] == [(NOT_RUN, "all")]
     assert "the engines do not know mine" in rows[0].reasons[0]
+
+
+def test_a_better_fit_of_log_n_leaves_the_second_half_of_pull_open(
+    right: ModelSampler, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def sample(_engines: ModelSampler, _runs: int, nodes: int, *_: Any) -> Estimate:
+        return Estimate(2 + 0.08 * math.log2(nodes), 0.01)  # the slope is within its margin
+
+    monkeypatch.setattr(pull_second_half, "_sample_second_half", sample)
+    form, _ = decide(pull_second_half.model(right), claims.registered(), claims.families())
+    assert form.verdict == "inconclusive" and form.notes[0].startswith("log N beats log log N")

@@ -93,8 +93,9 @@ def test_points_can_be_typed_again() -> None:
         ("loss_ratio=log:0..1/3", "above 0"),
         ("loss_ratio=0..1/1", "2 points"),
         ("timing=1..2/2", "has no range"),
-        ("nodes=2..200000/200000", "fewer than 100000"),
-        ("loss_ratio=0..1/1000000000", "1000000000 trials; choose fewer than 100000"),
+        ("nodes=2..200000/200000", "at most 100000"),
+        ("loss_ratio=0..1/100001", "100001 trials; choose at most 100000"),
+        ("loss_ratio=0..1/1000000000", "1000000000 trials; choose at most 100000"),
     ],
 )
 def test_a_wrong_axis_is_one_line(over: str, words: str) -> None:
