@@ -14,6 +14,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import fields
 from typing import Any
 
+from agents.parts.retention import round_limit
 from testbed._spelling import join_words as join_words
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.networks import UNIMPAIRED
@@ -55,7 +56,8 @@ def find_varied(rows: Sequence[Row], swept: Sequence[str] = ()) -> list[dict[str
 def describe_fixed_settings(rows: Sequence[Row], swept: Sequence[str] = ()) -> dict[str, str]:
     """Returns the settings in which protocols or topologies differ, although nobody varied them,
     and the retention `infect_and_die` even if all have it. Each name has its words:
-    `fan_out = 2 for push, 1 for pull and push_pull`."""
+    `fan_out = 2 for push, 1 for pull and push_pull`. If the retention was varied, "round limit"
+    says when its value `rounds` stops a host."""
     settings = _find_readable_differences(rows, swept)
     owner_of = _find_fixed(rows, settings, swept)
     if "retention" not in list_differing(settings):
@@ -69,7 +71,22 @@ def describe_fixed_settings(rows: Sequence[Row], swept: Sequence[str] = ()) -> d
             owners.setdefault(format_value(own[name]), []).append(own.get(owner, ""))
         values = (f"{value} for {join_words(each)}" for value, each in owners.items())
         stated[name] = f"{name} = {', '.join(values)}"
+    if "retention" in {*list_differing(settings)} - {*owner_of}:
+        stated |= _describe_round_limit(rows)
     return stated
+
+
+def _describe_round_limit(rows: Sequence[Row]) -> dict[str, str]:
+    """Returns words for the limit that the option `c` sets under the retention `rounds`."""
+    limits = sorted(
+        round_limit(options["c"], row["nodes"])
+        for row in rows
+        if (options := row.get("options") or {}).get("retention") == "rounds" and "c" in options
+    )
+    if not limits:
+        return {}
+    span = " to ".join(map(str, dict.fromkeys([limits[0], limits[-1]])))
+    return {"round limit": f"retention = rounds stops a host after {span} of its rounds"}
 
 
 def format_fixed_settings(rows: Sequence[Row], swept: Sequence[str] = ()) -> str:
