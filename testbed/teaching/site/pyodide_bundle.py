@@ -31,7 +31,7 @@ DATA = (
 """Files that the modules read."""
 ROOTS = ("agents", "topologies", "testbed", "jinja2", "markupsafe")
 MISSING = (
-    *("numpy", "pandas", "scipy", "click", "fcntl", "resource", "termios"),
+    *("numpy", "pandas", "scipy", "click", "fcntl", "grp", "pwd", "resource", "termios"),
     "markupsafe._speedups",
 )
 """Modules that the browser does not have, and some that the page does without."""

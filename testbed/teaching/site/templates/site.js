@@ -48,6 +48,7 @@ function fail(reason) {
   const remedy = location.protocol === "file:" ? "Open this page through a web server." : "Reload the page to try again.";
   about.textContent = `Python could not be loaded (${reason}), so only the recorded runs can be seen. ${remedy}`;
   for (const form of forms) form.querySelector("[type=submit]").disabled = true;
+  if (running) say(running, "Python could not be loaded, so nothing ran.", true);
 }
 
 function welcome() {

@@ -93,8 +93,11 @@ def press(page: Page, chapter: str) -> str:
         const form = document.querySelector("#{chapter} form");
         const said = form.querySelector(".said");
         form.requestSubmit();
-        while (/^(Running|Python is still)/.test(said.textContent))
+        while (/^(Running|Python is still)/.test(said.textContent)) {{
+            if (form.querySelector("[type=submit]").disabled)
+                throw new Error(document.querySelector("#python").textContent);
             await new Promise((go) => setTimeout(go, 50));
+        }}
         return said.textContent;
     """)
     return said
