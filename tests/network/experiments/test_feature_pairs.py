@@ -12,7 +12,7 @@ import importlib
 import shutil
 import sys
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from itertools import combinations, product
+from itertools import chain, combinations, product
 from pathlib import Path
 
 import pytest
@@ -23,6 +23,7 @@ from testbed.cli import main
 from testbed.errors import UsageError
 from testbed.runner._claim_checks import check_claims
 from testbed.runner.sweep import prepare
+from tests.tiers import further
 
 pytestmark = pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
 
@@ -113,6 +114,7 @@ VIEWS = (
 ONE_POINT = "timing=free"
 """A sweep whose only trial is the experiment itself."""
 QUIET = {"plots": False, "progress": False}
+SMALL = {"clock": "skip", "repeats": 2, **QUIET}
 
 Case = tuple[str, ...]
 
@@ -178,42 +180,71 @@ def use_result(result: testbed.Result) -> list[dict[str, str]]:
     return read_table(result.report("table.csv"))
 
 
-@pytest.mark.network
-@pytest.mark.parametrize(
-    "case",
-    [
-        *SHORT_CASES,
-        *(pytest.param(c, marks=pytest.mark.long) for c in cover_pairs(FEATURES, SHORT_CASES)),
-        *(pytest.param((name,), marks=pytest.mark.long) for name in COSTLY),
-    ],
-    ids="-".join,
-)
-def test_each_way_of_use_gives_the_same_table(case: Case) -> None:
-    file, small = write_experiment(case), {"clock": "skip", "repeats": 2, **QUIET}
-    (trial,) = prepare(file, [ONE_POINT], settings=["clock=skip"], repeats=2).trials
-    seed = trial.seed
+def cover_values(cases: Sequence[Case]) -> Iterator[Case]:
+    """Yields cases until each of their values has occurred, in them or in `SHORT_CASES`."""
+    missing = {*chain(*cases)} - {*chain(*SHORT_CASES)}
+    while missing:
+        case = max(cases, key=lambda each: len(missing.intersection(each)))
+        missing -= {*case}
+        yield case
+
+
+def run_both_ways(case: Case, seed: int) -> tuple[testbed.Result, list[dict[str, str]]]:
+    """Asserts that simulator, hosts and the stored result have one table. Returns the stored result
+    and that table."""
+    file = write_experiment(case)
     objects = {"protocols": ["push", import_class("Mine")]} if "bare" in case else {}
     objects |= {"topology": import_class("Sites")()} if "topo" in case else {}
-    table = use_result(testbed.simulate(file, seed=seed, **small, **objects))
+    table = use_result(testbed.simulate(file, seed=seed, **SMALL, **objects))
     assert {(row["runs"], row["void_runs"]) for row in table} == {("2", "0")}
 
-    sweep = testbed.sweep(file, ONE_POINT, **small)
-    assert len(sweep.cells) == len(table)
-    assert read_table(sweep.run_dir / "table.csv") == [row | {"timing": "free"} for row in table]
-
-    result = testbed.run(file, seed=seed, **small)
+    result = testbed.run(file, seed=seed, **SMALL)
     assert result.tables.evidence == "emulated"
     assert use_result(result) == table
 
     stored = testbed.load()
     assert stored.cells.equals(result.cells) and stored.headline == result.headline
     assert stored.verdict_table.equals(result.verdict_table)
+    return stored, table
+
+
+LONG_CASES = [*cover_pairs(FEATURES, SHORT_CASES), *((name,) for name in COSTLY)]
+EACH_VALUE = [*cover_values(LONG_CASES)]
+OTHER_PAIRS = [case for case in LONG_CASES if case not in EACH_VALUE]
+
+
+@pytest.mark.long
+@pytest.mark.network
+@pytest.mark.parametrize("case", OTHER_PAIRS, ids="-".join)
+def test_hosts_and_simulator_give_the_same_table(case: Case) -> None:
+    """The next test has the other ways of use. For these cases, it runs on request."""
+    run_both_ways(case, seed=1)
+
+
+@pytest.mark.network
+@pytest.mark.parametrize(
+    "case",
+    [
+        *SHORT_CASES,
+        *(pytest.param(case, marks=pytest.mark.long) for case in EACH_VALUE),
+        *map(further, OTHER_PAIRS),
+    ],
+    ids="-".join,
+)
+def test_each_way_of_use_gives_the_same_table(case: Case) -> None:
+    file = write_experiment(case)
+    (trial,) = prepare(file, [ONE_POINT], settings=["clock=skip"], repeats=2).trials
+    stored, table = run_both_ways(case, trial.seed)
+
+    sweep = testbed.sweep(file, ONE_POINT, **SMALL)
+    assert len(sweep.cells) == len(table)
+    assert read_table(sweep.run_dir / "table.csv") == [row | {"timing": "free"} for row in table]
 
     extended = testbed.run(file, extend=stored, repeats=3, **QUIET)
     assert [row["runs"] for row in read_table(extended.run_dir / "table.csv")] == ["3"] * len(table)
     assert {*extended.tables.runs["seed"]} > {*stored.tables.runs["seed"]}
 
-    line = f"run {file} --set clock=skip --repeats 2 --seed {seed} --no-plots --junit junit.xml"
+    line = f"run {file} --set clock=skip --repeats 2 --seed {trial.seed} --no-plots --junit j.xml"
     assert main(line.split()) in ((0,) if "no_bound" in case else (0, 3, 4))
     assert read_table(Path("results/case/latest/table.csv")) == table
 

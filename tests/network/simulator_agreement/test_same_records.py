@@ -191,11 +191,12 @@ def generate_network(rng: Random) -> str:
     return MESH.format(**{name: f"[{', '.join(items)}]" for name, items in lists.items()})
 
 
-def test_thirty_generated_networks_equal_the_simulator(tmp_path):
-    files = [tmp_path / f"net{number}.py" for number in range(30)]
-    for number, file in enumerate(files):
+@pytest.mark.parametrize("first", [0, further(10), further(20)])
+def test_ten_generated_networks_equal_the_simulator(tmp_path, first):
+    files = [tmp_path / f"net{number}.py" for number in range(10)]
+    for number, file in enumerate(files, first):
         file.write_text(generate_network(Random(number)))
     settings = [f"topology={','.join(map(str, files))}", "protocol=push_pull", "nodes=12"]
     loaded = experiment.load("latency", settings=[*settings, "repeats=2", "clock=skip"])
     comparison = compare(loaded, tmp_path)
-    assert comparison.runs == 60 and not comparison.differences
+    assert comparison.runs == 20 and not comparison.differences
