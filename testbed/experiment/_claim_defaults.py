@@ -9,6 +9,7 @@ from dataclasses import replace
 from testbed.errors import Notice
 from testbed.experiment import _metric_names
 from testbed.experiment._bound import Bound, count_needed_runs
+from testbed.experiment._metric_traits import CORE_TOTALS
 from testbed.experiment.cells import Cell
 from topologies.parts import _effects
 
@@ -58,7 +59,7 @@ def fit_metrics(bounds: Sequence[Bound], cells: Sequence[Cell]) -> tuple[Bound, 
     if len(kinds) != 1:
         return tuple(bounds)
     [kind] = kinds
-    names = dict.fromkeys(_metric_names.CORE_TOTALS.values(), _metric_names.CORE_TOTALS[kind])
+    names = dict.fromkeys(CORE_TOTALS.values(), CORE_TOTALS[kind])
     names |= {"coverage": "delivery_ratio"} if kind == "stream" else {}
     fitted = (replace(bound, metric=names.get(bound.metric, bound.metric)) for bound in bounds)
     return tuple(dict.fromkeys(fitted))

@@ -11,8 +11,6 @@ from testbed.errors import UsageError, suggest_names
 from testbed.experiment import plugin_index
 from testbed.experiment._metric_traits import Traits, make_traits
 
-CORE_TOTALS = {"stream": "core_packets_per_multicast", "dissemination": "added_core_packets"}
-"""The metric for a multicast's packets through the core, by kind of run. Both have one head."""
 _PREFERRED = {"messages a host": "traffic", "messages sent a host": "traffic"}
 """Heads that tables also give to a rarer metric."""
 _SYNONYMS = {"a": "per", "an": "per", "and": "per", "node": "host", "period": "round"}

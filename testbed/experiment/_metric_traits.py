@@ -10,6 +10,8 @@ import re
 from dataclasses import dataclass
 from typing import Literal, get_args
 
+CORE_TOTALS = {"stream": "core_packets_per_multicast", "dissemination": "added_core_packets"}
+"""The metric for a multicast's packets through the core, by kind of run. Both have one head."""
 Kind = Literal["time", "cost", "rate", "peak", "share", "run_share", "delivery_share", "other"]
 Better = Literal["less", "more", "neither"]
 IfMissed = Literal["infinite"]

@@ -16,7 +16,7 @@ from testbed.analysis.queries import _cell_choice, cell_conditions, spread, stre
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.experiment import void_reasons
 from testbed.experiment._bound import Bound, format_expect_argument, has_numeric_limit
-from testbed.experiment._metric_names import CORE_TOTALS
+from testbed.experiment._metric_traits import CORE_TOTALS
 from testbed.records.tables import RunTables
 
 _OF_STREAMS = {
