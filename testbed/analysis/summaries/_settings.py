@@ -79,9 +79,9 @@ def describe_fixed_settings(rows: Sequence[Row], swept: Sequence[str] = ()) -> d
 def _describe_round_limit(rows: Sequence[Row]) -> dict[str, str]:
     """Returns words for the limit that the option `c` sets under the retention `rounds`."""
     limits = sorted(
-        round_limit(options["c"], row["nodes"])
-        for row in rows
-        if (options := row.get("options") or {}).get("retention") == "rounds" and "c" in options
+        round_limit(own["c"], own["nodes"])
+        for own in map(_collect_settings, rows)
+        if own.get("retention") == "rounds" and "c" in own
     )
     if not limits:
         return {}

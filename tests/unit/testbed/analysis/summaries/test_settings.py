@@ -72,12 +72,12 @@ def test_hosts_that_stop_after_one_round_are_always_stated() -> None:
     assert _settings.format_fixed_settings(rows) == "settings: retention = infect_and_die for push"
 
 
-def test_a_varied_retention_of_rounds_is_stated_with_its_limit() -> None:
-    options = [{"retention": each, "c": 1.0} for each in ("forever", "rounds")]
-    rows = as_rows(*(Conditions(nodes=n, options=each) for n in (16, 64) for each in options))
-    stated = "settings: retention = rounds stops a host after 3 to 5 of its rounds"  # ln 15, ln 63
+def test_a_varied_retention_of_rounds_is_stated_with_its_limit(tmp_path: Path) -> None:
+    grid = 'grid = { protocol = "push", nodes = [4, 16] }\nrun.repeats = 2\n'
+    rows = simulated(tmp_path, grid + 'protocol.push = { retention = ["forever", "rounds"] }')
+    stated = "settings: retention = rounds stops a host after 3 to 6 of its rounds"  # 2 ln(N - 1)
     assert _settings.format_fixed_settings(rows) == stated
-    assert _settings.format_fixed_settings(rows[1::2]) == ""
+    assert _settings.format_fixed_settings([r for r in rows if r["retention"] == "rounds"]) == ""
 
 
 def test_an_option_that_only_one_protocol_has_is_not_named() -> None:
