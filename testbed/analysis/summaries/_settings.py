@@ -14,7 +14,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import fields
 from typing import Any
 
-from agents.parts.retention import round_limit
+from agents.parts.retention import RumourOptions, round_limit
 from testbed._spelling import join_words as join_words
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.networks import UNIMPAIRED
@@ -77,11 +77,13 @@ def describe_fixed_settings(rows: Sequence[Row], swept: Sequence[str] = ()) -> d
 
 
 def _describe_round_limit(rows: Sequence[Row]) -> dict[str, str]:
-    """Returns words for the limit that the option `c` sets under the retention `rounds`."""
+    """Returns words for the limit that the option `c` sets under the retention `rounds`. That holds
+    only for a protocol with all `RumourOptions`; a user's own `c` may mean anything."""
+    needed = {each.name for each in fields(RumourOptions)}
     limits = sorted(
         round_limit(own["c"], own["nodes"])
         for own in map(_collect_settings, rows)
-        if own.get("retention") == "rounds" and "c" in own
+        if needed <= own.keys() and own["retention"] == "rounds"
     )
     if not limits:
         return {}

@@ -1,4 +1,4 @@
-"""Each pair of features works in each way of use.
+"""Each pair of features works on hosts and in the simulator, and each feature in each way of use.
 
 With `clock = skip`, hosts and simulator have the same records. So `simulate`, `run`, `load`, a
 sweep and the command must give one table. A new feature adds a value to `FEATURES`, and the cases

@@ -64,7 +64,7 @@ def test_latency_and_load_hold_on_a_hierarchy_with_loss(tmp_path: Path, clock: s
         assert points["low"].count() >= len(cells)
 
 
-@pytest.mark.seeds  # the test above has C12 on hosts, and `make validate` this very network
+@pytest.mark.seeds  # the test above has C12 on hosts, and test_default_validation.py this network
 def test_all_parts_of_c12_hold_on_the_lectures_two_subnets(tmp_path: Path) -> None:
     verdicts = {row.part: row.verdict for row in validate(["C12"], tmp_path).verdicts}
     assert {"load: constant", "time: form", "time: constant"} <= {*verdicts}

@@ -80,6 +80,12 @@ def test_a_varied_retention_of_rounds_is_stated_with_its_limit(tmp_path: Path) -
     assert _settings.format_fixed_settings([r for r in rows if r["retention"] == "rounds"]) == ""
 
 
+@pytest.mark.parametrize("c", ["auto", 3.0])
+def test_a_users_own_option_c_sets_no_limit_of_rounds(c: object) -> None:
+    cells = (Conditions("mine", {"retention": each, "c": c}) for each in ("forever", "rounds"))
+    assert _settings.format_fixed_settings(as_rows(*cells)) == ""
+
+
 def test_an_option_that_only_one_protocol_has_is_not_named() -> None:
     assert names({"fan_out": 2}, {"protocol": "srm", "c1": 2}) == ["push", "srm"]
 
