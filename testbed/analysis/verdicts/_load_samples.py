@@ -213,8 +213,12 @@ def suggest_metric(rows: pd.DataFrame, metric: str) -> str:
     load; "" if no omission has `needs_spread`, or `metric` is not the load of a core, link or
     router. The rows come from `mark_metric_omissions`."""
     load = _find_load(metric)
-    is_needed = any(omission.needs_spread for omission in list_omissions(rows))
-    return load.per_multicast if load and is_needed else ""
+    return load.per_multicast if load and misses_spread(rows) else ""
+
+
+def misses_spread(rows: pd.DataFrame) -> bool:
+    """Returns whether the load in these rows may lack packets of the multicast's spread."""
+    return any(omission.needs_spread for omission in list_omissions(rows))
 
 
 def has_doubted_load(tables: RunTables) -> bool:

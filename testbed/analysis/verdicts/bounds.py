@@ -201,6 +201,9 @@ def _judge_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
         batches = _load_samples.mark_metric_omissions(tables, _select_batches(cell, tables), _PEAK)
         if reasons := _list_peak_doubts(batches):
             doubts, change = reasons, _suggest_load_remedy(bound, cell, batches, tables)
+            if bound.least is not None:  # only a peak above the upper limit breaks it
+                too_high = sum(value > bound.least and not bound.keeps(value) for value in known)
+                p_refute = estimate_share(trials - too_high, trials, draws).p_below(bound.share)
     finding = Finding(
         claim=BOUND,
         part=str(bound),
@@ -374,6 +377,8 @@ def _judge_mean(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
     batches = _load_samples.mark_metric_omissions(
         tables, _select_batches(cell, tables), bound.metric
     )
+    if mean.value <= least and _load_samples.misses_spread(batches):
+        p_refute = 1.0  # the packets that the runs missed may make up the difference
     blocks = (*cell.blocks(least=1), *_load_samples.list_blocks(batches))
     change = _suggest_load_remedy(bound, cell, batches, tables)
     cut_short = cell.healthy[_costs.is_cut_short(cell.healthy) & display(bound.metric).cost]

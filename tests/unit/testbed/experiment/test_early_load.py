@@ -104,12 +104,14 @@ def judge(folder: Path, protocol: str, *claims: str, **settings) -> list[tuple[s
 
 
 @pytest.mark.long
-def test_first_copies_let_a_bound_be_broken_but_not_kept(tmp_path: Path) -> None:
+def test_first_copies_let_only_an_upper_bound_be_broken_and_none_be_kept(tmp_path: Path) -> None:
     protocol = write(tmp_path, "Send(far, message)")
-    claims = f"{LOAD} <= 9", "core_peak_mbit_per_second <= 9", "core_mbit_per_second <= 0.0001"
-    *high, low = judge(tmp_path, protocol, *claims)
-    assert len(high) == 2 and low[0] == "refuted"
-    assert all(word == "inconclusive" and "first copies" in reason for word, reason in high)
+    peak = "core_peak_mbit_per_second"
+    undecided = f"{LOAD} <= 9", f"{peak} <= 9", f"{LOAD} >= 3", f"{peak} >= 1"
+    exceeded = "core_mbit_per_second <= 0.0001", f"{peak} = 0"
+    verdicts = judge(tmp_path, protocol, *undecided, *exceeded)
+    assert [word for word, _ in verdicts] == ["inconclusive"] * 4 + ["refuted"] * 2
+    assert all("first copies" in reason for _, reason in verdicts[:4])
 
 
 @pytest.mark.long
