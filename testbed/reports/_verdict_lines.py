@@ -32,13 +32,13 @@ _UNJUDGED = (_standing.NOT_JUDGED, _standing.WAS_NOT_RUN)
 def describe_open_bounds(bounds: Sequence[Verdict]) -> Iterator[ScreenLine]:
     """Yields a line that counts the open bounds which have a measured value but no remedy. It gives
     their reason if they all share one."""
-    undecided = [row for row in bounds if row.verdict == INCONCLUSIVE and not row.blocked]
-    undecided = [row for row in undecided if not row.remedy]
+    all_open = [row for row in bounds if row.verdict == INCONCLUSIVE]
+    undecided = [row for row in all_open if not (row.blocked or row.remedy)]
     if undecided:
         remedies = {reason for row in undecided for reason in row.reasons[-1:]}
         why = remedies.pop() if len(remedies) == 1 else _point_to_details()
-        # The warnings above this line name the open bounds that runs would not decide.
-        more = " more" if any(row.verdict == INCONCLUSIVE and row.blocked for row in bounds) else ""
+        # The lines above this one have a warning or a command for the other open bounds.
+        more = " more" if len(undecided) < len(all_open) else ""
         count = f"{len(undecided)}{more} {'are' if len(undecided) > 1 else 'is'}"
         yield ScreenLine(f"bounds:  {count} open; {why}", indent=INDENT)
 

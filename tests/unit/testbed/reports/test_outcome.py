@@ -185,6 +185,12 @@ def test_warnings_on_bounds_need_no_details(capsys) -> None:
     )
 
 
+def test_an_open_bound_is_counted_beside_one_with_a_remedy(capsys) -> None:
+    bound = {"claim": "expect", "evidence": "simulated", "verdict": INCONCLUSIVE}
+    rows = [verdict(part="a", remedy="Add runs", **bound), verdict(part="b", **bound)]
+    assert "bounds: 1 more is open" in of_experiment(capsys, [summary_row()], rows)
+
+
 def test_void_cells_have_no_table_and_their_remedy_stands_once(capsys) -> None:
     reasons = [f"push, {n} nodes: all runs voided; the remedy is a longer round" for n in range(5)]
     text = of_experiment(capsys, [summary_row(voided=20)], reasons=reasons)
