@@ -45,6 +45,7 @@ def list_notes(
         *map(LongNote, network_notes),
         *_repetition.describe_copies(tables.manifest),
         *(too_few_runs_notes if tables.runs["nodes"].nunique() > 1 or script.get("claims") else ()),
+        *_describe_unjudged_claims(asked_claim_files if script else (), judged_claim_ids),
         *map(LongNote, comparisons),
         *_describe_printed_output(run_dir),
         *_describe_program_counts(tables),
@@ -55,6 +56,18 @@ def list_notes(
         *tables.health.get("captures", ()),
         *_describe_stale_latest(run_dir.parent),
     )
+
+
+def _describe_unjudged_claims(
+    claim_files: Sequence[str], judged_claim_ids: Collection[str]
+) -> Iterator[str]:
+    """Yields a note for each claim that a script has named, and that none of its runs is about."""
+    for claim in (claims.load(name).CLAIM for name in claim_files):
+        if claim.id not in judged_claim_ids:
+            yield (
+                f"{claim.id} is not judged: none of these runs fits it; "
+                f"`testbed validate {claim.id}` makes the runs that it needs"
+            )
 
 
 def describe_user_networks(

@@ -364,14 +364,16 @@ def test_rows_and_verdicts_are_named_after_the_core(start_network) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("claims", [None, ["C11"]])
+@pytest.mark.parametrize("claims", [None, ["C11", "C5"]])
 def test_a_claim_is_stored_but_printed_only_if_a_save_names_it(start_network, capsys, claims):
     gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=0.1)
     gossip.measure_load(2)
     result = gossip.save("mine", claims=claims, plots=False)
     result.show()
     assert "C11" in {row.claim for row in result.verdicts}
-    assert ("C11" in capsys.readouterr().out) == bool(claims)
+    printed = capsys.readouterr().out
+    assert ("C11" in printed) == ("C5 is not judged" in printed) == bool(claims)
+    assert "C11 is not judged" not in printed
 
 
 @pytest.mark.long
