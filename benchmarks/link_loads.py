@@ -48,7 +48,7 @@ def seconds(workload: str, *, counts: bool) -> float:
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         for function in () if counts else COUNTING:
-            stack.enter_context(patch(function, lambda *_: None))
+            stack.enter_context(patch(function, lambda *_, **__: None))
         gc.collect()
         began = time.process_time()
         tables = run_directory.load(simulate(loaded, seed=1, folder=folder, progress=Progress()))
