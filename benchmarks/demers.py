@@ -37,7 +37,7 @@ def cell(values: NDArray[np.float64]) -> str:
     mean = float(known.mean())
     if mean < 0.001:
         return f"{mean:.2g} ± {error:.1g}"
-    digits = max(0, -int(np.floor(np.log10(error)))) if error else 1
+    digits = max(0, -int(np.floor(np.log10(error)))) if error else 3
     return f"{mean:.{digits}f} ± {error:.{digits}f}"
 
 

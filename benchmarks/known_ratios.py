@@ -58,7 +58,7 @@ def main() -> int:
             for count, size in (1, 5), (1, 35), (2, 35):
                 shares = []
                 for margin in 1, 0.8, 1.2:
-                    trials = asked.trials if margin == 1 else asked.trials // 10
+                    trials = asked.trials if margin == 1 else max(1, asked.trials // 10)
                     both = [
                         count_verdicts(metric, pairs[:count], size, each, trials, rng)
                         for each in (margin, -margin)
