@@ -133,10 +133,10 @@ def _summarize_run(row: Mapping[Any, Any]) -> str:
     """Formats the failure detection and delivery metrics of one run, for the title of its panel."""
     words = {
         "noticed": "{:.0%} of the failures reported",
-        "seconds_to_last_notice": "the last after {:.1f} s",
+        "seconds_to_last_notice": "the last report after a mean of {:.1f} s",
         "seconds_to_return": "healed after {:.1f} s",
         "false_convictions": "false convictions: {:.0f}",
-        "delivery_while_up": "{:.0%} of the multicasts delivered",
+        "delivery_while_up": "{:.0%} delivered to reachable hosts",
     }
     known = {name: row.get(name, np.nan) for name in words}
     return "; ".join(words[name].format(known[name]) for name in words if np.isfinite(known[name]))
