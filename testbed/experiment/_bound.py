@@ -96,10 +96,14 @@ def count_needed_runs(bound: Bound) -> int:
 
 
 def format_expect_argument(bound: Bound) -> str:
-    """Returns the claim as `--expect` takes it. Of two limits, it has only the upper one."""
+    """Returns the claim as `--expect` takes it. A file's bound with two limits becomes two claims,
+    joined by "and"."""
     if bound.grows:
         return str(bound)
-    word, limit = list_limits(bound)[-1]
+    return " and ".join(_format_inequality(bound, *each) for each in list_limits(bound))
+
+
+def _format_inequality(bound: Bound, word: str, limit: float) -> str:
     text = f"{_format_subject(bound)} {_RELATIONS.get(word, word)} {_format_number(limit)}"
     share = (
         ""

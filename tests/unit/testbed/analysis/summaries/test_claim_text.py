@@ -7,7 +7,7 @@ import pytest
 from testbed.analysis.summaries._claim_text import describe_claim, word_claim
 from testbed.errors import Notice, UsageError
 from testbed.experiment import _typed_bounds, expectations
-from testbed.experiment._bound import format_expect_argument, to_fields
+from testbed.experiment._bound import Bound, format_expect_argument, to_fields
 from tests.unit.testbed.reports.test_outcome import verdict
 
 RUNS = ", in 95% of the runs"
@@ -134,6 +134,11 @@ def test_a_claim_is_worded_in_full_and_can_be_typed_again(text, words):
     assert word(text) == words
     [bound] = _typed_bounds.parse(text)
     assert word(format_expect_argument(bound)) == words
+
+
+def test_advice_on_a_range_has_both_limits():
+    bound = Bound("traffic", least=2, most=3)
+    assert format_expect_argument(bound) == "traffic >= 2 and traffic <= 3"
 
 
 @pytest.mark.parametrize(("text", "error"), ERRORS.items())
