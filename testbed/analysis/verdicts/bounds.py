@@ -201,7 +201,7 @@ def _judge_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
         batches = _load_samples.mark_metric_omissions(tables, _select_batches(cell, tables), _PEAK)
         if reasons := _list_peak_doubts(batches):
             doubts, change = reasons, _suggest_load_remedy(bound, cell, batches, tables)
-            if bound.least is not None:  # only a peak above the upper limit breaks it
+            if bound.least is not None:  # low peaks break nothing: a higher one may be missing
                 too_high = sum(value > bound.least and not bound.keeps(value) for value in known)
                 p_refute = estimate_share(trials - too_high, trials, draws).p_below(bound.share)
     finding = Finding(
@@ -438,7 +438,7 @@ def _collect_load_samples(
     of candidates among which it was the busiest (1 unless the metric is `busiest_*`)."""
     if not metric.startswith("busiest"):
         batches = _select_batches(cell, tables)
-        place = "the core" if metric.startswith("core") else "the links between groups"
+        place = "the links between groups" if metric.startswith("between_groups") else "the core"
         return [*_independent_runs.make_samples(tables, batches.index, batches[metric])], place, 1
     busiest = loads.find_busiest(tables, "link" if "link" in metric else "router")
     busiest = busiest[busiest.index.isin(cell.rows["cell"])]
