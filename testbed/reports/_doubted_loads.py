@@ -68,9 +68,10 @@ def _judge_again(
 
 
 def _should_replace(new: Verdict, old: Verdict) -> bool:
-    """Returns whether a new verdict replaces a stored one. Both must judge the same runs, and a
-    refutation is replaced only if the new verdict is blocked."""
-    return _has_same_runs(new, old) and (new.blocked or old.verdict != REFUTED)
+    """Returns whether a new verdict replaces a stored one. Both must judge the same runs. A refuted
+    claim stays refuted unless the new verdict is blocked; a broken bound may become open."""
+    is_final = old.verdict == REFUTED and old.claim != BOUND and not new.blocked
+    return _has_same_runs(new, old) and not is_final
 
 
 def _has_same_runs(new: Verdict, old: Verdict) -> bool:

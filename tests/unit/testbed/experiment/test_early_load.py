@@ -7,8 +7,10 @@ import pytest
 
 import testbed
 from testbed import cli, experiment
+from testbed.analysis.verdicts import _load_samples
 from testbed.analysis.verdicts.verdict import BOUND, VERIFIED
 from testbed.experiment import _early_load
+from testbed.records import provenance
 
 PROTOCOL = """
 from agents.api import Send, SetTimer
@@ -122,9 +124,16 @@ def test_first_copies_cast_doubt_only_on_the_load_that_they_add_to(tmp_path: Pat
 
 
 @pytest.mark.long
-def test_a_load_of_zero_keeps_no_bound(tmp_path: Path) -> None:
-    ((word, reason),) = judge(tmp_path, write(tmp_path, targets="[near]"), f"{LOAD} <= 9")
+def test_a_load_of_zero_keeps_no_bound_and_reopens_an_older_broken_one(tmp_path: Path) -> None:
+    protocol = write(tmp_path, targets="[near]")
+    with pytest.MonkeyPatch.context() as older:
+        older.setattr(_load_samples, "misses_spread", lambda _: False)
+        older.setattr(provenance, "code_hash", lambda *_: "older")
+        (word, reason), (of_lower, _) = judge(tmp_path, protocol, f"{LOAD} <= 9", f"{LOAD} >= 1")
     assert word == "inconclusive" and "no packet crossed" in reason
+    assert of_lower == "refuted"
+    verdicts = testbed.load(tmp_path / "core_load/latest").verdicts
+    assert [each.verdict for each in verdicts if each.claim == BOUND] == ["inconclusive"] * 2
 
 
 @pytest.mark.long
