@@ -61,13 +61,12 @@ def list_notes(
 def _describe_unjudged_claims(
     claim_files: Sequence[str], judged_claim_ids: Collection[str]
 ) -> Iterator[str]:
-    """Yields a note for each claim that a script has named, and that none of its runs is about."""
+    """Yields a note for each claim that a script has named, and that has got no verdict."""
     for claim in (claims.load(name).CLAIM for name in claim_files):
         if claim.id not in judged_claim_ids:
-            yield (
-                f"{claim.id} is not judged: none of these runs fits it; "
-                f"`testbed validate {claim.id}` makes the runs that it needs"
-            )
+            experiments = " or ".join(claim.experiments)
+            example = f", as in the experiment {experiments}" if experiments else ""
+            yield f'{claim.id} ("{claim.title}") is not judged: it needs further runs{example}'
 
 
 def describe_user_networks(

@@ -372,8 +372,9 @@ def test_a_claim_is_stored_but_printed_only_if_a_save_names_it(start_network, ca
     result.show()
     assert "C11" in {row.claim for row in result.verdicts}
     printed = capsys.readouterr().out
-    assert ("C11" in printed) == ("C5 is not judged" in printed) == bool(claims)
-    assert "C11 is not judged" not in printed
+    assert ("C11" in printed) == ("C5" in printed) == bool(claims)
+    unjudged = [note.split()[0] for note in result.notes if "is not judged" in note]
+    assert unjudged == (["C5"] if claims else [])
 
 
 @pytest.mark.long
