@@ -484,9 +484,12 @@ class Sweep(_Stored):
 
     @property
     def verdicts(self) -> list[Verdict]:
-        """The verdict on each claimed law of growth, for each series of sizes."""
+        """The verdicts on growth rates and comparisons, and then on each bound in each cell."""
+        from testbed.analysis.summaries._expect import user_claims
+
         with _spelling.in_python():
-            return [*self._answer.laws]
+            trials = map(user_claims.judge_trial, self._tables(), self.points)
+            return user_claims.judge_sweep(trials, [*self._rows()], [*self.points[0]])
 
     @property
     def cells(self) -> pd.DataFrame:

@@ -21,7 +21,8 @@ if TYPE_CHECKING:
 
 INTERRUPTED = 130
 """The exit status after Ctrl-C."""
-
+_VOID = 1
+"""The exit status if a cell has no valid run."""
 
 KILLED = (137, 134)
 """The exit statuses of a killed process: after SIGKILL, and after the SIGABRT with which a library
@@ -96,14 +97,7 @@ def present(
 
 def _conclude_experiment(outcome: Outcome, junit: Path | None) -> int:
     """Returns the exit status of an experiment, and writes the JUnit file if one is wanted."""
-    # If there are bounds, a protocol that only runs for comparison does not count.
-    bounded_protocols = {row.conditions.get("protocol") for row in outcome.bounds}
-    void_status = status_of(
-        row
-        for row in outcome.summary
-        if not bounded_protocols or row["protocol"] in bounded_protocols
-    )
-    status = void_status or exit_code(outcome.bounds, registered=False)
+    status = status_of(outcome.summary, outcome.bounds)
     if junit is not None:
         from testbed.reports import junit as junit_report
 
@@ -112,7 +106,7 @@ def _conclude_experiment(outcome: Outcome, junit: Path | None) -> int:
             for row in outcome.verdicts
         ]
         error = ""
-        if void_status:
+        if status == _VOID:
             error = "; ".join(["all runs of a cell are void", *outcome.health["reasons"]])
         elif status and all(row.verdict == "not run" for row in outcome.bounds):
             error = "no claim was run"
@@ -169,10 +163,14 @@ def exit_code(verdicts: Sequence[Any], *, registered: bool) -> int:
     return worst_code
 
 
-def status_of(rows: Iterable[Mapping[str, Any]]) -> int:
-    """Returns the exit status for the summary rows of some cells: 1 if all runs of a cell are void,
-    so that it has no result; otherwise 0."""
-    return int(any(row["runs"] == row["voided"] for row in rows))
+def status_of(rows: Iterable[Mapping[str, Any]], claims: Sequence[Any] = ()) -> int:
+    """Returns the exit status of an experiment or a sweep, from its summary rows and the verdicts
+    on the user's `claims`: 1 if all runs of a cell are void, and otherwise their `exit_code`."""
+    # If there are claims, a protocol that only runs for comparison does not count.
+    protocols = {each.conditions.get("protocol") for each in claims}
+    counted = (row for row in rows if not protocols or row["protocol"] in protocols)
+    is_void = any(row["runs"] == row["voided"] for row in counted)
+    return _VOID if is_void else exit_code(claims, registered=False)
 
 
 def print_json(document: dict[str, Any]) -> None:

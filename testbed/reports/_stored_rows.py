@@ -5,7 +5,7 @@ from __future__ import annotations
 import warnings
 from collections.abc import Sequence
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from testbed.analysis.summaries import _chosen, _row, cell_summary
 from testbed.analysis.summaries._row import Row
@@ -23,6 +23,8 @@ class StoredRows(NamedTuple):
     swept: Sequence[str]
     origin: dict[str, str]
     """In a validation, the experiment's name and its evidence; otherwise empty."""
+    points: Sequence[dict[str, Any]] = ()
+    """In a sweep, the swept settings of each trial."""
 
 
 def load(folder: Path, chosen: Sequence[str] = ()) -> list[StoredRows]:
@@ -36,7 +38,8 @@ def load(folder: Path, chosen: Sequence[str] = ()) -> list[StoredRows]:
             for t in trials
             for r in cell_summary.summarize_cells(t.tables)
         ]
-        found.append(StoredRows(rows, [each.tables for each in trials], [*trials[0].point], {}))
+        points = [each.point for each in trials]
+        found.append(StoredRows(rows, [each.tables for each in trials], [*points[0]], {}, points))
     else:
         is_validation = redraw.list_judged_directories(folder) != [folder]
         for stored in redraw.tables_of(folder):

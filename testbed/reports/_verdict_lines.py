@@ -9,6 +9,7 @@ from testbed import _spelling
 from testbed.analysis.claims import _registry
 from testbed.analysis.queries import _costs
 from testbed.analysis.summaries import _claim_lines, _remarks, wording
+from testbed.analysis.summaries._expect.user_claims import select_numeric_bounds
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts import _standing
 from testbed.analysis.verdicts._standing import Standing
@@ -29,10 +30,10 @@ _UNJUDGED = (_standing.NOT_JUDGED, _standing.WAS_NOT_RUN)
 """Only `--details` names claims with these standings."""
 
 
-def describe_open_bounds(bounds: Sequence[Verdict]) -> Iterator[ScreenLine]:
+def describe_open_bounds(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
     """Yields a line that counts the open bounds which have a measured value but no remedy. It gives
     their reason if they all share one."""
-    all_open = [row for row in bounds if row.verdict == INCONCLUSIVE]
+    all_open = [row for row in select_numeric_bounds(verdicts) if row.verdict == INCONCLUSIVE]
     undecided = [row for row in all_open if not (row.blocked or row.remedy)]
     if undecided:
         remedies = {reason for row in undecided for reason in row.reasons[-1:]}
@@ -61,10 +62,10 @@ def describe_claims(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
         yield ScreenLine(("claims:" if at == 1 else "").ljust(INDENT) + text, style, INDENT)
 
 
-def list_bound_warnings(bounds: Sequence[Verdict], rows: Sequence[Row]) -> Iterator[str]:
+def list_bound_warnings(verdicts: Sequence[Verdict], rows: Sequence[Row]) -> Iterator[str]:
     """Yields warnings on bounds: why one has no measured value, or what its value leaves out. A
     warning on a timer is skipped if the remarks on `rows` have it."""
-    timer = _remarks.find_slowest_timer(rows)
+    bounds, timer = select_numeric_bounds(verdicts), _remarks.find_slowest_timer(rows)
     said = "; ".join(_timers.describe_bias(timer)) if timer else ""
     return group_reasons(bounds, bounds, lambda row: [w for w in _list_warnings(row) if w != said])
 

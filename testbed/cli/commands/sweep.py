@@ -76,6 +76,7 @@ def sweep(
 
     def run_sweep() -> int:
         from testbed import progress
+        from testbed.analysis.summaries._expect.user_claims import is_law_or_comparison
         from testbed.runner.sweep import text_table
 
         try:
@@ -87,12 +88,9 @@ def sweep(
             print_json(outcome.document())
         else:
             text_table.show(outcome, outcome.keys, details=details)
-        verdicts = {each.verdict for each in outcome.verdicts}
         # Without a claim, a sweep searches for the cells that keep its file's bounds.
-        if verdicts or asked.get("expect"):
-            verdicts |= {bound["verdict"] for row in outcome.rows for bound in row["bounds"]}
-        status = 3 if "refuted" in verdicts else 4 if "inconclusive" in verdicts else 0
-        return status_of(outcome.rows) or status
+        has_claim = asked.get("expect") or any(map(is_law_or_comparison, outcome.verdicts))
+        return status_of(outcome.rows, outcome.verdicts if has_claim else ())
 
     with tasks.sweep(
         over=over,

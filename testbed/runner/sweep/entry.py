@@ -25,6 +25,7 @@ import pandas as pd
 
 from testbed import _spelling, experiment
 from testbed.analysis.summaries import _answer, _chosen, _row, cell_summary, headline, network_line
+from testbed.analysis.summaries._expect import user_claims
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.errors import TestbedError, UsageError
@@ -79,11 +80,12 @@ class Sweep:
     """A line on the network of each topology."""
     _rows: Sequence[Row] = field(default=(), repr=False, compare=False)
     """`rows`, with the swept keys apart from the fields."""
+    _verdicts: Sequence[Verdict] = field(default=(), repr=False, compare=False)
 
     @cached_property
     def _answer(self) -> _answer.Answer:
         rows = self._rows or self.rows
-        return _answer.make_answer(rows, swept=self.keys).with_headline(self.headline)
+        return _answer.make_answer(rows, self._verdicts, self.keys).with_headline(self.headline)
 
     @property
     def remarks(self) -> list[str]:
@@ -92,8 +94,8 @@ class Sweep:
 
     @property
     def verdicts(self) -> list[Verdict]:
-        """The verdicts on the claimed laws of growth and comparisons."""
-        return [*self._answer.laws]
+        """The verdicts on growth rates and comparisons, and then on each bound in each cell."""
+        return [*(self._verdicts or self._answer.laws)]
 
     def document(self) -> dict[str, Any]:
         """Returns the document that --json prints."""
@@ -214,8 +216,8 @@ def run(
         try:
             running.run_trials([trial for trial in plan.trials if trial.index not in whole])
             plot = _make_sweep_plot() if plots else None
-            rows = _join_trials(plan, place, plot)
-            answer = headline.make_headline(rows, swept=[*plan.trials[0].point])
+            rows, verdicts = _join_trials(plan, place, plot)
+            answer = headline.make_headline(rows, verdicts, swept=[*plan.trials[0].point])
             run_directory.store_headline(place, answer)
             _table_csv.store(place, rows, [*plan.trials[0].point])
             drawn = plot.write(place) if plot else {}
@@ -234,6 +236,7 @@ def run(
             resumed=len(whole),
             rows=_flatten_rows(rows),
             _rows=rows,
+            _verdicts=verdicts,
             notes=running.notes,
             headline=answer,
             keys=[*plan.trials[0].point],
@@ -393,16 +396,19 @@ def join(plan: Plan, place: Path, plot: SweepPlot | None = None) -> list[Row]:
 
     Each trial is added to `plot`. Raises `TestbedError` if a trial of the plan is missing.
     """
-    return _flatten_rows(_join_trials(plan, place, plot))
+    return _flatten_rows(_join_trials(plan, place, plot)[0])
 
 
 def _flatten_rows(rows: Sequence[Row]) -> list[Row]:
     return [_row.merge(_row.flatten(row)) for row in rows]
 
 
-def _join_trials(plan: Plan, place: Path, plot: SweepPlot | None) -> list[Row]:
+def _join_trials(
+    plan: Plan, place: Path, plot: SweepPlot | None
+) -> tuple[list[Row], list[Verdict]]:
     whole = plans.find_finished_trials(plan, place)
     rows: list[Row] = []
+    judged = []
     for trial in sorted(plan.trials, key=lambda trial: trial.index):
         if trial.index not in whole:
             raise TestbedError(f"{place}: trial {trial.index} is missing; run the sweep again")
@@ -410,6 +416,7 @@ def _join_trials(plan: Plan, place: Path, plot: SweepPlot | None) -> list[Row]:
             run_directory.load(whole[trial.index]), trial.experiment.metrics
         )
         cells = cell_summary.summarize_cells(tables)
+        judged.append(user_claims.judge_trial(tables, trial.point))
         if plot:
             plot.add(tables, cells)
         of_trial = {
@@ -422,7 +429,7 @@ def _join_trials(plan: Plan, place: Path, plot: SweepPlot | None) -> list[Row]:
     _write_trial_table(
         place, pd.DataFrame([_spread_into_columns(_row.flatten(row)) for row in rows])
     )
-    return rows
+    return rows, user_claims.judge_sweep(judged, rows, [*plan.trials[0].point])
 
 
 def _spread_into_columns(row: dict[str, Any]) -> dict[str, Any]:
