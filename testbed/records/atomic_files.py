@@ -13,6 +13,7 @@ from __future__ import annotations
 import errno
 import fcntl
 import os
+import re
 import shutil
 import stat
 import tempfile
@@ -90,7 +91,11 @@ def catch_write_errors(path: Path) -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        text, remedy = f"{path}: {error.strerror or error}", SHORTAGES.get(error.errno or 0)
+        number, reason = error.errno or 0, error.strerror or str(error)
+        # `shutil.copytree` reports every file that it could not copy, and only as text.
+        if isinstance(error, shutil.Error) and (first := re.search(r"\[Errno (\d+)\]", reason)):
+            reason = os.strerror(number := int(first[1]))
+        text, remedy = f"{path}: {reason}", SHORTAGES.get(number)
         other_folder = f"name another folder with {_spelling.spell_results_option()}"
         elsewhere = f"; {other_folder}"
         if remedy is not None:

@@ -276,18 +276,30 @@ def read_trials(folder: Path) -> tuple[int, list[tuple[dict[str, Any], Path]]]:
 
 
 def _find_newest_run(experiment_folder: Path) -> Path | None:
-    """Returns the run that the link `latest` points to. If that link is missing, broken or a copy,
-    returns the user's newest run by name, or else that of a validation."""
+    """Returns the run that the link `latest` points to. If that link is missing, broken, outdated
+    or a copy, returns the user's newest run by name, or else that of a validation."""
     if not os.path.isdir(experiment_folder):
         return None
     latest = experiment_folder / LATEST
-    if latest.is_symlink() and (latest / MANIFEST).is_file():
+    if latest.is_symlink() and (latest / MANIFEST).is_file() and not _is_outdated(latest):
         return latest
     manifests = _sort_oldest_first(experiment_folder.glob(f"*/{MANIFEST}"))
     if not (runs := [manifest.parent for manifest in reversed(manifests)]):
         return next(iter(unfinished.list_newest_first(experiment_folder)), None)
     own = (run for run in runs if run.name != LATEST and not _inner_runs.is_inner(run))
     return next(own, runs[0])
+
+
+def _is_outdated(latest: Path) -> bool:
+    """Returns whether a newer run was moved into the folder of the link `latest`, such as one that
+    was rescued from a full disk. Names alone do not tell, because a resumed run keeps its name."""
+    target, linked_ns = latest.resolve().name, latest.lstat().st_mtime_ns
+    for run in latest.parent.glob("[0-9]*Z-*"):
+        with suppress(OSError):  # a directory without a manifest is not a complete run
+            is_newer = run.name > target and (run / MANIFEST).stat().st_mtime_ns > linked_ns
+            if is_newer and not _inner_runs.is_inner(run):
+                return True
+    return False
 
 
 def complete_runs(results: Path) -> list[Path]:
