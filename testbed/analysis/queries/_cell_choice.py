@@ -14,9 +14,10 @@ from pathlib import PurePath
 from typing import Any
 
 from testbed.analysis.queries.cell_conditions import Conditions
-from testbed.experiment._bound import Bound
+from testbed.experiment._bound import QUOTED_VALUE, Bound
 
 PROTOCOL = "protocol"
+_PART = re.compile(rf"(?:{QUOTED_VALUE}|[^,])+")
 _FIELD = re.compile(r"(\w+)=([^ ,;]+)")
 
 
@@ -25,13 +26,14 @@ def parse_choice(text: str) -> dict[str, list[str]]:
     setting before it, and any other bare word is a protocol."""
     choice: dict[str, list[str]] = {}
     key = PROTOCOL
-    for part in filter(None, map(str.strip, text.split(","))):
+    for part in filter(None, map(str.strip, _PART.findall(text))):
         name, equals, value = (each.strip() for each in part.partition("="))
         if equals:
             key = name.removeprefix("grid.").removeprefix("run.")
         elif not re.fullmatch(r"[\d.]+%?", part):
             key = PROTOCOL
-        choice.setdefault(key, []).append(value.strip("'\"") if equals else part)
+        value = value[1:-1] if re.fullmatch(QUOTED_VALUE, f"={value}") else value.strip("'\"")
+        choice.setdefault(key, []).append(value if equals else part)
     return choice
 
 
