@@ -45,14 +45,20 @@ DUPLICATES = "duplicates"
 class BufferOptions(RumourOptions):
     """The options of push, and the options of the buffer."""
 
-    packet_limit: int = option(10, unit="rumors", low=1, help="most rumors in one packet (B)")
+    packet_limit: int = option(10, unit="rumors", low=1, help="maximum rumors per packet (B)")
     policy: str = option("random_subset", choices=POLICIES, help="which rumors a packet carries")
-    buffer_limit: int = option(100, unit="rumors", low=1, help="most rumors that a node holds (M)")
+    buffer_limit: int = option(100, unit="rumors", low=1, help="buffer size of each node (M)")
     eviction: str = option(
-        "least_sent", choices=POLICIES, help="the last rumor in this order leaves a full buffer"
+        "least_sent",
+        choices=POLICIES,
+        help="a full buffer evicts the rumor that this policy ranks last",
     )
     priority_levels: int = option(
-        4, unit="levels", low=1, high=256, help="a multicast's priority is its number modulo this"
+        4,
+        unit="levels",
+        low=1,
+        high=256,
+        help="a multicast's priority is its sequence number modulo this value",
     )
 
 

@@ -48,8 +48,12 @@ MET = "met"
 class OverlayOptions:
     """The sizes of the views."""
 
-    active: int = option(5, unit="nodes", low=2, high=100, help="most neighbours of a node")
-    passive: int = option(30, unit="nodes", low=1, high=300, help="most spare nodes that it knows")
+    active: int = option(
+        5, unit="nodes", low=2, high=100, help="maximum number of neighbours (active view)"
+    )
+    passive: int = option(
+        30, unit="nodes", low=1, high=300, help="maximum number of backup nodes (passive view)"
+    )
 
 
 class Overlay(Protocol):

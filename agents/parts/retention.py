@@ -24,9 +24,9 @@ from agents.options import OptionError, option
 
 KINDS = ("rounds", "age", "infect_and_die", "counter", "coin", "forever")
 WHEN = (
-    "rounds: after R of its own rounds; age: when the rumor is R rounds old, which copies carry; "
-    "infect_and_die: after 1 round; counter: after k_counter sends; "
-    "coin: after each send, with probability 1/k_counter; forever: never"
+    "rounds: after R of the node's own rounds; age: when the rumor is R rounds old; "
+    "infect_and_die: after 1 round; counter: after k_counter sends; coin: with probability "
+    "1/k_counter after each send; forever: never"
 )
 MAX_AGE = 0xFFFF  # two bytes on the wire
 
@@ -35,19 +35,24 @@ MAX_AGE = 0xFFFF  # two bytes on the wire
 class RumourOptions:
     """The options of protocols that push rumors. The defaults are the lecture's values."""
 
-    fan_out: int = option(2, unit="targets", low=1, help="targets a rumor is sent to in a round")
-    replacement: bool = option(True, help="whether one round may draw the same target twice")
+    fan_out: int = option(2, unit="targets", low=1, help="targets per rumor and round (b)")
+    replacement: bool = option(
+        True, help="whether a node can choose the same target twice in one round"
+    )
     retention: str = option(
         "rounds", choices=KINDS, help=f"when a node stops gossiping a rumor. {WHEN}"
     )
     c: float = option(
-        2.0, low=0.01, high=100, help="R = ceil(c ln(N-1)) for N nodes; for rounds and age only"
+        2.0,
+        low=0.01,
+        high=100,
+        help="sets R = ceil(c ln(N-1)) for N nodes, if retention is rounds or age",
     )
     k_counter: int = option(
         2,
         unit="sends",
         low=1,
-        help="sends until a node stops, with coin on average; for counter and coin only",
+        help="sends before a node stops, if retention is counter (exactly) or coin (on average)",
     )
 
     def check(self, nodes: int) -> None:

@@ -25,13 +25,17 @@ class RetryOptions:
     """How long a sender waits, and how often it tries."""
 
     rto_min_ms: float = option(
-        200.0, unit="ms", low=1, high=60_000, help="shortest wait for an acknowledgement"
+        200.0, unit="ms", low=1, high=60_000, help="minimum retransmission timeout"
     )
     rto_max_ms: float = option(
-        8000.0, unit="ms", low=1, high=600_000, help="longest wait, where doubling ends"
+        8000.0, unit="ms", low=1, high=600_000, help="maximum retransmission timeout after backoff"
     )
     max_tries: int = option(
-        10, unit="sends", low=1, high=1000, help="sends to a receiver before it is given up"
+        10,
+        unit="sends",
+        low=1,
+        high=1000,
+        help="transmissions before the sender gives up on a receiver",
     )
 
     def check(self) -> None:

@@ -39,27 +39,32 @@ class MongeringOptions:
     """The variants of rumor mongering."""
 
     direction: str = option(
-        "push_pull", choices=("push", "pull", "push_pull"), help="who tells whom in a contact"
+        "push_pull",
+        choices=("push", "pull", "push_pull"),
+        help="direction in which rumors travel during a contact",
     )
     feedback: bool = option(
-        True, help="test interest after unnecessary contacts only; false (blind): after every one"
+        True, help="true: a round is redundant only if no receiver needed the rumor; false: always"
     )
     interest: str = option(
         "counter",
         choices=("counter", "coin"),
-        help="end of interest: after k_counter lost tests, or with probability 1/k_counter at each",
+        help="counter: stop after k redundant rounds; coin: stop with probability 1/k after each",
     )
     k_counter: int = option(
-        3, low=1, high=1000, help="lost tests until interest ends, with coin on average (k)"
+        3,
+        low=1,
+        high=1000,
+        help="redundant rounds before a node stops (k); an average if interest is coin",
     )
     connection_limit: int = option(
-        0, unit="calls", low=0, help="most calls accepted in a round; 0: no limit"
+        0, unit="calls", low=0, help="maximum calls accepted per round; 0: no limit"
     )
     hunt_limit: int = option(
         0, unit="partners", low=0, help="other partners to try when one is busy"
     )
     minimization: bool = option(
-        False, help="if both partners spread the rumor, only the smaller counter rises"
+        False, help="if both peers are spreading the rumor, increment only the smaller counter"
     )
 
 

@@ -149,19 +149,25 @@ class SrmOptions:
     )
     c1: float = option(2.0, unit="distances", low=0, high=1000, help="start of the request window")
     c2: float = option(2.0, unit="distances", low=0, high=1e6, help="width of the request window")
-    log_repair: bool = option(True, help="D1 = D2 = log10 of the group's size; false: d1 and d2")
+    log_repair: bool = option(
+        True, help="set D1 and D2 to log10 of the group size; false: use d1 and d2"
+    )
     d1: float = option(1.0, unit="distances", low=0, high=1000, help="start of the repair window")
     d2: float = option(1.0, unit="distances", low=0, high=1e6, help="width of the repair window")
     backoff: bool = option(True, help="whether the window grows with each request sent or heard")
     suppression: bool = option(
         True, help="whether a node stays silent if another one has sent the same message"
     )
-    randomness: bool = option(True, help="false: every timer is at the start of its window")
+    randomness: bool = option(True, help="false: every timer fires at the start of its window")
     hold_down: float = option(
         3.0, unit="distances", low=0, high=1000, help="how long requests are ignored after a repair"
     )
     give_up_s: float = option(
-        300.0, unit="s", low=0, high=1e6, help="when a missing multicast is given up; 0: never"
+        300.0,
+        unit="s",
+        low=0,
+        high=1e6,
+        help="time after which a missing multicast is reported lost; 0: never",
     )
     session_s: float = option(
         1.0, unit="s", low=0.01, high=3600, help="mean period of session messages, +- 10%"
@@ -171,7 +177,7 @@ class SrmOptions:
         unit="kbit/s",
         low=0,
         high=1e6,
-        help="limit of all session traffic together, which lengthens the periods; 0: no limit",
+        help="cap on total session traffic, enforced by longer periods; 0: no limit",
     )
     first_distance_s: float = option(
         1.0, unit="s", low=0.001, high=60, help="distance assumed until it is measured"

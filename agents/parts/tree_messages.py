@@ -15,15 +15,19 @@ class TreeOptions(RetryOptions):
     """The options of tree multicast."""
 
     tree: str = option(
-        "kary", choices=KINDS, help="kary: over members; topology: over subnets; bfs: breadth first"
+        "kary",
+        choices=KINDS,
+        help="kary: a tree of members; topology: a tree of subnets; bfs: a breadth-first tree",
     )
-    k: int = option(2, unit="children", low=2, high=1000, help="most children of a node (K)")
+    k: int = option(2, unit="children", low=2, high=1000, help="maximum children per node (K)")
     repair: str = option(
         "ack",
         choices=("ack", "nak", "none"),
-        help="ack: parents send lost copies again; nak: nodes ask for them; none: no repair",
+        help="ack: retransmit unacknowledged copies; nak: retransmit on request; none: no repair",
     )
-    aggregate: bool = option(True, help="ack: whether a node answers for its subtree")
+    aggregate: bool = option(
+        True, help="with repair=ack, whether a node acknowledges for its whole subtree"
+    )
     heartbeat_s: float = option(
         1.0, unit="s", low=0.01, high=60, help="time from a multicast to the first heartbeat"
     )
@@ -32,7 +36,7 @@ class TreeOptions(RetryOptions):
         unit="s",
         low=0.01,
         high=600,
-        help="longest time between heartbeats, which doubles up to it",
+        help="the heartbeat interval doubles up to this limit",
     )
     nak_delay_ms: float = option(
         50.0, unit="ms", low=0, high=60_000, help="longest random wait before a request"

@@ -1,26 +1,25 @@
-"""Bayou: any replica accepts writes at once, and a primary later fixes their order.
+"""Bayou: any replica accepts writes immediately, and a primary later decides their order.
 
-Model: Terry et al., Managing update conflicts in Bayou (SOSP 1995) and Petersen et al., Flexible
-update propagation for weakly consistent replication (SOSP 1997). Each server keeps its writes in a
-ledger and executes them on its database (`agents.parts.write_log`). A write is *tentative* at
-first: if an earlier write arrives, the server undoes the tentative one and executes it again,
-perhaps with a different result. The `primary` commits writes in the order in which they reach it.
-Committed writes are never undone.
+Each server logs its writes and applies them to its database (`agents.parts.write_log`). A write
+starts out *tentative*: if an earlier write arrives, the server rolls the tentative write back and
+applies it again, possibly with a different result. The `primary` commits writes in the order in
+which it receives them. Committed writes are never rolled back.
 
-In each round a server asks a random other server for the writes that it lacks
-(`agents.parts.sessions`). Its version vector says how many writes of each server it has. The writes
-of one server always travel in the order in which that server accepted them, so one number per
-server is enough, and an interrupted session does no harm. A server keeps the last `log_limit`
-committed writes. A partner that needs older ones gets the whole database.
+In each round, a server sends its version vector to a random peer, which replies with the missing
+writes. A server keeps the last `log_limit` committed writes, and sends its whole database to a peer
+that needs older ones. If one datagram of that transfer is lost, the next session starts over, so a
+large database needs links with little loss.
 
-With `founders`, only the first nodes are servers from the beginning. Any other node joins with its
-first write. A server leaves with the write `retire`, but keeps its place in the vectors.
+With `founders`, only the first nodes start as servers, and every other node joins with its first
+write. A server leaves by writing `retire`, but keeps its entry in the version vectors.
 
-A session does not repeat lost datagrams. If a datagram of a whole database is lost, the next
-session sends the whole database again, so a large database needs links with little loss.
+Implementation: a server's writes always travel in the order in which it accepted them
+(`agents.parts.sessions`). One number per server is therefore enough for a version vector, and an
+interrupted session does no harm.
 
-Reference: Terry et al. 1995; Petersen et al. 1997.
-Timers: only the rounds.
+Reference: Terry et al., Managing update conflicts in Bayou, SOSP 1995; Petersen et al., Flexible
+    update propagation for weakly consistent replication, SOSP 1997.
+Timers: only the round timer.
 Order: FIFO by origin.
 """
 
@@ -79,10 +78,10 @@ class BayouOptions:
 
     primary: int = option(0, unit="node", low=0, help="the server that commits writes")
     founders: int = option(
-        0, unit="nodes", low=0, help="nodes that are servers from the beginning; 0: all"
+        0, unit="nodes", low=0, help="number of nodes that start as servers; 0: all"
     )
     log_limit: int = option(
-        100, unit="writes", low=0, help="committed writes that a server keeps for its partners"
+        100, unit="writes", low=0, help="committed writes that a server keeps in its log"
     )
 
 

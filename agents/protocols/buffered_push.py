@@ -1,21 +1,21 @@
-"""Buffered push: push gossip whose packets carry several rumors, from a bounded buffer.
+"""Buffered push: push gossip that sends several rumors per packet from a bounded buffer.
 
-Model: in each of its rounds a node chooses at most B of its rumors and sends them in one packet to
-b random other nodes. (`push` sends each rumor by itself, to targets of its own.) So with a round
-of P seconds, each node sends at most B b / P rumors a second. A node keeps at most M rumors and
-evicts the rest. A single multicast spreads as with `push`, with the same random numbers.
+In each round, a node selects up to B of its rumors and sends them in one packet to b random peers.
+By contrast, `push` sends each rumor separately, to its own targets. With rounds of P seconds, a
+node sends at most B b / P rumors per second. It buffers at most M rumors and evicts the rest. A
+single multicast spreads exactly as it does with `push`.
 
-Decided here: the policies and the eviction (`agents.parts.buffer`). A packet over 1,360 bytes is
-split, in the order of choice (`agents.parts.bundles`). A multicast's priority is its number at its
-origin modulo `priority_levels`, so every source sends multicasts of all levels in turn. A
-datagram's header names no multicast. So the records of deliveries say which rumors a node got,
-with their hops, and notes count the rumors that it knew already.
+The selection and eviction policies are specific to this testbed (`agents.parts.buffer`). Packets
+larger than 1,360 bytes are split. Application-defined priorities and backpressure are not modelled.
 
-Left out: priorities set by an application, and senders that slow down when their buffer overflows.
+Implementation: a packet is split in the order in which its rumors were selected
+(`agents.parts.bundles`). The datagram header does not identify a multicast. Instead, the delivery
+records show which rumors a node received and their hop counts, and notes count the duplicates.
+Every source cycles through all priority levels.
 
-Reference: lecture, "Epidemic Multicast"; bounded buffers: Eugster et al. (lpbcast, ACM TOCS 21(4),
-2003); the age of lost rumors as a measure: Rodrigues et al. (DSN 2003).
-Timers: only the rounds.
+Reference: lecture, "Epidemic Multicast"; Eugster et al., ACM TOCS 21(4), 2003, for bounded buffers;
+    Rodrigues et al., DSN 2003, for measuring the age of dropped rumors.
+Timers: only the round timer.
 Order: the order of arrival.
 """
 

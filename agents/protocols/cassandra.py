@@ -1,26 +1,26 @@
-"""Cassandra's membership: nodes gossip heartbeats, and convict a node whose heartbeat stops.
+"""Cassandra's membership protocol: nodes gossip heartbeats and detect when a heartbeat stops.
 
-Model: `Gossiper` and `FailureDetector` of Apache Cassandra. Each node counts *versions*: a round
-raises the version of its heartbeat, and a multicast gets the next one. In each round a node sends
-digests of all endpoints to a random live node. Sometimes it also sends them to an unreachable node,
-or to one of three *seeds*, the first nodes of the group. The receiver answers with the states that
-are newer on its side, and asks for those that are newer on the sender's side. So each exchange
-takes three messages, and the first one grows with the group.
+Each node has a *version* counter, which advances with every heartbeat and multicast. In each round,
+a node sends digests of all endpoints to a random live node. Sometimes it also contacts an
+unreachable node or one of three *seeds*, which are the first nodes of the group. The receiver
+returns its newer states and requests those that it lacks. An exchange therefore takes three
+messages, and the first one grows with the group.
 
-A node records when it learns a higher version of another node, whoever sends it
-(`agents.parts.phi_accrual`). If there is none for too long, it convicts that node. A higher version
-revokes the conviction. An endpoint that shuts down sends all live nodes its heartbeat with the
-highest possible version, which means that it has left. The node writes a note in each of these
-cases (`agents.parts.membership_notes`). After a restart an endpoint has a new *generation*, which
-replaces all older states.
+A phi accrual failure detector declares a node dead if its version does not advance for too long,
+and revives it when a higher version arrives. A node that shuts down notifies all live nodes. After
+a restart it has a new *generation*, which supersedes its older states.
 
-Decided here: every node knows the names of all others from its start. An endpoint keeps its last 16
-multicasts. Datagrams replace TCP (`agents.parts.cassandra_messages`). A generation is a counter
-instead of the time of the start. Left out: the other states of the original, such as load, tokens
-and schema.
+Unlike Cassandra, this model uses datagrams instead of TCP, and every node knows all others from the
+start. An endpoint keeps its last 16 multicasts. Other state, such as load, tokens and schema, is
+not modelled.
+
+Implementation: a higher version counts whichever node relays it (`agents.parts.phi_accrual`). A
+shutdown is announced by a heartbeat with the highest possible version. Each change of membership is
+recorded as a note (`agents.parts.membership_notes`). A generation is a counter instead of a start
+time. The wire format is in `agents.parts.cassandra_messages`.
 
 Reference: apache/cassandra, gms/Gossiper.java and gms/FailureDetector.java.
-Timers: only the rounds.
+Timers: only the round timer.
 Order: the order of arrival.
 """
 
@@ -72,14 +72,17 @@ class CassandraOptions:
     """When a node convicts another."""
 
     phi: float = option(
-        8.0, low=0.1, high=100, help="how unlikely a silence must be for a conviction, as 10^-phi"
+        8.0,
+        low=0.1,
+        high=100,
+        help="a node is declared dead when the probability of its silence falls below 10^-phi",
     )
     longest_s: float = option(
         0.0,
         unit="s",
         low=0,
         high=1e6,
-        help="longest gap between heartbeats that counts, and the first one; 0: two rounds",
+        help="longest heartbeat interval that is sampled, and the initial estimate; 0: two rounds",
     )
     forget_s: float = option(
         259_200.0, unit="s", low=0, high=1e9, help="how long a node remembers a dead endpoint"

@@ -1,22 +1,21 @@
-"""Centralized multicast: the origin itself sends to every other node.
+"""Centralized multicast: the origin sends a separate copy to every other node.
 
-Model: the lecture's "Centralized", a loop over all receivers with N-1 sends for each multicast.
-With `mode=ack` each receiver acknowledges, and the origin sends lost copies again. At a loss of
-eps, that takes (N-1)/(1-eps) sends on average if only data is lost, and (N-1)/(1-eps)^2 if
-acknowledgements are lost too. The copies leave one after the other at the rate of the sender's
-link, so the last receiver waits in proportion to N. All acknowledgements arrive within a round
-trip.
+The N-1 copies leave one after another at the rate of the sender's link, so the last receiver's
+latency is proportional to N. With `mode=ack`, each receiver acknowledges its copy and the origin
+retransmits lost ones. At a loss rate of eps, this takes (N-1)/(1-eps) transmissions on average if
+only data is lost, and (N-1)/(1-eps)^2 if acknowledgements are lost too.
 
-After `max_tries` sends the origin gives a copy up. Each copy names the oldest multicast that its
-receiver may still get, and the receiver stops waiting for older ones. So delivery is promised if
-losses end before the last try. With the defaults that is 37 s after the first try for round trips
-up to 50 ms, and 55 s if none has been measured yet.
+The origin abandons a copy after `max_tries` transmissions, so delivery is guaranteed only if the
+loss ends before the last attempt. With the defaults, that attempt comes 37 s after the first for an
+RTT of up to 50 ms, or 55 s if no RTT has been measured yet. Flow control is not modelled.
 
-Left out: flow control. A receiver that was given up still gets the next multicast, since it may be
-back.
+Implementation: each copy identifies the oldest multicast that its receiver can still get, so the
+receiver stops waiting for older ones. An unresponsive receiver is still sent the next multicast,
+since it may have recovered. The timeouts are specific to this testbed
+(`agents.parts.retransmission`).
 
-Reference: lecture, "Centralized". The time-outs are decided here (`agents.parts.retransmission`).
-Timers: one retransmission timer for each receiver and multicast; one for the pace of the sends.
+Reference: lecture, "Centralized".
+Timers: one retransmission timer per receiver and multicast, and one pacing timer.
 Order: FIFO by origin with mode=ack; the order of arrival with mode=fire_and_forget.
 """
 
@@ -61,10 +60,12 @@ class CentralizedOptions(RetryOptions):
         "ack", choices=("ack", "fire_and_forget"), help="whether receivers acknowledge"
     )
     order: str = option(
-        "random", choices=("random", "list"), help="order in which the receivers are sent to"
+        "random",
+        choices=("random", "list"),
+        help="order in which the origin sends to the receivers",
     )
     rate_mbit: float = option(
-        0.0, unit="Mbit/s", low=0, high=1e6, help="pace of the sends; 0 sends all at once"
+        0.0, unit="Mbit/s", low=0, high=1e6, help="pacing rate; 0: send all copies at once"
     )
 
 

@@ -1,23 +1,23 @@
-"""Clearinghouse: a replicated database whose updates spread by mail, by rumors and by anti-entropy.
+"""Clearinghouse: a replicated database whose updates spread by mail, rumors and anti-entropy.
 
-Model: Demers et al., Epidemic algorithms for replicated database maintenance (PODC 1987 and Xerox
-CSL-89-1). An update sets or deletes one key (`agents.parts.database_operations`), and the newest
-version of a key wins. `spread` chooses how an update first travels. With `mail`, its writer sends
-it once to every other node. With `rumor`, it spreads by rumor mongering, with the rules and options
-of `rumor`. Both may miss some nodes. Anti-entropy repairs that: every `anti_entropy_rounds` rounds
-a node compares its replica with a partner's (`agents.parts.anti_entropy`). With `rumor`, an update
-that a node learns in this way becomes a hot rumor again.
+An update sets or deletes one key, and the newest version of a key wins. With `spread=mail`, the
+writer sends the update once to every other node. With `spread=rumor`, it spreads as in the `rumor`
+protocol. Both methods can miss nodes, so each node periodically compares its replica with a peer's
+(*anti-entropy*). With `spread=rumor`, an update learned in this way becomes a hot rumor again.
 
-A deletion leaves a death certificate (`agents.parts.death_certificates`). Without one, a node that
-had missed the deletion would bring the item back. With `distance_power`, nodes prefer near partners
-(`agents.parts.spatial_targets`), which spares long-distance links.
+A deletion leaves a *death certificate* (a tombstone). Without one, a node that missed the deletion
+would bring the item back. With `distance_power`, nodes prefer nearby peers, which reduces the load
+on long-distance links.
 
-The database survives a restart. Departure from the paper: every node knows all others, also after a
-restart, while the paper's lists of members may be incomplete. Left out: mailing an update again
-when anti-entropy found a node without it.
+The database survives a restart. Unlike in the paper, every node always knows all others, and an
+update is not mailed again when anti-entropy finds that a node missed it.
 
-Reference: Demers et al., PODC 1987 and Xerox CSL-89-1.
-Timers: only the rounds.
+Implementation: see `agents.parts.database_operations`, `agents.parts.anti_entropy`,
+`agents.parts.death_certificates` and `agents.parts.spatial_targets`.
+
+Reference: Demers et al., Epidemic algorithms for replicated database maintenance, PODC 1987 and
+    Xerox CSL-89-1.
+Timers: only the round timer.
 Order: the order of arrival; a version that arrives after a newer one is not delivered.
 """
 
@@ -60,39 +60,45 @@ class ClearinghouseOptions(MongeringOptions):
     spread: str = option(
         "rumor",
         choices=("rumor", "mail", "none"),
-        help="how an update first travels; none: only by anti-entropy",
+        help="how an update is first distributed; none: only by anti-entropy",
     )
     anti_entropy: str = option(
         "push_pull",
         choices=(*DIRECTIONS, "none"),
-        help="who sends entries when two nodes compare replicas",
+        help="direction in which entries travel when two nodes compare replicas",
     )
     anti_entropy_rounds: int = option(
-        1, unit="rounds", low=1, help="rounds from one comparison of a node to its next"
+        1, unit="rounds", low=1, help="interval between a node's comparisons"
     )
     compare: str = option(
         "checksum",
         choices=COMPARE,
-        help="what two nodes exchange before they exchange everything",
+        help="what two nodes compare before they fall back to a full exchange",
     )
     recent_s: float = option(
-        5.0, unit="s", low=0, high=1e6, help="age of the updates that compare=recent sends first"
+        5.0,
+        unit="s",
+        low=0,
+        high=1e6,
+        help="maximum age of the updates that compare=recent sends first",
     )
     certificates: str = option(
         "dormant",
         choices=("dormant", "expiring", "none"),
-        help="what remembers a deletion: certificates at all nodes, then at their keepers; at all "
-        "nodes; nothing",
+        help="expiring: all nodes store a death certificate for a while; dormant: a few keepers "
+        "then store it for longer; none: no certificates",
     )
     certificate_s: float = option(
         30.0, unit="s", low=0.001, high=1e6, help="how long all nodes keep a death certificate"
     )
     dormant_s: float = option(
-        3600.0, unit="s", low=0, high=1e6, help="how much longer its keepers keep it"
+        3600.0, unit="s", low=0, high=1e6, help="how much longer the keepers store a certificate"
     )
-    keepers: int = option(4, unit="nodes", low=1, high=100, help="keepers of a death certificate")
+    keepers: int = option(
+        4, unit="nodes", low=1, high=100, help="number of nodes that store a dormant certificate"
+    )
     distance_power: float = option(
-        0.0, low=0, high=10, help="how strongly a node prefers near partners (a); 0: not at all"
+        0.0, low=0, high=10, help="strength of the preference for nearby peers (a); 0: none"
     )
 
 

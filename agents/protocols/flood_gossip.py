@@ -1,21 +1,20 @@
-"""Gossip by radio: a node that hears a multicast decides by chance whether to broadcast it too.
+"""Wireless gossip: a node that receives a multicast rebroadcasts it with a given probability.
 
-Model: Haas, Halpern & Li, Gossip-based ad hoc routing (INFOCOM 2002). A broadcast reaches all
-neighbours at once (topologies `grid` and `random_geometric`). A node decides once, when it hears
-the first copy. The paper has three rules:
+On the `grid` and `random_geometric` topologies, a broadcast reaches all neighbours at once. A node
+makes its decision when it receives the first copy. Three of the paper's rules are available:
 
-- GOSSIP1: a node broadcasts the multicast with probability `p`, and always if it is fewer than `k`
-  hops from the origin. p = 1 is flooding.
-- GOSSIP2, with `sparse`: a node with fewer than `sparse` neighbours says so in its copies. If the
-  first copy that a node hears says this, the node uses the probability `p_sparse` instead of `p`.
-- GOSSIP3, with `copies`: a node that decided not to broadcast waits for `timeout_s`. If it hears
-  fewer than `copies` further copies in that time, it broadcasts after all.
+- GOSSIP1: a node rebroadcasts with probability `p`, or always if it is fewer than `k` hops from the
+  origin.
+- GOSSIP2: a node with fewer than `sparse` neighbours marks its copies. A node whose first copy is
+  marked uses `p_sparse` instead of `p`. To let nodes count their neighbours, each sends one hello
+  in the first half second.
+- GOSSIP3: a node that decided to stay silent waits for `timeout_s`. If it receives fewer than
+  `copies` further copies in that time, it rebroadcasts after all.
 
-Either almost all nodes hear a multicast or almost none: the nodes that broadcast form a percolation
-cluster. Decided here: for GOSSIP2 every node sends one hello in the first half second, so that its
-neighbours can count it. Left out: collisions, and zones in which routes are known (GOSSIP4).
+As in percolation, a multicast reaches either almost all nodes or almost none. Collisions and
+routing zones (GOSSIP4) are not modelled.
 
-Reference: Haas, Halpern & Li, INFOCOM 2002 and arXiv cs/0209011.
+Reference: Haas, Halpern & Li, Gossip-based ad hoc routing, INFOCOM 2002 (arXiv cs/0209011).
 Timers: one for the hello, and one for each multicast that is held back.
 Order: the order of arrival.
 """
@@ -51,19 +50,25 @@ ENOUGH, FEW = b"\0", b"\1"
 class FloodGossipOptions:
     """When a node passes a multicast on."""
 
-    p: float = option(0.7, low=0, high=1, help="probability to broadcast it; 1: flooding")
-    k: int = option(1, unit="hops", low=1, help="nodes fewer hops from the origin always broadcast")
-    sparse: int = option(
-        0, unit="neighbours", low=0, help="a node with fewer makes its neighbours use p_sparse"
+    p: float = option(0.7, low=0, high=1, help="probability of rebroadcasting; 1: flooding")
+    k: int = option(
+        1, unit="hops", low=1, help="nodes closer than this to the origin always rebroadcast"
     )
-    p_sparse: float = option(1.0, low=0, high=1, help="probability to broadcast near such a node")
+    sparse: int = option(
+        0, unit="neighbours", low=0, help="a node with fewer neighbours than this counts as sparse"
+    )
+    p_sparse: float = option(
+        1.0, low=0, high=1, help="probability of rebroadcasting a copy from a sparse node"
+    )
     copies: int = option(
         0,
         unit="copies",
         low=0,
-        help="a silent node that hears fewer broadcasts after all; 0: never",
+        help="a silent node rebroadcasts if it hears fewer copies than this; 0: never",
     )
-    timeout_s: float = option(0.5, unit="s", low=0.001, high=1e6, help="how long it counts copies")
+    timeout_s: float = option(
+        0.5, unit="s", low=0.001, high=1e6, help="how long a silent node counts copies"
+    )
 
 
 class FloodGossipData(Message):

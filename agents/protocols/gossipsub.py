@@ -1,30 +1,25 @@
 """gossipsub: a mesh carries the multicasts, and gossip tells nodes what they may have missed.
 
-Model: the specification of libp2p's gossipsub v1.0, for one topic to which all nodes subscribe. A
-node knows some of the others as its *mesh*. When it gets a multicast for the first time, it sends
-it to all nodes of the mesh except the sender. In each round, which is its heartbeat, it sends the
-names of the multicasts of the last 3 rounds to `degree` nodes outside the mesh. A node that lacks
-one asks for it, and gets it if it is at most 5 rounds old. A node accepts every graft. In the
-heartbeat, a mesh of fewer than `low` nodes is filled up to `degree`, and one of more than `high` is
-reduced to `degree`.
+This models libp2p's gossipsub v1.0 with one topic, to which all nodes subscribe. A node forwards
+each new multicast to its *mesh* peers, except the sender. One round is one heartbeat. In each
+round, a node advertises the message IDs of the last 3 rounds to `degree` peers outside its mesh,
+which can request any multicast up to 5 rounds old. Nodes accept every graft. At each heartbeat, a
+mesh with fewer than `low` or more than `high` peers is resized to `degree`.
 
-Three later additions are options. With `flood_publish` (v1.1), a source sends its own multicast to
-all its peers, in random order as in go-libp2p. With `gossip_factor` (v1.1's adaptive gossip), names
-go to that share of the peers outside the mesh, but to at least `degree` peers. With `idontwant`
-(v1.2), a node that gets a new multicast first sends the name to its mesh, and nobody sends a
-multicast to a node that has named it so. The name goes out before the node checks the multicast
-(`run.check_ms`).
+Three later features are optional: `flood_publish` and `gossip_factor` from v1.1, and `idontwant`
+from v1.2. Flood publishing sends in random order, as go-libp2p does. IDONTWANT is sent before the
+node validates the multicast (`run.check_ms`).
 
-The original notices through its TCP connections that a node is gone. Here a node sends a graft to
-all nodes of its mesh in each heartbeat, and removes a node that has been silent for 3 heartbeats.
-Decided here: the group starts with a random mesh (`agents.parts.initial_overlay`), and a node's
-peers never change. With an edge list (`run.overlay`), its neighbours there are both its peers and
-its first mesh. Left out: several topics, publishers that do not subscribe, peer scores, the quota
-of outbound peers, peer exchange and the backoff after a prune, and taking back a copy that already
-waits for the uplink.
+libp2p detects dead peers through TCP. Here, a node sends a graft to every mesh peer at each
+heartbeat, and drops a peer that has been silent for 3 heartbeats. The initial mesh is random, and a
+node's peers never change. If `run.overlay` supplies an edge list, it defines both the peers and the
+initial mesh.
+
+The model omits multiple topics, publishers that do not subscribe, peer scoring, the outbound quota,
+peer exchange, prune backoff, and cancelling a copy that is already queued for the uplink.
 
 Reference: libp2p/specs, pubsub/gossipsub/gossipsub-v1.0.md, v1.1.md and v1.2.md.
-Timers: only the rounds.
+Timers: only the round timer.
 Order: the order of arrival.
 """
 
@@ -62,19 +57,20 @@ MOST_NAMED = MAX_BODY // digests.NAME.size
 class GossipsubOptions:
     """How many nodes a mesh has, and which additions to v1.0 are on."""
 
-    degree: int = option(6, unit="nodes", low=1, high=100, help="nodes that a mesh should have (D)")
-    low: int = option(4, unit="nodes", low=1, high=100, help="a smaller mesh is filled up (D_low)")
-    high: int = option(12, unit="nodes", low=1, high=100, help="a larger mesh is reduced (D_high)")
-    peers: int = option(
-        0, unit="nodes", low=0, high=200, help="nodes that a node is connected to; 0: all others"
-    )
+    degree: int = option(6, unit="nodes", low=1, high=100, help="target mesh size (D)")
+    low: int = option(4, unit="nodes", low=1, high=100, help="minimum mesh size (D_low)")
+    high: int = option(12, unit="nodes", low=1, high=100, help="maximum mesh size (D_high)")
+    peers: int = option(0, unit="nodes", low=0, high=200, help="peers per node; 0: all other nodes")
     flood_publish: bool = option(False, help="a source sends to all its peers, not just its mesh")
-    idontwant: bool = option(False, help="a node tells its mesh which multicasts it has already")
+    idontwant: bool = option(
+        False, help="a node tells its mesh not to send multicasts that it already has"
+    )
     gossip_factor: float = option(
         0.0,
         low=0,
         high=1,
-        help="share of the other peers that get gossip, but at least `degree`; v1.1: 0.25",
+        help="fraction of non-mesh peers that receive gossip, but at least `degree`; v1.1 uses "
+        "0.25",
     )
 
 

@@ -1,16 +1,12 @@
-"""HyParView: nodes flood multicasts over a small overlay that repairs itself.
+"""HyParView: nodes flood multicasts over a sparse, self-repairing overlay.
 
-Model: Leitao, Pereira & Rodrigues, HyParView (DSN 2007). A node knows a few neighbours and some
-spare nodes (`agents.parts.hyparview_views`). When it gets a multicast for the first time, it sends
-it to all neighbours except the sender. Nothing about this is random: if the overlay is connected
-and no datagram is lost, all nodes get the multicast. In the original, TCP repeats lost packets.
-Here nobody does.
+Each node has a few neighbours and a list of backup nodes (`agents.parts.hyparview_views`). It
+forwards each new multicast to all neighbours except the sender, so every node receives it if the
+overlay is connected and no datagram is lost. The original runs over TCP, whereas this model does
+not retransmit. The overlay starts as a random graph, and a restarted node rejoins it.
 
-Decided here: the group starts as a random graph (`agents.parts.initial_overlay`), and a restarted
-node joins again.
-
-Reference: Leitao, Pereira & Rodrigues, DSN 2007.
-Timers: only the rounds.
+Reference: Leitao, Pereira & Rodrigues, HyParView, DSN 2007.
+Timers: only the round timer.
 Order: the order of arrival.
 """
 

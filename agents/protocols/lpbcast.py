@@ -1,18 +1,16 @@
-"""lpbcast: gossip with buffers of a fixed size, where each node knows only a few others.
+"""lpbcast: gossip with fixed-size buffers, in which each node knows only a few others.
 
-Model: Eugster, Guerraoui, Handurukande, Kermarrec & Kouznetsov, Lightweight Probabilistic Broadcast
-(DSN 2001). A node knows `view` random others. In each round it sends to `fan_out` of them all
-multicasts since its last round, and names of nodes. The receiver adds these nodes to its view, and
-drops random ones to keep its size. So the views change all the time, and the targets are almost
-random draws from the whole group. Nodes also send the names of the latest multicasts, so that
-others can ask for those that they missed.
+Each node has a partial view of the group, which starts out random. In each round, it sends its new
+multicasts and some node IDs to `fan_out` nodes in its view. A receiver adds those nodes to its own
+view, and drops random entries to keep the size fixed. Because the views keep changing, targets are
+close to uniformly random. A dead node no longer advertises itself, so the group gradually forgets
+it.
 
-The group gradually forgets a dead node, because it no longer sends its name. Decided here: names
-and multicasts travel in separate datagrams, views start at random, and a node keeps the last 60
-multicasts for others. Left out: nodes that announce that they leave.
+Nodes also advertise the IDs of recent multicasts, and keep the last 60 for peers that request them.
+In this model, IDs and multicasts travel in separate datagrams, and nodes cannot unsubscribe.
 
-Reference: Eugster et al., DSN 2001 and ACM TOCS 21(4), 2003.
-Timers: only the rounds.
+Reference: Eugster et al., Lightweight Probabilistic Broadcast, DSN 2001 and ACM TOCS 21(4), 2003.
+Timers: only the round timer.
 Order: the order of arrival.
 """
 
@@ -54,8 +52,8 @@ NEWCOMERS = 15
 class LpbcastOptions:
     """How many nodes a node knows, and how many of them it sends to."""
 
-    fan_out: int = option(3, unit="targets", low=1, help="nodes to which a node sends in a round")
-    view: int = option(15, unit="nodes", low=1, high=1000, help="nodes that it knows")
+    fan_out: int = option(3, unit="targets", low=1, help="targets per round")
+    view: int = option(15, unit="nodes", low=1, high=1000, help="size of each node's partial view")
 
 
 class LpbcastNames(Message):

@@ -1,24 +1,23 @@
-"""PBBF: radio nodes that sleep most of the time pass on multicasts, at once or when all are awake.
+"""PBBF: probability-based broadcast forwarding for wireless nodes that sleep most of the time.
 
-Model: probability-based broadcast forwarding [Miller, Sengul & Gupta, ICDCS 2005]. Time is divided
-into frames. All nodes are awake in the first part of a frame, and sleep for the rest. Two
-probabilities choose between saving energy and being quick:
+Time is divided into frames. All nodes are awake at the start of a frame, and normally sleep for the
+rest of it. Two probabilities trade energy against latency:
 
-- With `p`, a node that hears a multicast broadcasts it at once, also to neighbours that are
-  asleep. Otherwise it waits for the next frame, when all are awake.
-- With `q`, a node stays awake for the rest of a frame.
+- With probability `p`, a node rebroadcasts a multicast immediately, even if its neighbours are
+  asleep. Otherwise it waits for the next frame.
+- With probability `q`, a node stays awake for the whole frame.
 
-p = 0 is plain power saving, and q = 1 a network that never sleeps. While others may sleep, a
-neighbour misses a multicast that is passed on at once with probability 1 - q. So a multicast
+Setting p = 0 gives ordinary power saving, and q = 1 gives a network that never sleeps. During the
+sleep period, a neighbour misses an immediate broadcast with probability 1 - q, so a multicast
 crosses a link with probability 1 - p (1 - q).
 
-Decided here: a node that broadcasts at once first waits until the air is free, `access_s` on
-average. A node that waits for the next frame broadcasts in the middle of the time in which all are
-awake, because clocks differ a little. Left out: collisions, and the announcements of broadcasts.
+In this model, an immediate broadcast waits an average of `access_s` for the channel. A deferred
+broadcast is sent in the middle of the awake period, to allow for clock skew. Collisions and
+broadcast announcements are not modelled.
 
 Reference: Miller, Sengul & Gupta, ICDCS 2005.
-Timers: for the next frame, for its broadcasts, for going to sleep, and one for each multicast that
-is passed on at once.
+Timers: one each for the next frame, its broadcasts and going to sleep, and one per multicast that
+    is forwarded immediately.
 Order: the order of arrival.
 """
 
@@ -53,15 +52,13 @@ AWAKE = "awake"
 class PbbfOptions:
     """How long nodes sleep, and how quick they are."""
 
-    p: float = option(0.5, low=0, high=1, help="probability to pass a multicast on at once")
-    q: float = option(0.5, low=0, high=1, help="probability to stay awake for a whole frame")
+    p: float = option(0.5, low=0, high=1, help="probability of rebroadcasting immediately")
+    q: float = option(0.5, low=0, high=1, help="probability of staying awake for a whole frame")
     frame_s: float = option(1.0, unit="s", low=0.01, high=3600, help="length of a frame")
     awake_s: float = option(
-        0.1, unit="s", low=0.001, high=3600, help="time in each frame in which all are awake"
+        0.1, unit="s", low=0.001, high=3600, help="time per frame during which all nodes are awake"
     )
-    access_s: float = option(
-        0.05, unit="s", low=0, high=3600, help="mean time until the air is free for a broadcast"
-    )
+    access_s: float = option(0.05, unit="s", low=0, high=3600, help="mean wait for a free channel")
 
 
 class PbbfData(Message):

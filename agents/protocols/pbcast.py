@@ -1,33 +1,21 @@
-"""Bimodal Multicast (pbcast): an unreliable multicast, then gossip among all to fill the gaps.
+"""Bimodal Multicast (pbcast): an unreliable multicast, followed by gossip that fills the gaps.
 
-Model: Birman, Hayden, Ozkasap, Xiao, Budiu & Minsky, ACM TOCS 17(2), 1999. In phase 1 the origin
-sends one IP multicast, without acknowledgements. Phase 2 is gossip. In each of its rounds a node
-sends a digest of the multicasts that it keeps to `fan_out` random members. A member that misses one
-of them asks the sender of the digest for it, and gets a copy. A node keeps a multicast for
-`buffer_rounds` rounds after its arrival, whether or not all others have it. A gap that has been
-known for as long is reported lost, and delivery goes on in order. Either almost all nodes get a
-multicast or almost none: see `testbed.analysis.theory.pbcast`.
+The origin first sends one unacknowledged IP multicast. Then, in each round, every node that has
+buffered multicasts sends a digest of them to `fan_out` random members, which request any that they
+missed. A node buffers a multicast for `buffer_rounds` rounds. If a gap stays open for that long,
+the node reports the multicast as lost and continues to deliver in order. A multicast reaches either
+almost all nodes or almost none (`testbed.analysis.theory.pbcast`).
 
-The paper's optimisations are options:
+The paper's optimisations are available as options. With `soft_failure_detection`, a round must be
+longer than the RTT. `retransmission_limit` includes headers, and a reply ends at the first copy
+that does not fit, so a copy larger than the limit is never retransmitted. The spanning tree that
+the paper allows in place of IP multicast is not modelled.
 
-- `soft_failure_detection`: a node answers requests only in the round of its digest. So a round must
-  be longer than a round trip.
-- `retransmission_limit`: the most bytes of copies that a node sends again in a round, headers
-  included. The first copy that does not fit ends the answer; a copy longer than the limit is never
-  sent again.
-- `cyclic`: a node does not send the same copy to the same member in two successive rounds.
-- `most_recent_first`: a node asks for the youngest multicasts first, one of each origin in turn.
-  The turns are decided here.
-- `independent_rounds`: a node counts the age of a multicast in its own rounds. Otherwise age counts
-  from the origin's round.
-- `neighbours`: a node gossips only with some members, which form a random graph.
-- `multicast_after`: a copy that many members ask for is sent to all.
-
-Left out: the tree that the paper allows in place of IP multicast. A node that keeps no multicast
-sends no digest.
+Implementation: with `most_recent_first`, requests take one multicast from each origin in turn,
+which the paper does not specify.
 
 Reference: Birman et al., ACM TOCS 17(2), 1999.
-Timers: only the rounds.
+Timers: only the round timer.
 Order: FIFO by origin.
 """
 
@@ -69,27 +57,46 @@ MOST_ASKED = (MAX_BODY - ROUND.size) // digests.NAME.size
 class PbcastOptions:
     """The options of the gossip, of its buffers, and of the paper's optimisations."""
 
-    fan_out: int = option(1, unit="targets", low=1, help="members a digest is sent to in a round")
+    fan_out: int = option(
+        1, unit="targets", low=1, help="members that receive a node's digest in each round"
+    )
     buffer_rounds: int = option(
-        10, unit="rounds", low=1, help="how long nodes keep a multicast, and wait for a gap (G)"
+        10,
+        unit="rounds",
+        low=1,
+        help="how long a node buffers a multicast or waits for a missing one (G)",
     )
     first_phase: str = option(
-        "multicast", choices=("multicast", "none"), help="none: only gossip spreads it"
+        "multicast", choices=("multicast", "none"), help="none: skip the initial IP multicast"
     )
-    soft_failure_detection: bool = option(True, help="answer in the round of the digest only")
+    soft_failure_detection: bool = option(
+        True, help="answer a request only in the round in which the digest was sent"
+    )
     retransmission_limit: int = option(
-        10_000, unit="bytes", low=0, help="most data sent again in a round; 0: no limit"
+        10_000,
+        unit="bytes",
+        low=0,
+        help="maximum data that a node retransmits per round; 0: no limit",
     )
-    cyclic: bool = option(True, help="never repeat a copy to the same member in the next round")
-    most_recent_first: bool = option(True, help="ask for the youngest of each origin first")
+    cyclic: bool = option(
+        True, help="never retransmit a copy to the same member in two consecutive rounds"
+    )
+    most_recent_first: bool = option(True, help="request each origin's newest multicasts first")
     independent_rounds: bool = option(
-        True, help="count age in a node's own rounds; false: in its origin's"
+        True,
+        help="measure a multicast's age in the node's own rounds; false: in the origin's rounds",
     )
     neighbours: int = option(
-        0, unit="members", low=0, help="members that a node gossips with; 0: all"
+        0,
+        unit="members",
+        low=0,
+        help="gossip only with this many neighbours in a random graph; 0: all members",
     )
     multicast_after: int = option(
-        0, unit="members", low=0, help="answer by multicast if this many ask in a round; 0: never"
+        0,
+        unit="members",
+        low=0,
+        help="retransmit by multicast if this many members ask in one round; 0: never",
     )
 
 

@@ -1,17 +1,15 @@
-"""Plumtree: gossip that finds a tree by itself, and repairs it where multicasts do not arrive.
+"""Plumtree: gossip that builds a broadcast tree and repairs it when multicasts go missing.
 
-Model: Leitao, Pereira & Rodrigues, Epidemic Broadcast Trees (SRDS 2007), over the overlay of
-HyParView (`agents.parts.hyparview_views`). A node sends a multicast at once to its *eager*
-neighbours, and only its name to the *lazy* ones. At first all neighbours are eager. When a node
-gets a second copy, it makes the link to that sender lazy, and tells the sender. The eager links
-that remain form a tree, on which each node gets one copy. If a node knows the name of a multicast
-that does not arrive, it asks for it after a while. The link to the node that announced the
-multicast then becomes eager again.
+Plumtree runs over a HyParView overlay. A node forwards a multicast immediately to its *eager*
+neighbours, and sends only the message ID to its *lazy* ones. All neighbours start out eager. A node
+that receives a duplicate makes that link lazy and tells the sender, so the remaining eager links
+form a tree. If an announced multicast does not arrive in time, the node requests it, and the link
+to the announcing node becomes eager again.
 
-Decided here: names wait for the next round, and a node keeps a multicast for 30 rounds. Left out:
-replacing a long branch by a shorter one.
+In this model, IDs are sent in the next round, and a node keeps a multicast for 30 rounds. The
+optimisation that replaces long branches with shorter ones is not modelled.
 
-Reference: Leitao, Pereira & Rodrigues, SRDS 2007.
+Reference: Leitao, Pereira & Rodrigues, Epidemic Broadcast Trees, SRDS 2007.
 Timers: one for each multicast that was announced and has not arrived.
 Order: the order of arrival.
 """
@@ -54,7 +52,7 @@ class PlumtreeOptions(OverlayOptions):
         unit="s",
         low=0.001,
         high=1e6,
-        help="how long a node waits for a multicast after it learns its name",
+        help="how long a node waits for an announced multicast before requesting it",
     )
 
 

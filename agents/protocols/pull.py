@@ -1,16 +1,15 @@
-"""Pull gossip: in each of its rounds a node asks k random other nodes for multicasts that it lacks.
+"""Pull gossip: in each round, a node asks k random peers for the multicasts that it is missing.
 
-Model: the lecture's pull. For k = 1 it is the anti-entropy "pull" of Demers et al. (PODC 1987,
-1.3), with the recurrence p_{i+1} = p_i^(k+1). Nodes cannot know whether there is a new multicast.
-So every node asks in every round, for ever: an idle group of N sends N*k requests a round. The
-request has a digest, and the answer is one datagram for each multicast that the digest lacks. If it
-lacks none, there is no answer. A pull crosses the network twice, so with a loss of eps each way it
-succeeds with probability (1-eps)^2.
+A request carries a digest. The peer replies with one datagram per multicast that is missing from
+the digest, and stays silent if there is none. The fraction of nodes without a multicast follows the
+recurrence p_{i+1} = p_i^(k+1). For k = 1, this is the pull anti-entropy of Demers et al.
 
-Left out: forgetting. A node keeps every multicast for its answers.
+Nodes cannot know whether there is a new multicast, so they never stop asking: an idle group of N
+nodes sends N*k requests per round. A pull crosses the network twice, so at a loss rate of eps in
+each direction it succeeds with probability (1-eps)^2. Nodes keep every multicast forever.
 
 Reference: lecture, "Push vs. Pull"; Demers et al., PODC 1987, 1.3.
-Timers: only the rounds.
+Timers: only the round timer.
 Order: the order of arrival.
 """
 
@@ -31,8 +30,10 @@ from agents.wire import MAX_BODY
 class PullOptions:
     """The options of pull."""
 
-    fan_out: int = option(1, unit="targets", low=1, help="nodes asked in a round (k)")
-    replacement: bool = option(False, help="whether one round may ask the same node twice")
+    fan_out: int = option(1, unit="targets", low=1, help="peers asked per round (k)")
+    replacement: bool = option(
+        False, help="whether a node can ask the same peer twice in one round"
+    )
 
 
 class PullRequest(Message):

@@ -1,14 +1,13 @@
-"""Push gossip: in each of its rounds a node sends every rumor it holds to b random other nodes.
+"""Push gossip: in each round, a node sends every rumor that it holds to b random peers.
 
-Model: the protocol of the lecture "Epidemic Multicast". Its mathematics is the simple epidemic of
-Bailey (The Mathematical Theory of Infectious Diseases, 2nd ed. 1975), where a given node is chosen
-with probability b/n in a round. b is the fan-out, and n the number of nodes. Every node knows all
-others, and draws its targets uniformly from them, with replacement by default.
+Every node knows all others and chooses its targets uniformly, with replacement by default. This is
+Bailey's simple epidemic: with a fan-out of b and n nodes, a sender chooses a given node with
+probability b/n per round. Each datagram carries one rumor; use `buffered_push` to send several
+together.
 
-Left out: datagrams that carry several rumors, which `buffered_push` has.
-
-Reference: lecture, "Epidemic Multicast"; Bailey 1975.
-Timers: only the rounds.
+Reference: lecture, "Epidemic Multicast"; Bailey, The Mathematical Theory of Infectious Diseases,
+    2nd ed., 1975.
+Timers: only the round timer.
 Order: the order of arrival.
 """
 

@@ -1,25 +1,22 @@
-"""Push-pull gossip: in each of its rounds a node calls a random other node, and both exchange news.
+"""Push-pull gossip: in each round, a node calls a random peer and the two exchange multicasts.
 
-Model: Karp, Schindelhauer, Shenker and Voecking, Randomized rumor spreading (FOCS 2000), with log_3
-n + O(ln ln n) rounds.
+A multicast reaches all n nodes in log_3 n + O(ln ln n) rounds. Nodes never stop calling, so an idle
+group of N nodes sends N polls per round.
 
-With `exchange=two_way` a call carries a digest and a fresh multicast. Further fresh multicasts
-follow in datagrams of their own. The partner answers with the multicasts that the digest lacks. A
-node without a fresh multicast sends a poll, which is a digest alone. Every node calls in every
-round, for ever, so an idle group of N sends N polls a round. A push needs one datagram to arrive, a
-pull two. A multicast is pushed while it is fresh, by the same rules as in `push`, and can be pulled
-for ever.
+With `exchange=two_way`, a call carries a digest and one multicast, and any further multicasts
+follow in separate datagrams. A node with nothing to push sends only the digest (a *poll*). The peer
+replies with the multicasts that are missing from the digest. A multicast is pushed for as long as
+`retention` allows, but can be pulled forever.
 
-With `exchange=three_way` every call is a poll. The partner sends the multicasts that the digest
-lacks. If the partner itself lacks some, it also sends its own digest, and the caller sends those.
+With `exchange=three_way`, every call is a poll. If the peer is missing multicasts itself, it also
+returns its own digest, and the caller sends them.
 
-With `termination=median_counter` (`agents.parts.median_counter`) there are no digests. Both nodes
-send every multicast that they still spread, needed or not, until the counters silence them after
-O(n ln ln n) transmissions. `retention` has no effect then, and nodes continue to call when they
-have no multicast.
+With `termination=median_counter`, there are no digests and `retention` has no effect. Both nodes
+send every multicast that they are still spreading, until the counters stop them after O(n ln ln n)
+transmissions (`agents.parts.median_counter`).
 
-Reference: lecture, "Push vs. Pull"; Karp et al. 2000.
-Timers: only the rounds.
+Reference: lecture, "Push vs. Pull"; Karp et al., Randomized rumor spreading, FOCS 2000.
+Timers: only the round timer.
 Order: the order of arrival.
 """
 
@@ -53,14 +50,18 @@ from agents.wire import MAX_BODY
 class PushPullOptions(RumourOptions):
     """The options of push, with one partner a round."""
 
-    fan_out: int = option(1, unit="targets", low=1, help="partners called in a round")
-    replacement: bool = option(False, help="whether one round may call the same partner twice")
+    fan_out: int = option(1, unit="targets", low=1, help="peers called per round")
+    replacement: bool = option(
+        False, help="whether a node can call the same peer twice in one round"
+    )
     retention: str = option(
         "forever", choices=KINDS, help=f"when a node stops pushing a multicast. {WHEN}"
     )
-    exchange: str = option("two_way", choices=("two_way", "three_way"), help="form of a call")
+    exchange: str = option(
+        "two_way", choices=("two_way", "three_way"), help="whether a call has two steps or three"
+    )
     termination: str = option(
-        "none", choices=("none", "median_counter"), help="what ends the pushes and answers"
+        "none", choices=("none", "median_counter"), help="rule that ends the pushes and replies"
     )
     counter_limit: int = option(
         0, low=0, high=1000, help="limit of the median counter; 0: 1 + ceil(log2 ln N)"

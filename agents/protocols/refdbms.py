@@ -1,24 +1,23 @@
-"""refdbms: a replicated database whose replicas apply all updates in one order.
+"""refdbms: a replicated database whose replicas apply all updates in the same order.
 
-Model: timestamped anti-entropy [Golding, Weak-consistency group communication and membership, PhD
-thesis, UC Santa Cruz 1992], on which refdbms was built [Golding, Long & Wilkes, USENIX 1994]. Each
-node keeps a log of updates and two vectors with one time per node. In the *summary*, the time of
-node n says: I have all updates that n wrote until then. In the *acknowledgements* it says: n has
-all updates that anybody wrote until then. In each round a node has a session with a random partner:
-they exchange vectors and the updates that one of them lacks (`agents.parts.sessions`).
+This models timestamped anti-entropy. Each node keeps an update log and two vectors with one
+timestamp per node. Entry n of the *summary* vector is the time up to which this node has all of n's
+updates. Entry n of the *acknowledgement* vector is the time up to which n has everyone's updates.
+In each round, a node exchanges vectors and missing updates with a random peer. Updates travel only
+in these sessions.
 
-A node delivers an update when it arrives. It applies the update to the database later, when the
-summary shows that no earlier update can still arrive. So all replicas apply the same updates in the
-order of their times. A node purges an update from its log when the acknowledgements show that
-everybody has it. One dead replica stops both: no node applies anything more, and the logs grow.
+A node delivers an update on arrival, but applies it only when the summary shows that no earlier
+update can still arrive. It purges the update from its log once every node has acknowledged it. A
+single dead replica blocks both steps, so no more updates are applied and the logs keep growing.
 
-The papers leave the details of a session open. Here, a node that has received all updates of a
-session takes over its partner's vectors at once. A session carries a limited number of updates, the
-oldest first, and then a summary up to the last of them. New updates travel only in sessions.
+Implementation: the papers do not specify the details of a session (`agents.parts.sessions`). Here,
+a session carries a limited number of updates, oldest first, followed by a summary up to the last of
+them. A node that has received all of them adopts its peer's vectors immediately.
 
-Reference: Golding 1992; Golding et al., USENIX 1994.
-Timers: only the rounds.
-Order: FIFO by origin; updates are applied in the order of their times.
+Reference: Golding, Weak-consistency group communication and membership, PhD thesis, UC Santa Cruz,
+    1992; Golding, Long & Wilkes, USENIX 1994.
+Timers: only the round timer.
+Order: FIFO by origin; updates are applied in timestamp order.
 """
 
 from __future__ import annotations
@@ -69,7 +68,7 @@ class RefdbmsOptions:
         unit="bytes",
         low=1,
         high=60_000,
-        help="updates that a session carries, but at least one",
+        help="maximum size of the updates in a session; one update is always allowed",
     )
 
 

@@ -1,28 +1,27 @@
 """RMTP: receivers report losses to designated receivers, which repair them locally.
 
-Model: Lin & Paul, INFOCOM 1996; Paul, Sabnani, Lin & Bhattacharyya, IEEE JSAC 15(3), 1997. The
-source multicasts to all. Every T_ack a node sends its status to the nearest designated receiver
-(DR, see `agents.parts.rmtp_tree`). The DR waits T_retx for further requests and then sends the
-missing multicasts that it has. A repair is a unicast; if more than `multicast_threshold` nodes need
-it, it is a multicast to their subnets. DRs themselves report upwards and fetch what they miss. So
-the source hears only its own subnet and the highest DRs.
+The source multicasts to all nodes. Every T_ack, each node sends its status to the nearest
+designated receiver (DR). The DR waits T_retx for further requests, and then retransmits the missing
+multicasts that it has. A repair is unicast, unless more than `multicast_threshold` nodes need it,
+in which case it is multicast to their subnets. DRs report to the level above in the same way, so
+the source hears only from its own subnet and the top-level DRs.
 
-A node that joins late asks for everything at once (ACK_TXNOW). DRs advertise themselves
-(SND_ACK_TOME). If a DR is silent for three periods, its nodes report to the next DR above. When the
-first DR is back, they tell the source that they report there again; otherwise the source's window
-would wait for their next status [decided here]. Delivery is in order.
+T_ack is twice the RTT to the DR, but at least `t_ack_s`. A node that joins late requests everything
+at once. DRs advertise themselves periodically, and if one is silent for three periods, its nodes
+report to the next DR up. The source never stops advertising, so nodes can detect the loss of the
+last multicast.
 
-T_ack is twice the round trip to the DR, but at least `t_ack_s`. A node that has every multicast it
-knows of stops reporting `t_dally_s` after the last news. The advertisements of the source go on for
-ever, so that a node notices if it missed the last multicast.
+Connection termination and resets are not modelled, so a DR keeps every multicast. The nearest DR is
+derived from the subnet hierarchy (`agents.parts.rmtp_tree`), whereas the original uses the TTL of
+advertisements.
 
-Left out: the end of a transmission and resets, since the group never closes; so a DR keeps
-everything. The original finds the nearest DR by the remaining time to live of SND_ACK_TOME
-messages. Here it follows from the nested subnets.
+Implementation: advertisements are the paper's SND_ACK_TOME, and a late joiner sends ACK_TXNOW. When
+a DR recovers, its nodes tell the source that they report to that DR again. This message is our
+addition; without it, the source's window would wait for their next status.
 
 Reference: Paul et al., IEEE JSAC 15(3), 1997; Lin & Paul, INFOCOM 1996.
 Timers: transmission (T_send), status (T_ack), repair (T_retx), advertisements. A silent DR is
-noticed when a status is due.
+    noticed when a status is due.
 Order: FIFO by origin.
 """
 
@@ -74,28 +73,39 @@ class RmtpOptions:
         unit="multicasts",
         low=1,
         high=rmtp_status.WIDEST,
-        help="most sent and not yet acknowledged (W)",
+        help="maximum number of unacknowledged multicasts (W)",
     )
     t_send_s: float = option(
         0.05, unit="s", low=0.001, high=60, help="time between two bursts of new multicasts"
     )
     t_ack_s: float = option(
-        0.2, unit="s", low=0.001, high=60, help="shortest time between two status messages"
+        0.2, unit="s", low=0.001, high=60, help="minimum interval between status messages"
     )
     t_retx_s: float = option(
-        0.2, unit="s", low=0.001, high=60, help="wait of a DR for more requests, or for a repair"
+        0.2,
+        unit="s",
+        low=0.001,
+        high=60,
+        help="how long a DR waits for more requests or for a repair",
     )
     multicast_threshold: int = option(
         2, unit="nodes", low=0, help="repair by multicast if more nodes than this ask for it"
     )
     congestion_ratio: float = option(
-        0.25, low=0, high=1e6, help="share of the window; if more is asked for, bursts shrink to 1"
+        0.25,
+        low=0,
+        high=1e6,
+        help="if more than this fraction of the window is requested, the burst size drops to 1",
     )
     advertise_s: float = option(
-        1.0, unit="s", low=0.01, high=3600, help="time between two SND_ACK_TOME"
+        1.0, unit="s", low=0.01, high=3600, help="interval between advertisements (SND_ACK_TOME)"
     )
     t_dally_s: float = option(
-        5.0, unit="s", low=0.01, high=3600, help="how long a node reports after the last news"
+        5.0,
+        unit="s",
+        low=0.01,
+        high=3600,
+        help="how long an up-to-date node keeps sending its status",
     )
 
 

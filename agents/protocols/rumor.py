@@ -1,27 +1,24 @@
-"""Rumor mongering: a node spreads a rumor, and loses interest after useless contacts.
+"""Rumor mongering: a node spreads a rumor until redundant contacts make it lose interest.
 
-Model: Demers et al., Epidemic algorithms for replicated database maintenance (PODC 1987 and Xerox
-CSL-89-1, section 1.4). Its cycle is the node's own round here. A rumor is *hot* at a node that
-spreads it. A node has one partner a round. With push, nodes that have hot rumors call; with pull
-and push-pull, every node calls. A hot rumor is sent to the partner whether the partner needs it or
-not.
+A rumor is *hot* at a node that is still spreading it. Each node contacts one peer per round. With
+push, only nodes with hot rumors make calls; with pull and push-pull, every node does. A hot rumor
+is sent whether or not the peer needs it.
 
-Each round may test a node's interest in a rumor. With `feedback` a round is a lost test if the node
-sent the rumor and no receiver needed it. Without feedback (blind) every round in which the node
-sent the rumor is a lost test. A lost test raises the counter, and at k the node stops; a useful
-round sets the counter back to 0. With `interest=coin` the node instead stops with probability 1/k
-after each lost test.
+With `feedback`, a round counts as *redundant* if the node sent the rumor and no receiver needed it.
+Without feedback (the blind variant), every round in which it sent the rumor counts. The node stops
+after k redundant rounds, and a useful round resets the count. With `interest=coin`, it instead
+stops with probability 1/k after each redundant round.
 
-If two copies arrive at the same instant, both count as needed. So `timing = "sync"` is the
-published model (see `testbed.simulator.rounds.rumor`; with a connection limit, that engine also
-draws by chance which calls are rejected).
+Two copies that arrive at the same instant both count as needed, so `timing = "sync"` reproduces the
+published model. With a connection limit, a node accepts the first calls of its round, and a
+rejected caller can try other peers. For anti-entropy as a backup, use `clearinghouse`.
 
-With a limit on connections, every contact is a conversation. A node accepts the first calls of its
-round, and a rejected caller tries another partner. Left out: the backup by anti-entropy, which
-`clearinghouse` has.
+Implementation: the paper's cycle is the node's own round. With a connection limit, every contact
+begins with a call and a reply. The round-based engine (`testbed.simulator.rounds.rumor`) chooses
+the rejected calls at random.
 
-Reference: Demers et al., PODC 1987 and Xerox CSL-89-1, 1.4.
-Timers: only the rounds.
+Reference: Demers et al., PODC 1987 and Xerox CSL-89-1, section 1.4.
+Timers: only the round timer.
 Order: the order of arrival.
 """
 

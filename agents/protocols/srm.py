@@ -1,27 +1,25 @@
-"""SRM: receivers multicast requests for missing multicasts, and any node that has one repairs it.
+"""SRM: receivers multicast their repair requests, and any node that has the data can respond.
 
-Model: Floyd, Jacobson, Liu, McCanne & Zhang, IEEE/ACM ToN 5(6), 1997, with the rules and constants
-of ns-2.35. Requests and repairs wait for random times in proportion to the distance
-(`agents.parts.srm_timers`), so that mostly one of them silences the others. If a node sends or
-hears a request, it backs off its own timer. Further requests in the first half of the new wait
-belong to the same round, and do not back it off again. After a node has heard or sent a repair, it
-ignores requests for that multicast for `hold_down` distances.
+The rules and constants follow ns-2.35. Requests and repairs wait for a random time that is
+proportional to the *distance* (the one-way delay), so the first one usually suppresses the others.
+A node backs off its timer when it sends or hears a request, and ignores further requests in the
+first half of the new wait. After it sends or hears a repair, it ignores requests for that multicast
+for `hold_down` times the distance.
 
-Departures from ns-2: a request that reveals a loss also counts as a request (in ns-2 it only starts
-the timer). Every repair starts the time in which requests are ignored (in ns-2 only the first one).
-`agents.parts.srm_timers` lists further departures in the adaptive timers.
+Nodes detect losses from the sequence numbers in data, requests, repairs and session messages.
+Session messages never stop, so the loss of the last multicast is detected too. They also carry the
+timestamps for measuring distances, and a stream starts only after all nodes have had time to
+measure.
 
-A node notices losses by gaps in the sequence numbers, and by numbers in requests, repairs and
-session messages. Session messages go on for ever, so the loss of the last multicast is noticed too.
-They also carry the timestamps with which nodes measure distances (`agents.parts.delay_estimates`).
-A stream begins only after all nodes have had time to measure. Until a distance is known,
-`first_distance_s` is used. A multicast that is not repaired within `give_up_s` is reported lost.
+Unlike in ns-2, a request that reveals a loss also counts as a request instead of only starting the
+timer, and every repair restarts the hold-down period. `agents.parts.srm_timers` lists the
+differences in the adaptive timers. Pages, scoped local recovery and discarding old multicasts are
+not modelled.
 
-Left out: pages, local recovery by scope, and forgetting old multicasts.
-
-Worked number: in a chain with C1 = D1 = 1 and C2 = D2 = 0, a loss costs one request and one repair.
-On the source's own link it costs two requests. There the repair reaches the member behind the link
-after 3 d (the way there, the wait, the way back), but that member's backoff ends after 2 d.
+Implementation: `agents.parts.delay_estimates` measures the distances. As a worked example, a loss
+in a chain with C1 = D1 = 1 and C2 = D2 = 0 costs one request and one repair. A loss on the source's
+own link costs two requests: the repair reaches the next member after 3 d (request, wait and
+repair), but that member's backoff ends after 2 d.
 
 Reference: Floyd et al., IEEE/ACM ToN 5(6), 1997; ns-2.35.
 Timers: session messages; one for each planned request and each planned repair.

@@ -1,26 +1,24 @@
-"""State gossip: each server publishes its state, and all servers know the states of all others.
+"""State gossip: each server publishes its state, and every server learns the states of all others.
 
-Model: the service whose outage Amazon described in "Amazon S3 Availability Event: July 20, 2008".
-Servers there spread their states by gossip. A single flipped bit in a few messages left the states
-readable but wrong. The wrong states spread until the servers did little but gossip. Amazon never
-published how the service gossips, so this module makes up its rules.
+This reproduces the Amazon S3 outage of 2008, in which single-bit corruption left a few gossip
+messages readable but wrong. The wrong states spread until the servers did little but gossip. Amazon
+never published its protocol, so the rules here are invented.
 
-A multicast is a new state of its node. A server that learns a new state passes it on at once to
-`fan_out` random servers. In each round a server also compares all states with a random partner
-(`agents.parts.anti_entropy`). If a server hears a wrong state under its own name, it publishes its
-own state again with a higher version. This corrects the others, but it is also the weak spot: if a
-bit flips in the *name* of the state that a server publishes, the state appears to belong to another
-server, and the two contradict each other forever.
+Each multicast is a new state of its origin. A server forwards a new state immediately to `fan_out`
+random servers, and compares all states with a random peer in each round. If it receives a wrong
+state under its own name, it republishes its state with a higher version. That correction is also
+the weakness: if a bit flips in the *name*, the state appears to belong to another server, and the
+two contradict each other forever.
 
-With `checksum`, the origin adds a checksum of name, version and value, which travels with the
-state. Receivers refuse a state that does not match it. A server that finds its own state damaged
-restores it from its table. `news_limit` models the capacity of a server's link.
+With `checksum`, the origin adds a checksum of the name, version and value, and receivers reject a
+state that does not match it. A server that finds its own state corrupted restores it from its
+table. `news_limit` models the capacity of a server's link.
 
-The fault `flip` flips a bit in the state that a node publishes: bits 0..31 are the name, 32..63 the
-version, and the value follows.
+The `flip` fault flips one bit of the state that a node publishes. Bits 0..31 are the name, bits
+32..63 are the version, and the value follows.
 
 Reference: Amazon S3 Availability Event: July 20, 2008 (status.aws.amazon.com/s3-20080720.html).
-Timers: only the rounds.
+Timers: only the round timer.
 Order: the order of arrival; a state that arrives after a newer one is not delivered.
 """
 
@@ -72,18 +70,18 @@ class StateGossipOptions:
     """How new states travel, and what protects them."""
 
     fan_out: int = option(
-        3, unit="targets", low=1, help="servers to which a server passes on a new state"
+        3, unit="targets", low=1, help="number of servers to which a new state is forwarded"
     )
     news_limit: int = option(
         20,
         unit="datagrams",
         low=0,
-        help="most new states that a server sends in a round; 0: no limit",
+        help="maximum new states that a server sends per round; 0: no limit",
     )
     checksum: str = option(
         "off",
         choices=tuple(CHECKSUMS),
-        help="what the origin adds to its state for the receivers to check",
+        help="checksum that the origin adds to its state",
     )
 
 

@@ -1,32 +1,28 @@
-"""SWIM: each member probes one other in a round, and the probes carry news about members.
+"""SWIM: each member probes one peer per round, and membership updates piggyback on the probes.
 
-Model: Das, Gupta & Motivala, SWIM (DSN 2002). In each round a node pings one member. It goes
-through all members in a random order, and then draws a new one. If no answer arrives within
-`timeout_s`, it asks `helpers` others to ping the member. If none of them gets an answer by the next
-round, the member is *suspected*. A member that learns of this denies it with a higher incarnation
-number. If it does not do so within `suspicion` x log10 N rounds, it is declared dead. Pings and
-answers carry these opinions, and multicasts. Each node sends each of them 4 ceil(log10(N + 1))
-times: 4 times with 9 nodes, and 8 times with 10. A suspicion of an earlier incarnation gets no
-second denial, as in the paper and in memberlist.
+A node pings the members in random order, and reshuffles after each pass. If no reply arrives within
+`timeout_s`, it asks `helpers` other members to ping the target. If none of them gets a reply by the
+next round, the target is *suspected*. It is declared dead unless it refutes the suspicion with a
+higher incarnation number within `suspicion` x max(1, log10 N) rounds. A member that leaves notifies
+all others directly.
 
-The paper's experiments have the factor 3 in place of 4. Two further rules follow memberlist and not
-the paper: an answer without a denial ends no suspicion, and a denial also overrides a conviction.
+Pings and replies carry both membership updates and multicasts. Each node transmits each item 4
+ceil(log10(N + 1)) times, whereas the paper uses a factor of 3. As in memberlist, only a refutation
+clears a suspicion, and a refutation also revives a member that was declared dead. memberlist's
+separate gossip messages and full state exchange are not modelled.
 
-A member that leaves says goodbye to all others itself, so nobody has to find out.
+In this model, every node knows all others from the start, and incarnation numbers survive a
+restart. After each pass a node also pings one dead member, so that the two sides of a partition
+find each other again.
 
-A node writes a note when it takes a member for dead, when the member says goodbye, and when it is
-back (`agents.parts.membership_notes`). With `suspicion=0`, a member that does not answer is
-declared dead at once, as in the first version of the protocol.
+Implementation: a node records a note when a member is declared dead, leaves or returns
+(`agents.parts.membership_notes`). If a sender considers the receiver suspect or dead, that update
+comes first in the message. A node that is still considered dead repeats its refutation, because an
+update can miss a member. A suspicion of an earlier incarnation is not refuted again, as in the
+paper and in memberlist. A helper relays a reply only until its own next round. `suspicion=0` gives
+the paper's basic protocol.
 
-Decided here: if a sender suspects the receiver of its message or takes it for dead, the message
-says so first. After it has pinged all members, a node also pings a dead one, so both sides of a
-partition find each other again. A node that is still taken for dead repeats its denial, because
-news can miss a member. Every node knows all others from its start. The incarnation number survives
-a restart, so the others notice the restart at once. A helper passes an answer on only until its own
-next round. Left out, although memberlist has them: messages that carry only news, and the exchange
-of complete member lists.
-
-Reference: Das, Gupta & Motivala, DSN 2002; factors and logarithms as in hashicorp/memberlist.
+Reference: Das, Gupta & Motivala, SWIM, DSN 2002; the constants follow hashicorp/memberlist.
 Timers: one at a time, for the answer to the ping.
 Order: the order of arrival.
 """
@@ -90,13 +86,16 @@ class SwimOptions:
         unit="s",
         low=0,
         high=1e6,
-        help="how long a node waits for an answer, less than a round; 0: a fifth of a round",
+        help="ping timeout, which must be shorter than a round; 0: a fifth of a round",
     )
     helpers: int = option(
-        3, unit="members", low=0, help="other members that also ping a silent one"
+        3, unit="members", low=0, help="members that are asked to ping an unresponsive target"
     )
     suspicion: int = option(
-        4, low=0, high=1000, help="rounds until a suspect is declared dead, times log10 N"
+        4,
+        low=0,
+        high=1000,
+        help="suspicion timeout, in multiples of log10 N rounds; 0: declare dead immediately",
     )
 
 

@@ -1,19 +1,18 @@
-"""Topology-aware gossip: push that mostly stays inside the node's own subnet.
+"""Topology-aware gossip: push gossip that mostly stays inside the node's own subnet.
 
-Model: the lecture's rule. A node in a subnet of n_i members draws each target inside the subnet
-with probability 1 - 1/n_i, and outside with 1/n_i. A node that is alone in its subnet always sends
-outside.
+A node in a subnet of n_i members chooses each target inside the subnet with probability 1 - 1/n_i,
+and outside it with probability 1/n_i. For example, a node in a subnet of 4 sends 25% of its
+messages outside, and a node that is alone always sends outside.
 
-The rule is generalized here to deeper hierarchies. Let the node be in nested groups of sizes 1 =
-g_0 < g_1 < ... < g_L = N. A target lies in group l, but outside group l-1, with probability
-1/g_{l-1} - 1/g_l; for the largest group the probability is 1/g_{L-1}. So from every group whose
-members all have the multicast, b messages leave in a round, at every level. Worked number: g = (1,
-4, 16) gives 0.75 inside the subnet and 0.25 outside.
+The testbed generalizes this rule to deeper hierarchies. Suppose that a node belongs to nested
+groups of sizes 1 = g_0 < g_1 < ... < g_L = N. A target is in group l but outside group l-1 with
+probability 1/g_{l-1} - 1/g_l, or 1/g_{L-1} for the largest group. At every level, an average of b
+messages per round therefore leave a group whose members all have the multicast.
 
-The b draws are independent. Without replacement, a target that was drawn already is drawn again.
+The b targets are chosen independently. With `replacement=false`, a repeated target is redrawn.
 
 Reference: lecture, "Topology-Aware Gossip".
-Timers: only the rounds.
+Timers: only the round timer.
 Order: the order of arrival.
 """
 

@@ -1,41 +1,38 @@
-"""Tree multicast: each node sends a multicast on to its children in a spanning tree.
+"""Tree multicast: each node forwards a multicast to its children in a spanning tree.
 
-Model: the lecture's "Tree-Based", with repair by ACK or NAK. The claim that both cost O(N) packets
-for each multicast is from Birman et al., Bimodal multicast (TOCS 17(2), 1999). Each origin is the
-root of a tree, which all nodes compute alike (`agents.parts.trees`). A node sends a multicast at
-most K times in a `kary` tree. In a `topology` tree the head of a subnet sends K times more, and a
-`bfs` tree has no limit.
+Each origin is the root of its own tree, which every node computes in the same way. In a `kary`
+tree, a node has at most K children. In a `topology` tree, the head of a subnet has up to K more,
+and a `bfs` tree has no limit. The `repair` option selects how losses are handled:
 
-The option `repair` says how losses are repaired:
+- `ack` with `aggregate=true`: losses are repaired hop by hop. A node acknowledges once its whole
+  subtree has the multicast, and an interior node also sends its parent an immediate receipt. A
+  parent that gets neither retransmits.
+- `ack` with `aggregate=false`: every node acknowledges directly to the origin, which retransmits.
+- `nak`: a node detects a loss from a sequence gap or a heartbeat. After a short random wait, it
+  asks its parent and then higher ancestors. If its parent dies before it has heard of an origin, it
+  cannot detect the loss.
+- `none`: losses are not repaired, and a dead node cuts off its subtree.
 
-- `ack` with aggregate=true: each edge repairs itself. An inner node sends its parent a receipt at
-  once, and an acknowledgement when its whole subtree has the multicast. A leaf acknowledges at
-  once. Without loss that makes N-1 acknowledgements for each multicast, and a receipt from each
-  inner node but the root. If no receipt arrives, the parent sends the multicast again after a
-  time-out of that edge. After the receipt it waits for the subtree, a second for each level, and
-  then asks instead of sending again.
-- `ack` with aggregate=false: every node acknowledges to the origin, and the origin sends again.
-  That makes N-1 acknowledgements at the root.
-- `nak`: a node notices a gap in the numbers, or a heartbeat with a higher number. After a short
-  random wait it asks its parent, and then the ancestors above if that does not help. A node that
-  has never heard of an origin does not know that it misses anything if its parent dies.
-- `none`: losses are not repaired. Below a dead node all nodes are cut off. Later multicasts do not
-  wait for a missing one.
+A node that misses three heartbeats from its parent attaches to its grandparent, or else to a higher
+ancestor. If a child does not answer `max_tries` transmissions, its parent adopts that child's
+children. With `ack`, delivery is therefore guaranteed only if the loss ends before the last
+attempt, as with `centralized`.
 
-If a node does not hear its parent for three heartbeats, it joins its grandparent, and if that fails
-the other ancestors up to the origin. The messages list the ancestors, so a repaired tree can be
-repaired again. If a child does not answer `max_tries` sends, its parent gives it up and adopts its
-children. So with `ack`, delivery is promised if losses end before the last try. With the defaults
-that is 37 s after the first try for round trips up to 50 ms, and 55 s if none has been measured
-yet.
+The lecture gives only the outline, so these details are specific to this testbed. The trees ignore
+how routers are arranged between subnets, for example in a chain.
 
-Decided here: everything but the model. Left out: epochs, since messages from a former parent are as
-good as the new parent's; and the order of routers between subnets, for example in a chain.
+Implementation: `agents.parts.trees` builds the trees. Without loss, `ack` costs N-1
+acknowledgements per multicast, and aggregation adds one receipt per interior node other than the
+root. Each edge has its own timeout. After a receipt, the parent waits one second per level of the
+subtree, and then queries the child instead of retransmitting. Messages list the ancestors, so a
+repaired tree can be repaired again. There are no epochs, because a former parent's messages are as
+good as the new parent's.
 
-Reference: lecture, "Tree-Based"; Birman et al. 1999.
+Reference: lecture, "Tree-Based"; Birman et al., ACM TOCS 17(2), 1999, for the O(N) cost of ACKs and
+    NAKs.
 Timers: retransmission (`agents.parts.retransmission`); query to a child (`agents.parts.tree_acks`);
-request for repair; heartbeats, whose interval doubles after each multicast; silence of the parent;
-first message of a child (`nak`).
+    request for repair; heartbeats, whose interval doubles after each multicast; silence of the
+    parent; first message of a child (`nak`).
 Order: FIFO by origin with repair=ack and nak; the order of arrival with none.
 """
 

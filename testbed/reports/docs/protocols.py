@@ -1,19 +1,19 @@
-"""Writes the page of the protocols from their files: docstrings, messages and options.
+"""Generates the protocol reference from each protocol's docstring, messages and options.
 
     python -m testbed.reports.docs.protocols
 
-The docstring of a protocol's file ends with a paragraph of three items: `Reference:`, `Timers:` and
-`Order:`. The text before them describes the model, choices that the source leaves open, and what is
-left out.
+A protocol's module docstring describes the model, how it differs from its source, and what it
+omits. It ends with a paragraph of three items: `Reference:`, `Timers:` and `Order:`. The timers,
+and any paragraph that starts with `Implementation:`, are for readers of the code and are not shown.
 """
 
 from __future__ import annotations
 
 import inspect
 import re
+from collections.abc import Sequence
 
 from agents import registry
-from agents.api import Message
 from agents.options import OptionInfo, describe
 from agents.registry import Plugin
 from testbed.reports.docs import markdown
@@ -21,35 +21,41 @@ from testbed.reports.docs import markdown
 PAGE = markdown.REFERENCE / "protocols.md"
 ITEMS = ("Reference", "Timers", "Order")
 PROMISES = {
-    "FIFO": "multicasts of one origin in their order",
-    "RELIABLE": "delivery at every node that stays up, once losses end",
-    "AGREES": "the same data at all nodes that are up, once losses end",
+    "FIFO": "each origin's multicasts are delivered in the order in which they were sent",
+    "RELIABLE": "once packet loss ends, every node that stays up receives every multicast",
+    "AGREES": "once packet loss ends, all live nodes converge on the same data",
 }
 
 HEAD = f"""{markdown.format_header("Protocols", "agents/protocols/")}
-`--protocol` takes a protocol's name, and `--set protocol.NAME.OPTION=VALUE` sets an option. Byte 0
-of a datagram is its message type, and routers count packets by it. *Data* messages carry a payload,
-*control* messages do not.
+Select a protocol with `--protocol NAME`, and set its options with
+`--set protocol.NAME.OPTION=VALUE`. Each protocol's file in `agents/protocols/` also documents its
+message formats, timers and implementation details. References to the *lecture* mean the slides from
+which the [built-in claims](claims.md) are taken.
 
-Every protocol promises that no node delivers a multicast twice, or one that was never sent, or one
-whose payload it has not received. Some protocols promise more. `testbed check` tests these
-promises. If an option breaks a promise, the text of the protocol says so.
+The first byte of a datagram is its message type, by which routers count packets. *Data* messages
+carry a payload, and *control* messages do not. A message type can declare how its receivers are
+chosen (`DRAWN`): *uniform* means at random from all other nodes, and *nested* means as in
+`topology_aware`. Both `testbed check` and the built-in claims verify this declaration.
 
-A message type can declare how its receivers are drawn (`DRAWN`): *uniform* from all other nodes, or
-*nested* as `topology_aware` does. `testbed check` and the claims test whether protocols keep to
-this declaration.
+Every protocol guarantees that a node delivers a multicast at most once, and only if the multicast
+was really sent and the node received its payload. Some protocols guarantee more with their default
+options. `testbed check` tests all of these guarantees:
 """
 
 
 def make_page() -> str:
     """Returns the Markdown page that describes all protocols."""
     plugins = [registry.load(name) for name in registry.names()]
-    lines = [HEAD, "| protocol | messages | promises |", "|---|---|---|"]
-    for plugin in plugins:
-        kinds = ", ".join(f"{number:#04x}" for number in sorted(plugin.messages))
-        promised = [name for name in PROMISES if getattr(plugin.protocol, name)]
-        lines.append(f"| [{plugin.name}](#{plugin.name}) | {kinds} | {', '.join(promised)} |")
-    return "\n".join([*lines, "", *map(_format_protocol_section, plugins)])
+    guarantees = (
+        (
+            f"`{name}`",
+            text,
+            ", ".join(_format_link(p) for p in plugins if getattr(p.protocol, name)),
+        )
+        for name, text in PROMISES.items()
+    )
+    table = markdown.format_table(("Guarantee", "Meaning", "Protocols"), guarantees)
+    return "\n".join([HEAD, table, *(_format_protocol_section(each, plugins) for each in plugins)])
 
 
 def parse_items(docstring: str) -> dict[str, str]:
@@ -61,47 +67,57 @@ def parse_items(docstring: str) -> dict[str, str]:
     return {name: " ".join(text.split()) for name, text in pairs}
 
 
-def _format_protocol_section(plugin: Plugin) -> str:
+def _format_protocol_section(plugin: Plugin, plugins: Sequence[Plugin]) -> str:
     docstring = inspect.getdoc(inspect.getmodule(plugin.protocol)) or ""
-    title, _, rest = docstring.rpartition("\n\n")[0].partition("\n\n")
-    entries = parse_items(docstring)
-    promised = [text for name, text in PROMISES.items() if getattr(plugin.protocol, name)]
+    paragraphs = docstring.split("\n\n")[:-1]
+    items = parse_items(docstring)
     lines = [
         f"## {plugin.name}\n",
-        f"{title}\n",
-        f"{rest}\n",
-        *(f"- *{name}:* {entries.get(name, '')}" for name in ITEMS),
-        f"- *Promises:* {'; '.join(promised) or 'no more than every protocol'}.",
+        *(f"{text}\n" for text in paragraphs if not text.startswith("Implementation:")),
+        f"- *Reference:* {items.get('Reference', '')}",
+        f"- *Delivery order:* {items.get('Order', '')}",
         *(["- *Network:* uses multicast groups."] if plugin.protocol.GROUPS else []),
-        "\n| type | message | | |",
-        "|---|---|---|---|",
-        *(_format_message_row(plugin.messages[number]) for number in sorted(plugin.messages)),
+        *_list_messages(plugin),
+        *_list_options(plugin, plugins),
     ]
-    infos = describe(plugin.protocol.Options)
-    if infos:
-        lines += [
-            "\n| option | default | domain | |",
-            "|---|---|---|---|",
-            *map(_format_option_row, infos),
-        ]
-    return "\n".join([*lines, ""])
+    return "\n".join(lines).rstrip() + "\n"
 
 
-def _format_message_row(kind: type[Message]) -> str:
-    about = " ".join((inspect.getdoc(kind) or "").split())
-    sort = "data" if kind.DATA else "control"
-    if kind.DRAWN:
-        about += f" Receivers: {kind.DRAWN}."
-    return f"| {kind.TYPE:#04x} | `{kind.__name__}` | {sort} | {markdown.escape_cell(about)} |"
+def _list_messages(plugin: Plugin) -> list[str]:
+    groups: dict[str, list[str]] = {"Data": [], "Control": []}
+    for number, kind in sorted(plugin.messages.items()):
+        details = f"{number:#04x}, {kind.DRAWN}" if kind.DRAWN else f"{number:#04x}"
+        groups["Data" if kind.DATA else "Control"].append(f"`{kind.__name__}` ({details})")
+    return [f"- *{name} messages:* {', '.join(kinds)}." for name, kinds in groups.items() if kinds]
 
 
-def _format_option_row(info: OptionInfo) -> str:
+def _list_options(plugin: Plugin, plugins: Sequence[Plugin]) -> list[str]:
+    """Returns the lines that describe a protocol's options. A shared option is described only for
+    the protocol with the fewest options, and the other protocols link to that one."""
+    simplest_first = sorted(plugins, key=lambda each: len(describe(each.protocol.Options)))
+    rows = []
+    shared: dict[str, list[str]] = {}
+    for info in describe(plugin.protocol.Options):
+        owner = next(each for each in simplest_first if info in describe(each.protocol.Options))
+        if owner is plugin:
+            rows.append(_format_option_row(info))
+        else:
+            shared.setdefault(_format_link(owner), []).append(f"`{info.name}`")
+    lines = [
+        f"- *Options shared with {link}:* {', '.join(names)}." for link, names in shared.items()
+    ]
+    if rows:
+        lines += ["", markdown.format_table(("Option", "Default", "Values", "Meaning"), rows)]
+    return lines
+
+
+def _format_option_row(info: OptionInfo) -> tuple[str, ...]:
     default = str(info.default).lower() if info.kind is bool else f"{info.default}"
-    domain = f"{info.domain} {info.unit}".rstrip()
-    return (
-        f"| `{info.name}` | {default} | {markdown.escape_cell(domain)} | "
-        f"{markdown.escape_cell(info.help)} |"
-    )
+    return f"`{info.name}`", default, f"{info.domain.replace('|', ', ')} {info.unit}", info.help
+
+
+def _format_link(plugin: Plugin) -> str:
+    return f"[{plugin.name}](#{plugin.name})"
 
 
 def main() -> int:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import re
 
 import pytest
 
@@ -26,10 +27,14 @@ def test_a_docstring_ends_with_reference_timers_and_order(name: str) -> None:
 
 
 def test_every_message_and_option_is_on_the_page() -> None:
-    page = protocols_page.make_page()
+    sections = dict(text.split("\n", 1) for text in protocols_page.make_page().split("\n## "))
     for plugin in map(registry.load, registry.names()):
-        section = page.partition(f"\n## {plugin.name}\n")[2].partition("\n## ")[0]
+        section = sections[plugin.name]
         for kind in plugin.messages.values():
-            assert f"`{kind.__name__}` | {'data' if kind.DATA else 'control'} |" in section
+            group = "Data" if kind.DATA else "Control"
+            assert re.search(rf"{group} messages:.*`{kind.__name__}` \({kind.TYPE:#04x}", section)
         for info in describe(plugin.protocol.Options):
-            assert f"| `{info.name}` |" in section and info.help.replace("|", "\\|") in section
+            link = re.search(rf"Options shared with \[(\w+)\].*`{info.name}`", section)
+            table = sections[link[1]] if link else section
+            assert f"| `{info.name}` | {str(info.default).lower()} |" in table
+            assert info.help.replace("|", "\\|") in table
