@@ -1,7 +1,8 @@
 """Runs the table of agreement on this kernel and on the stock kernel.
 
-Results are kept by row in results/agreement. If all rows ran and agree, the table is written into
-docs/internals/agreement.md. The exit status is 1 if a row disagrees.
+Each row's runs are stored in results/agreement. If all rows ran and agree, the table is written to
+tests/agreement/results.md and summarized in docs/internals/agreement.md. The exit status is 1 if a
+row disagrees.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from pathlib import Path
 from testbed.emulator import lab
 from testbed.emulator.shaping.backend_choice import usable_backends
 from testbed.errors import TestbedError, suggest_names
+from testbed.reports.docs.markdown import format_table
 from tests.agreement import comparison, hosts
 from tests.agreement.rows import ROWS, SECTIONS
 from tests.vm import stock_kernel
@@ -26,6 +28,7 @@ from tests.vm.stock_packages import Unavailable
 KERNELS = ("local", "stock")
 RESULTS = ROOT / "results/agreement"
 PAGE = ROOT / "docs/internals/agreement.md"
+TABLE = Path(__file__).with_name("results.md")
 MARK = "<!-- `python -m tests.agreement.table` writes the rest of this page. -->"
 
 Outcomes = Mapping[tuple[str, str, str], comparison.Outcome]
@@ -88,7 +91,7 @@ def markdown(judged: Outcomes) -> Iterator[str]:
     versions = {kernel: each.kernel.partition("-")[0] for (kernel, *_), each in judged.items()}
     kernels = ", ".join(f"{kernel}: Linux {version}" for kernel, version in versions.items())
     late = sum(each.late_runs for each in judged.values())
-    yield f"Experiments on hosts: {len(judged)} ({kernels}). Runs void for lateness: {late}."
+    yield f"Emulated experiments: {len(judged)} ({kernels}). Runs discarded as late: {late}."
     head = ["Row", "Experiment", "Figure", "By hand", "Simulator", *map(" ".join, columns)]
     for title, rows in SECTIONS.items():
         names = [name for name in rows if any(key[2] == name for key in judged)]
@@ -112,6 +115,19 @@ def _number(value: float | None) -> str:
     return "" if value is None else f"{round(value, 1 if value >= 10 else 2):g}"
 
 
+def publish(table: str) -> None:
+    """Stores a complete table in which all rows agree, and writes its summary to the manual."""
+    TABLE.write_text(f"{table}\n", encoding="utf-8")
+    groups = ((title, ", ".join(f"`{name}`" for name in rows)) for title, rows in SECTIONS.items())
+    summary = (
+        f"All {len(ROWS)} rows agree with the simulator on every backend that supports them. "
+        f"The measurements are in `{TABLE.relative_to(ROOT)}`.\n{table.splitlines()[0]}\n\n"
+        + format_table(("Group", "Rows"), groups)
+    )
+    handwritten = PAGE.read_text(encoding="utf-8").partition(MARK)[0]
+    PAGE.write_text(f"{handwritten}{MARK}\n\n{summary}", encoding="utf-8")
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("rows", nargs="*", help=f"only some of: {', '.join(ROWS)}")
@@ -132,7 +148,7 @@ def main() -> int:
     text, failures = "\n".join(markdown(judged)), problems(judged)
     print(text, "", *failures or ["No row disagrees."], sep="\n")
     if not (failures or arguments.rows or arguments.kernel):
-        PAGE.write_text(f"{PAGE.read_text().partition(MARK)[0]}{MARK}\n\n{text}\n")
+        publish(text)
     return 1 if failures else 0
 
 

@@ -1,13 +1,16 @@
-"""Writes docs/internals/mutants.md: the deliberate errors, and the check that notices each of them.
+"""Writes the summary in docs/internals/mutants.md, or lists every mutant and what detects it.
 
-python -m tests.mutants.page
+python -m tests.mutants.page [--list]
 """
 
 from __future__ import annotations
 
+import argparse
 from collections import Counter
+from collections.abc import Iterator
 from pathlib import Path
 
+from testbed.reports.docs.markdown import format_table
 from tests.mutants import trials
 from tests.mutants.catalog import MUTANTS
 from tests.mutants.checks import CHECKS
@@ -16,108 +19,90 @@ PAGE = Path(__file__).parents[2] / "docs" / "internals" / "mutants.md"
 
 KEPT = "\n<!-- `python -m tests.mutants.page` keeps the rest of this page. Edit it here. -->\n"
 
-HEAD = """# Mutants
+SUMMARY = """# Mutants
 
-A *mutant* is a copy of the code with a deliberate error. `make test-long` makes each mutant of the
-first table, and fails if nothing notices its error. So the page shows which errors the testbed
-would find.
+A *mutant* is a copy of the code with a deliberate bug. Mutants show which bugs the testbed can
+detect. To list every mutant and the checks that detect it, run:
 
-The error is in a protocol, in the network, in the runner that records the runs, or in an
-estimator of the statistics. It is noticed by a verdict that differs from the verdict on the
-correct code, by the health check of the runs, or by a test. All these checks pass with the
-correct code.
+    .venv/bin/python -m tests.mutants.page --list
 
-Two other files have further mutants:
-`tests/network/counters/test_mutant_networks.py` for real hosts, and
-`tests/unit/testbed/analysis/claims/test_engine_claims.py` for each part of each claim. `python -m
-tests.mutants.page` writes this page.
+## Bugs in the testbed
 
-| error | in | noticed by | kind of check |
-|---|---|---|---|
-"""
+`make test-long` injects each bug in `tests/mutants/catalog.py`, and fails if one goes undetected.
+A bug is detected by a changed verdict, by the health check of the runs, or by a test. All of these
+checks pass on the correct code.
 
+{by_component}
+`tests/network/counters/test_mutant_networks.py` has further mutants for emulated networks, and
+`tests/unit/testbed/analysis/claims/test_engine_claims.py` has mutants for the parts of claims.
 
-JUDGED = """
 ## Wrong protocols, by claim
 
-These mutants are copies of protocols, with mistakes that a careless implementer or a student could
-make, and with random edits that a seeded tool draws. Each copy takes the protocol's place in the
-claims about it, in simulated runs, as with `testbed validate --replace`. It does not say how it
-chooses its targets. The same runs notice nothing about a copy without a mistake. No claim is about
-`buffered_push`, so it takes the place of push, and `lpbcast` that of HyParView.
+These mutants are protocols with typical implementation mistakes or seeded random edits. Each one
+replaces the original protocol in a simulation with seed 1, as `testbed validate --replace` would,
+and does not declare how it chooses its targets. No claim covers `buffered_push` or `lpbcast`, so
+their mutants replace `push` and `hyparview`.
 
-A claim notices a mutant if a part of it is refuted, or cannot be judged for another reason than too
-few runs. The experiments have the seed 1, and their shipped settings unless they are listed below.
-Only the copy runs, and only once, so parts that compare it with another protocol are left out,
-and so is the second look.
-The tables show stored results, which `python -m tests.mutants.trials` writes. The tests judge
-a few of these mutants anew, in small runs, so that each claim about simulated runs must refute one.
-`python -m tests.mutants.broken_judges` checks these tests: it makes each claim's `judge` find
-nothing, and then always hold, and expects a failure each time.
+A claim *detects* a mutant if one of its parts is refuted, or is inconclusive for a reason other
+than too few runs. No claim flags an unmodified protocol. For each mutant that a claim misses,
+`--list` gives the reason.
 
-| claim | mutants | noticed | by these parts |
-|---|---|---|---|
-"""
-EACH = """
-| protocol | mistake | noticed by | not noticed by |
-|---|---|---|---|
-"""
-SETTINGS = """
-These mutants are judged in smaller runs, so a validation may notice more or fewer of them:
+{by_claim}
+A real validation may detect more or fewer mutants. Here each mutant runs alone and only once, so
+there are no comparisons with other protocols and no extra runs for inconclusive parts. Some
+experiments are also scaled down; see `SMALLER` in `tests/mutants/trials.py`.
 
+The table shows stored results, which `python -m tests.mutants.trials` updates. The test suite
+reruns a few mutants on a small scale, and requires every claim about simulated runs to refute one.
+To check those tests, `python -m tests.mutants.broken_judges` makes each claim report nothing, and
+then always hold, and expects a test failure in both cases.
 """
 
 
-def settings() -> str:
-    """The trials that differ from the shipped experiments."""
-    return SETTINGS + "".join(
-        f"- {mutant}: `{name}` with `{' '.join(given)}`\n"
-        for mutant, experiments in trials.SMALLER.items()
-        for name, given in experiments.items()
-    )
-
-
-def judged() -> str:
-    """The mutants that claims judge: a table by claim, and one by mutant."""
-    known, lines = trials.kept(), []
-    tried: dict[str, list[list[str]]] = {}
+def list_mutants() -> Iterator[str]:
+    """Yields a line for each mutant, followed by an indented line for each check or claim."""
+    for bug in MUTANTS:
+        yield f"{bug.kind}: {bug.says}"
+        yield f"    detected by {CHECKS[bug.check].name}"
+    stored = trials.kept()
     for mutant in trials.all_mutants():
         if not mutant.says:
             continue
-        found = known.get(mutant.key)
-        if found is None:
-            lines.append(f"| {mutant.protocol} | {mutant.says} | not judged yet | |\n")
-            continue
-        for claim, parts in found.items():
-            tried.setdefault(claim, []).append(parts)
-        noticed = "; ".join(
-            f"{claim}: {', '.join(parts)}" for claim, parts in found.items() if parts
-        )
-        missed = "; ".join(
-            f"{claim}: {mutant.outside.get(claim, '')}"
-            for claim, parts in found.items()
-            if not parts
-        )
-        says = f"(random edit) {mutant.says}" if mutant.random else mutant.says
-        lines.append(f"| {mutant.protocol} | {says} | {noticed} | {missed} |\n")
-    rows = []
-    for claim in sorted(tried, key=lambda claim: (len(claim), claim)):
-        each = tried[claim]
-        by = Counter(part for parts in each for part in parts)
-        words = ", ".join(f"{part} ({count})" for part, count in by.most_common())
-        rows.append(f"| {claim} | {len(each)} | {sum(map(bool, each))} | {words} |\n")
-    return JUDGED + "".join(rows) + settings() + EACH + "".join(lines)
+        yield f"{mutant.protocol}: {'(random edit) ' if mutant.random else ''}{mutant.says}"
+        if mutant.key not in stored:
+            yield "    not tested yet"
+        for claim, parts in stored.get(mutant.key, {}).items():
+            if parts:
+                yield f"    detected by {claim}: {', '.join(parts)}"
+            else:
+                yield f"    missed by {claim}: {mutant.outside.get(claim, '')}"
+
+
+def _tabulate_claims() -> str:
+    stored = trials.kept()
+    detected: dict[str, list[bool]] = {}
+    for mutant in trials.all_mutants():
+        if mutant.says:
+            for claim, parts in stored.get(mutant.key, {}).items():
+                detected.setdefault(claim, []).append(bool(parts))
+    claims = sorted(detected, key=lambda claim: (len(claim), claim))
+    rows = ((claim, len(detected[claim]), sum(detected[claim])) for claim in claims)
+    return format_table(("Claim", "Mutants", "Detected"), rows)
 
 
 def text() -> str:
-    rows = [
-        f"| {mutant.says} | {mutant.kind} | {CHECKS[mutant.check].name} "
-        f"| {CHECKS[mutant.check].kind} |\n"
-        for mutant in MUTANTS
-    ]
-    _, _, rest = PAGE.read_text(encoding="utf-8").partition(KEPT)
-    return HEAD + "".join(rows) + judged() + KEPT + rest
+    components = Counter(mutant.kind for mutant in MUTANTS)
+    summary = SUMMARY.format(
+        by_component=format_table(("Component", "Mutants"), components.items()),
+        by_claim=_tabulate_claims(),
+    )
+    return summary + KEPT + PAGE.read_text(encoding="utf-8").partition(KEPT)[2]
 
 
 if __name__ == "__main__":
-    PAGE.write_text(text(), encoding="utf-8")
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--list", action="store_true", help="print every mutant instead")
+    if parser.parse_args().list:
+        print(*list_mutants(), sep="\n")
+    else:
+        PAGE.write_text(text(), encoding="utf-8")
