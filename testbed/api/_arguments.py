@@ -65,12 +65,15 @@ _NO_SETTINGS = {
 }
 """Keywords that users may take for settings, each with its remedy."""
 
-_LATER_KEYWORDS: dict[str, Callable[[Any], Any]] = {
-    "metrics": lambda value: _metric_names.parse_names(check_strings("metrics", value)),
-    "expect": lambda value: check_strings("expect", value),
+_LATER_KEYWORDS: dict[str, Callable[[Any], dict[str, Any]]] = {
+    "metrics": lambda value: {
+        "metrics": _metric_names.parse_names(check_strings("metrics", value))
+    },
+    "expect": lambda value: {"expect": check_strings("expect", value)},
+    "name": lambda value: {"result_name": _check_result_name(value)},
 }
 """Keywords that the first version lacked, so a user's option may have their name. Each has the
-function that converts its value for `loader.load`."""
+function that converts its value into an argument for `tasks`."""
 _LAST_KEYWORDS = ("extend", "metrics")
 """As options of a user, these have always come after all other settings. Others keep their place in
 the call, because the order of the axes decides the cells' seeds."""
@@ -186,6 +189,12 @@ def check_name_or_path(name: str, value: Any, remedy: str = "give a name or a pa
     return value
 
 
+def _check_result_name(value: Any) -> str | None:
+    if not isinstance(value, str | None):
+        raise make_argument_error("name", value, 'give a string such as "before"')
+    return value
+
+
 def to_list(value: Any) -> list[Any]:
     """Returns a list for a collection, a list of one for a single value, and [] for None."""
     value = _to_builtin(value)
@@ -251,7 +260,7 @@ class Arguments:
         self._keys: list[str] = []
         """The settings that were given."""
         self._places: dict[str, int] = {}
-        """For each keyword of the call, the number of settings that come before it."""
+        """For each keyword, in the order of the call, the number of settings before it."""
 
     def convert_experiment(
         self,
@@ -304,7 +313,7 @@ class Arguments:
         for name, value in keywords.items():
             value = _to_builtin(value)
             own = self._with_users_option(asked, over, name, value) if to_list(value) else None
-            asked = own or asked | {name: _LATER_KEYWORDS[name](value)}
+            asked = own or asked | _LATER_KEYWORDS[name](value)
         return asked
 
     def _with_users_option(
@@ -331,6 +340,10 @@ class Arguments:
                 names.warn(name, f'also give settings={{"{names.qualify(name)}": VALUE}}')
                 lines = [*asked["settings"]]
                 lines.insert(len(lines) if name in _LAST_KEYWORDS else self._places[name], line)
+                if name not in _LAST_KEYWORDS:
+                    order = [*self._places]
+                    for later in order[order.index(name) + 1 :]:
+                        self._places[later] += 1
                 return asked | {"settings": lines}
         return None
 

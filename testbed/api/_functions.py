@@ -45,6 +45,7 @@ def run(
     repeats: int | None = None,
     metrics: str | Iterable[str] = (),
     expect: str | Iterable[str] = (),
+    name: str | None = None,
     variant: str = "default",
     seed: int | None = None,
     results: str | Path = "results",
@@ -63,7 +64,8 @@ def run(
     `topology` is a name, a path, a Mininet `Topo` or a networkx graph. A `Path` always means a
     file; a string is a name unless it looks like a path. `metrics` choose the columns of the table,
     and the panels of the overview. `expect` takes claims such as `"rounds_to_all = O(log N)"` or
-    `"seconds_to_all <= 5"`; the result's `verdicts` has them under the claim "expect".
+    `"seconds_to_all <= 5"`; the result's `verdicts` has them under the claim "expect". `name`
+    names the result for `load`, `compare` and `extend`, and in plots.
 
     `variant` is "quick", "default" or "full". An interrupt keeps the finished cells, and the same
     call with `resume=True` continues. `extend` names a stored run, whose missing repeats or sizes
@@ -81,7 +83,7 @@ def run(
         asked = given.convert_experiment(
             experiment, variant, settings, protocols, repeats, keywords
         )
-        asked = given.add_later_keywords(asked, metrics=metrics, expect=expect)
+        asked = given.add_later_keywords(asked, metrics=metrics, expect=expect, name=name)
         task = tasks.run(
             results=given.results,
             seed=given.seed,
@@ -103,6 +105,7 @@ def simulate(
     repeats: int | None = None,
     metrics: str | Iterable[str] = (),
     expect: str | Iterable[str] = (),
+    name: str | None = None,
     variant: str = "default",
     seed: int | None = None,
     results: str | Path = "results",
@@ -134,7 +137,7 @@ def simulate(
         asked = given.convert_experiment(
             experiment, variant, settings, protocols, repeats, keywords
         )
-        asked = given.add_later_keywords(asked, metrics=metrics, expect=expect)
+        asked = given.add_later_keywords(asked, metrics=metrics, expect=expect, name=name)
         task = tasks.simulate(
             results=given.results,
             seed=given.seed,
@@ -239,6 +242,7 @@ def sweep(
     repeats: int | None = None,
     metrics: str | Iterable[str] = (),
     expect: str | Iterable[str] = (),
+    name: str | None = None,
     variant: str = "default",
     seed: int = 1,
     results: str | Path = "results",
@@ -278,7 +282,7 @@ def sweep(
             experiment, variant, settings, protocols, repeats, keywords
         )
         axes = given.convert_axes(over)
-        asked = given.add_later_keywords(asked, axes, metrics=metrics, expect=expect)
+        asked = given.add_later_keywords(asked, axes, metrics=metrics, expect=expect, name=name)
         with tasks.sweep(
             **asked,
             over=axes,
@@ -302,9 +306,9 @@ def sweep(
 def load(run: str | Path = "latest", *, results: str | Path = "results") -> Any:
     """Reads a stored result: a `Result`, a `Validation` or a `Sweep`, whichever the folder holds.
 
-    `run` is the path of a folder, the name of an experiment for its newest run in `results`,
-    "validation" for the newest validation, or "latest" for the newest run of all. Of an interrupted
-    run, it reads the finished cells. No code of the run is executed.
+    `run` is the path of a folder, the name of a result, the name of an experiment for its newest
+    run in `results`, "validation" for the newest validation, or "latest" for the newest run of all.
+    Of an interrupted run, it reads the finished cells. No code of the run is executed.
     """
     machine.refuse_windows()
     from testbed.api._arguments import check_name_or_path, check_path, reword_errors

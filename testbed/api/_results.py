@@ -576,14 +576,13 @@ def read_result(folder: Path, notes: Sequence[str] = ()) -> Result | Validation 
 
 
 def _read_experiment(
-    folder: Path, notes: Sequence[str] = (), metrics: Sequence[str] | None = None
+    folder: Path, notes: Sequence[str] = (), tables: RunTables | None = None
 ) -> Result:
-    from testbed.analysis.summaries import _chosen, _fault_line, _saves, cell_summary
+    from testbed.analysis.summaries import _fault_line, _saves, cell_summary
     from testbed.records import run_directory
     from testbed.reports import _clock_lines
 
-    tables = run_directory.load(folder)
-    tables = tables if metrics is None else _chosen.with_chosen_metrics(tables, metrics)
+    tables = tables or run_directory.load(folder)
     notes = notes or (
         *_clock_lines.describe_runs([tables]),
         *_saves.describe_saves(tables),
@@ -610,8 +609,7 @@ def _read_sweep(folder: Path, notes: Sequence[str]) -> Sweep:
     from testbed.reports import _clock_lines, _trials
 
     planned, finished = run_directory.read_trials(folder)
-    metrics = _trials.read_chosen_metrics(folder)
-    trials = [_read_experiment(path, metrics=metrics) for _, path in finished]
+    trials = [_read_experiment(each.run_dir, tables=each.tables) for each in _trials.load(folder)]
     tables = [each.tables for each in trials]
     notes = notes or [*_clock_lines.describe_runs(tables), *_fault_line.describe_runs(tables)]
     if len(trials) < planned:

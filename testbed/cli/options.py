@@ -48,14 +48,15 @@ def names_of(kind: str) -> Complete:
 
 
 def runs(ctx: click.Context, _: click.Parameter, typed: str) -> list[CompletionItem]:
-    """Completes the name of an experiment that was run, or of one of its runs."""
-    from testbed.records import run_directory
+    """Completes the name of an experiment that was run, or of a stored result."""
+    from testbed.records import _result_names, run_directory
 
     folder = ctx.params.get("results") or Path("results")
     whole = [
         manifest.parent.relative_to(folder) for manifest in run_directory.complete_runs(folder)
     ]
     names = dict.fromkeys(["latest", *(str(path.parent) for path in whole), *map(str, whole)])
+    names |= dict.fromkeys(_result_names.find_named_results(folder))
     return [CompletionItem(name) for name in names if name.startswith(typed)]
 
 
@@ -178,8 +179,8 @@ def experiment_options(command: Callable[..., Any]) -> Callable[..., Any]:
     """Adds the options of every command that runs an experiment.
 
     EXPERIMENT is the parameter `name`. It and `variant`, `protocols`, `settings`, `repeats`,
-    `metrics` and `expect` are the arguments of `testbed.experiment.load`. `results` and `as_json`
-    are for the command itself.
+    `metrics` and `expect` are the arguments of `testbed.experiment.load`. `result_name`, `results`
+    and `as_json` are for the command itself.
     """
     for option in reversed(
         (
@@ -213,6 +214,13 @@ def experiment_options(command: Callable[..., Any]) -> Callable[..., Any]:
             ),
             variant_option("quick", "Use the experiment's [quick] settings."),
             variant_option("full", "Use the experiment's [full] settings: more sizes and runs."),
+            click.option(
+                "--name",
+                "result_name",
+                metavar="NAME",
+                help="Name the result, for use with show, compare and plot. A reused name refers "
+                "to the newest result.",
+            ),
             results_option,
             as_json,
         )

@@ -1,12 +1,53 @@
-"""Finds the run or the sweep that a user names for a plot, a report or `load`."""
+"""Finds the run or sweep that a user names, and rejects new names that would be ambiguous."""
 
 from __future__ import annotations
 
 import warnings
+from collections.abc import Iterable
+from contextlib import suppress
 from pathlib import Path
 
+from testbed import _spelling
 from testbed.errors import Notice, UsageError
-from testbed.records import run_directory
+from testbed.records import _result_names, run_directory
+
+_MAX_NAME_LENGTH = 60
+"""A name must fit in a plot's legend."""
+
+
+def check_new_name(name: str, results: Path, experiments: Iterable[str]) -> None:
+    """Raises `UsageError` unless `name` can only refer to results that were given this name.
+    `experiments` are the names of the known experiments."""
+    # The file systems of macOS ignore case.
+    reserved = {run_directory.LATEST, "validation", "sweeps"}
+    if not 0 < len(name) <= _MAX_NAME_LENGTH or not name.isprintable() or name != name.strip():
+        problem = (
+            f"a name has 1 to {_MAX_NAME_LENGTH} printable characters, and no space at either end"
+        )
+    elif "/" in name or name.startswith((".", "~", "-")):
+        problem = "this looks like a path or an option"
+    elif name.casefold() in reserved:
+        problem = "this name is reserved"
+    elif name.casefold() in map(str.casefold, experiments):
+        problem = "this is the name of an experiment"
+    elif other := _find_other_meaning(name, results):
+        problem = f"this already refers to {other}"
+    else:
+        return
+    raise UsageError(
+        f"{_spelling.spell_option('name')} {name[:_MAX_NAME_LENGTH]!r}: {problem}; "
+        'choose another name, such as "before"'
+    )
+
+
+def _find_other_meaning(name: str, results: Path) -> Path | None:
+    """Returns the result that `name` refers to as a path or as an experiment's name, if any."""
+    if (results / name).is_dir() or Path(name).is_dir():
+        with suppress(UsageError):
+            run_dir = run_directory.find(name, results)
+            if _result_names.read_name(run_dir) != name:
+                return run_dir
+    return run_directory.sweep(name, results)
 
 
 def find_result(name: str, results: Path) -> Path:
@@ -17,7 +58,12 @@ def find_result(name: str, results: Path) -> Path:
     sweeps = results.glob("sweeps/*") if name == run_directory.LATEST else ()
     trials = [(m.parent.name, each) for each in sweeps for m in run_directory.complete_runs(each)]
     if not trials:
-        return run_directory.find(name, results)
+        try:
+            return run_directory.find(name, results)
+        except UsageError:
+            if sweep := _result_names.find_named_results(results).get(name):
+                return sweep.resolve()
+            raise
     started, sweep = max(trials)
     try:
         run_dir = run_directory.find(name, results)

@@ -26,7 +26,14 @@ from typing import TYPE_CHECKING, Any
 from testbed import _spelling
 from testbed.errors import TestbedError, UsageError, suggest_names
 from testbed.experiment.files import text
-from testbed.records import _inner_runs, atomic_files, lab_boundary, schema_checks, unfinished
+from testbed.records import (
+    _inner_runs,
+    _result_names,
+    atomic_files,
+    lab_boundary,
+    schema_checks,
+    unfinished,
+)
 from testbed.records.atomic_files import PARTIAL, ResultsError
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import FORMAT as FORMAT
@@ -228,8 +235,9 @@ def remove_abandoned(results: Path) -> list[Path]:
 def find(name: str, results: Path) -> Path:
     """Returns the run directory that `name` stands for. Raises `UsageError` if there is none.
 
-    `name` is a path, an experiment's name (for its newest run), or `latest` (for the newest run of
-    all). If an experiment has no complete run, its newest unfinished run is returned.
+    `name` is a path, an experiment's name (for its newest run), a name given with `--name`, or
+    `latest` (for the newest run of all). If an experiment has no complete run, its newest
+    unfinished run is returned.
     """
     for path in (text.user_path(name), results / name):
         is_run = is_complete_run(path) or unfinished.is_unfinished(path)
@@ -242,7 +250,12 @@ def find(name: str, results: Path) -> Path:
     manifests = complete_runs(results)
     if name == LATEST and manifests:
         return manifests[-1].parent.resolve()
-    known_names = [str(path.parent.relative_to(results)) for path in manifests]
+    named = _result_names.find_named_results(results)
+    if name in named:
+        if (named[name] / SWEEP).is_file():
+            raise UsageError(f"{name!r} is a sweep; name a single run, such as one of its trials")
+        return named[name].resolve()
+    known_names = [*named, *(str(path.parent.relative_to(results)) for path in manifests)]
     raise UsageError(
         f"run {name!r}: no such run directory in {results}; {suggest_names(name, known_names)}"
     )

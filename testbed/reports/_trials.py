@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from testbed.analysis.summaries import _chosen
-from testbed.records import _analysis_cache, run_directory, schema_checks
+from testbed.records import _analysis_cache, _result_names, run_directory, schema_checks
 from testbed.records.tables import RunTables
 
 
@@ -25,9 +26,12 @@ def read_chosen_metrics(folder: Path) -> Sequence[str]:
 
 def load(folder: Path, metrics: Sequence[str] = ()) -> list[Trial]:
     """Loads a sweep's finished trials, in the order of the grid. `metrics` replace the stored
-    choice."""
-    metrics = metrics or read_chosen_metrics(folder)
-    return [
-        Trial(point, path, _chosen.with_chosen_metrics(_analysis_cache.load_tables(path), metrics))
-        for point, path in run_directory.read_trials(folder)[1]
-    ]
+    choice. Each trial's manifest gets the name of the sweep, if it has one."""
+    metrics, name = metrics or read_chosen_metrics(folder), _result_names.read_name(folder)
+    trials = []
+    for point, path in run_directory.read_trials(folder)[1]:
+        tables = _chosen.with_chosen_metrics(_analysis_cache.load_tables(path), metrics)
+        if name:
+            tables = replace(tables, manifest={**tables.manifest, "name": name})
+        trials.append(Trial(point, path, tables))
+    return trials

@@ -144,12 +144,12 @@ def _join_names(names: Sequence[str]) -> str:
 
 def _rewrite_command_line(typed: Sequence[str], sources: Sources) -> Iterator[str]:
     """Yields the user's arguments with the paths of the stored copies, and without `--results`,
-    `--junit`, `--seed` and `--resume`. `--over` keeps its paths, because a trial's seed is derived
-    from its values."""
+    `--junit`, `--seed`, `--name` and `--resume`. `--over` keeps its paths, because a trial's seed
+    is derived from its values."""
     split = (word.split("=", 1) if word.startswith("--") else [word] for word in typed)
     words = (word for pair in split for word in pair)
     for word in words:
-        if word in ("--results", "--junit", "--seed"):
+        if word in ("--results", "--junit", "--seed", "--name"):
             next(words, "")
         elif word in ("--set", "--replace"):
             yield from (word, sources.relocate_setting(next(words, "")))

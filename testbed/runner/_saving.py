@@ -60,6 +60,9 @@ def write_run_directory(checkpoints: Checkpoints, folder: Path, experiment: Expe
         full_manifest, full_health = manifest, health
         if "extends" in manifest:
             full_manifest, full_health = merge_stored_run(directory, manifest, health)
+            full_manifest.pop("name", None)
+        if result_name := experiment.origin.get("name") or manifest.get("name"):
+            full_manifest["name"] = result_name
         command = format_repeat_command(full_manifest) or full_manifest["command"]
         directory.write_json("health.json", full_health)
         directory.write_json(run_directory.MANIFEST, {**full_manifest, "command": command})

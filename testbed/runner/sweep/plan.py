@@ -30,6 +30,7 @@ from testbed.experiment import Experiment
 from testbed.experiment.programs import catalog
 from testbed.experiment.replicates import derive_seed
 from testbed.records import atomic_files, provenance, run_directory, schema_checks
+from testbed.records._result_names import add_sweep_name
 from testbed.records.schema_checks import RunError
 from testbed.runner._repetition import store_sources_and_command
 from testbed.runner._stored_files import Originals
@@ -71,6 +72,8 @@ class Plan:
     """Facts of the machines of a cluster, if the trials run there."""
     random: bool = False
     """Whether the points were drawn at random."""
+    result_name: str = ""
+    """The name given with `--name`, if any."""
 
     def digest(self) -> str:
         """Returns a hash of what the sweep asks for: its seed, evidence, points and experiments. It
@@ -179,12 +182,14 @@ def open_folder(plan: Plan, results_folder: Path, *, resume: bool = False) -> It
         if (folder / FILE).exists():
             document = schema_checks.read_document(folder / FILE)
             _check_origin(document, plan, folder)  # another command may have been faster
-            if (metrics := [*plan.trials[0].experiment.metrics]) != document.get("metrics", []):
-                _write_plan(folder, {**document, "metrics": metrics})  # the latest command chooses
+            metrics = [*plan.trials[0].experiment.metrics]  # the latest command chooses them
+            if plan.result_name or metrics != document.get("metrics", []):
+                document = add_sweep_name(document, plan.result_name)
+                _write_plan(folder, {**document, "metrics": metrics})
         else:
             experiments = (trial.experiment for trial in plan.trials)
             repetition = store_sources_and_command("sweep", experiments, plan.seed, folder)
-            _write_plan(folder, plan.document() | repetition)
+            _write_plan(folder, add_sweep_name(plan.document(), plan.result_name) | repetition)
         yield folder
     finally:
         os.close(lock)
