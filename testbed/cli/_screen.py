@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import click
 
 from testbed.cli import exits
+from testbed.errors import UsageError
 from testbed.progress import Progress, progress_bar
 
 if TYPE_CHECKING:
@@ -22,6 +23,13 @@ details_option = click.option(
     is_flag=True,
     help="Also print the reason for each verdict, all caveats, and all about the network.",
 )
+
+
+def is_standard_output(output: Path | None, as_json: bool) -> bool:
+    """Returns whether `--output` is "-". Raises `UsageError` if `--json` also needs that stream."""
+    if str(output) == "-" and as_json:
+        raise UsageError("--output - and --json both write to standard output; remove one")
+    return str(output) == "-"
 
 
 @dataclass

@@ -26,6 +26,8 @@ class UserPathType(click.Path):
         path = text.user_path(value)
         if str(value).startswith("~") and str(path).startswith("~"):
             self.fail(f"{value}: there is no such user; write ./{value}", param, ctx)
+        if str(path) == "-" != str(value):  # ./- is a file, not standard output
+            path = path.absolute()
         return super().convert(path, param, ctx)
 
 

@@ -22,6 +22,8 @@ _GROUPS = {"parameters": "topology.", "options": "", "run": ""}
 """The tables of a cell, each with the prefix that its keys have in `--set`."""
 _TOO_LONG = ("faults", "network")
 """Settings that are listed without their values."""
+_MOST_VALUES = 4
+"""If a setting has more values than this, only the first and the last are shown."""
 
 
 @dataclass(frozen=True)
@@ -34,6 +36,21 @@ class StoredResult:
     evidence: str = ""
     varied: Mapping[str, list[Any]] = field(default_factory=dict)
     state: str = "complete"
+    given_name: str = ""
+    protocols: Sequence[str] = ()
+    sizes: Sequence[int] = ()
+
+    def describe_settings(self) -> str:
+        """Returns the protocols, the sizes and the varied settings as one line."""
+        settings = {"nodes": self.sizes, **self.varied} if self.sizes else self.varied
+        texts = (_format_setting(key, x) for key, x in settings.items() if key != "protocol")
+        return "  ".join([",".join(self.protocols), *texts]).strip()
+
+
+def _format_setting(name: str, values: Sequence[Any]) -> str:
+    if len(values) > _MOST_VALUES:
+        return f"{name}={values[0]},...,{values[-1]} ({len(values)})"
+    return f"{name}={','.join(map(str, values))}" if values else name
 
 
 def list_stored_results(results: Path) -> list[StoredResult]:
@@ -52,7 +69,7 @@ def list_stored_results(results: Path) -> list[StoredResult]:
     for path in (path for folder in folders for path in folder.glob("*")):
         with suppress(FileNotFoundError):  # a run that ends meanwhile removes its folder
             if _is_result(path):
-                found.append(_describe_result(path))
+                found.append(replace(describe_result(path), size_bytes=_measure_size_bytes(path)))
     return sorted(found, key=lambda each: (each.date, each.name))
 
 
@@ -63,9 +80,10 @@ def _is_result(path: Path) -> bool:
     return any(os.path.isfile(path / name) for name in files)
 
 
-def _describe_result(path: Path) -> StoredResult:
+def describe_result(path: Path) -> StoredResult:
+    """Returns the row of a result, without its size on disk, which is slow to measure."""
     date = _find_date(path).isoformat(timespec="seconds")
-    result = StoredResult(f"{path.parent.name}/{path.name}", date, _measure_size_bytes(path))
+    result = StoredResult(f"{path.parent.name}/{path.name}", date, 0)
     try:
         if run_directory.is_complete_run(path):
             manifest = schema_checks.read_document(path / run_directory.MANIFEST)
@@ -83,10 +101,15 @@ def _describe_result(path: Path) -> StoredResult:
 
 
 def _add_run_details(result: StoredResult, manifest: Mapping[str, Any]) -> StoredResult:
-    varied = _find_varied_settings(
-        [_flatten_settings(cell) for cell in manifest["experiment"]["cells"]]
+    cells = manifest["experiment"]["cells"]
+    return replace(
+        result,
+        evidence=str(manifest["evidence"]),
+        varied=_find_varied_settings([*map(_flatten_settings, cells)]),
+        given_name=str(manifest.get("name", "")),
+        protocols=_list_distinct([*result.protocols, *(str(cell["protocol"]) for cell in cells)]),
+        sizes=sorted({*result.sizes, *(cell["nodes"] for cell in cells)}),
     )
-    return replace(result, evidence=str(manifest["evidence"]), varied=varied)
 
 
 def _add_validation_details(
@@ -106,13 +129,16 @@ def _add_sweep_details(result: StoredResult, path: Path) -> StoredResult:
     points = [trial["point"] for trial in sorted(plan["trials"], key=lambda each: each["index"])]
     varied = {key: _list_distinct(point[key] for point in points) for key in points[0]}
     finished = run_directory.complete_runs(path)
-    if finished:  # each trial has a grid of its own
-        varied = {
-            **_add_run_details(result, schema_checks.read_document(finished[0])).varied,
-            **varied,
-        }
+    for manifest in reversed(finished):  # each trial has a grid of its own
+        result = _add_run_details(result, schema_checks.read_document(manifest))
     state = "complete" if len(finished) >= len(points) else "unfinished"
-    return replace(result, evidence=str(plan["evidence"]), varied=varied, state=state)
+    return replace(
+        result,
+        evidence=str(plan["evidence"]),
+        varied={**result.varied, **varied},
+        state=state,
+        given_name=str(plan.get("name", "")),
+    )
 
 
 def _flatten_settings(cell: Mapping[str, Any]) -> dict[str, Any]:

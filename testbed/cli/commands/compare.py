@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from testbed.cli._screen import is_standard_output
 from testbed.cli.exits import print_json
 from testbed.cli.options import UserPathType, as_json, metric_option, results_option, runs
 
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
     "--output",
     type=UserPathType(path_type=Path, dir_okay=False),
     metavar="FILE",
-    help="Also write the comparison as an HTML page.",
+    help="Also write the comparison as an HTML page. With -, print only the page.",
 )
 @results_option
 @as_json
@@ -58,6 +59,9 @@ def compare(
     if output is not None:
         from testbed.reports import html
 
+        if is_standard_output(output, as_json):
+            click.echo(html.comparison(comparison).encode(), nl=False)
+            return 0
         html.write_comparison(comparison, output)
     if as_json:
         print_json(make_json_document(comparison, output))

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import shutil
+import sys
+import textwrap
 from collections.abc import Sequence
 from dataclasses import asdict
 from pathlib import Path
@@ -19,9 +22,6 @@ if TYPE_CHECKING:
 KINDS = ("protocols", "programs", "topologies", "experiments", "claims", "metrics", "plots")
 _CHOICES = (*KINDS, "results")
 
-_MOST_VALUES = 4
-"""Of more values of a setting, only the first and the last are shown."""
-
 
 @click.command("list")
 @click.argument("kind", metavar="|".join(_CHOICES), shell_complete=lambda *_: list(_CHOICES))
@@ -30,8 +30,8 @@ _MOST_VALUES = 4
 def list_(kind: str, as_json: bool, results: Path = Path("results")) -> int:
     """Lists all protocols, topologies and so on, with their options.
 
-    `results` lists the stored runs, sweeps and validations, the newest last. `testbed plot` and
-    `testbed report` take their names.
+    `results` lists the stored runs, sweeps and validations, the newest last. Commands such as
+    `testbed show` and `testbed plot` accept a result's folder or its name.
     """
     if kind == "results":
         _list_results(results, as_json)
@@ -79,29 +79,33 @@ def _list_results(folder: Path, as_json: bool) -> None:
     elif not stored:
         click.echo(f"No results in {folder}; run an experiment, or name a folder with --results.")
     else:
-        rows = [("name", "date (UTC)", "ran", "size", "varied"), *map(_format_row, stored)]
-        widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-        for row in rows:
-            line = "  ".join(map("{:{}{}}".format, row, "<<<><", widths)).rstrip()
-            click.echo("".join(letter if letter.isprintable() else "?" for letter in line))
+        _print_results(stored)
         click.echo(f"{_format_size(sum(each.size_bytes for each in stored))} in all")
 
 
+def _print_results(stored: Sequence[StoredResult]) -> None:
+    """Prints one line per result. In a narrow terminal, the name and settings follow below it."""
+    rows = [("folder", "date (UTC)", "ran", "size", "name and settings"), *map(_format_row, stored)]
+    rows = [tuple("".join(c if c.isprintable() else "?" for c in x) for x in row) for row in rows]
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    room = shutil.get_terminal_size().columns if sys.stdout.isatty() else sys.maxsize
+    for *columns, settings in rows:
+        line = "  ".join(map("{:{}{}}".format, columns, "<<<>", widths))
+        if len(line) + 2 + widths[-1] <= room:
+            click.echo(f"{line}  {settings}")
+        else:
+            click.echo("\n    ".join([line, *textwrap.wrap(settings, max(room - 4, 20))]))
+
+
 def _format_row(result: StoredResult) -> tuple[str, ...]:
-    varied = "  ".join(_format_setting(*each) for each in result.varied.items()) or "-"
+    about = ": ".join(filter(None, [result.given_name, result.describe_settings()])) or "-"
     return (
         result.name,
         result.date[:16].replace("T", " "),
-        result.evidence.replace("emulated", "on hosts") or "-",
+        result.evidence.replace("emulated and simulated", "mixed") or "-",
         _format_size(result.size_bytes),
-        varied if result.state == "complete" else f"{varied}  ({result.state})",
+        about if result.state == "complete" else f"{about}  ({result.state})",
     )
-
-
-def _format_setting(name: str, values: Sequence[Any]) -> str:
-    if len(values) > _MOST_VALUES:
-        return f"{name}={values[0]},...,{values[-1]} ({len(values)})"
-    return f"{name}={','.join(map(str, values))}" if values else name
 
 
 def _format_size(size_bytes: int) -> str:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import click
 
+from testbed.cli._screen import is_standard_output
 from testbed.cli.exits import print_json, say
 from testbed.cli.options import UserPathType, as_json, metric_option, names_of, results_option, runs
 
@@ -127,9 +128,8 @@ def plot(
     "--output",
     type=UserPathType(path_type=Path, dir_okay=False),
     metavar="FILE",
-    help="Write the page to this file; to NAME.csv, .md, .tex or .txt, the table; "
-    "to NAME.gif, the epidemic as a "
-    "moving picture for slides. [default: report.html in the run directory]",
+    help="Write the page to this file, or to standard output with -. NAME.csv, .md, .tex or .txt "
+    "gets the table, and NAME.gif an animation. [default: report.html in the run directory]",
 )
 @metric_option("Show this metric in place of the result's columns")
 @results_option
@@ -144,11 +144,15 @@ def report(
 
     RUN is named as for `testbed plot`. The default is `latest`.
     """
+    from testbed.experiment._metric_names import parse_names
     from testbed.progress import progress_bar
     from testbed.records._named_result import find_result
     from testbed.reports import html
 
     run_dir = find_result(run, results)
+    if is_standard_output(output, as_json):
+        click.echo(html.text(run_dir, parse_names(metrics)).encode(), nl=False)
+        return 0
     with progress_bar() as progress:
         progress.note("making the page")
         file = html.write(run_dir, output, metrics)

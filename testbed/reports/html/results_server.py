@@ -16,13 +16,12 @@ from contextlib import suppress
 from datetime import datetime
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from itertools import chain
 from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import parse_qs, quote, unquote, urlsplit
 
 from testbed.errors import TestbedError, UsageError
-from testbed.records import atomic_files, run_directory, schema_checks, unfinished
+from testbed.records import _listing, atomic_files, run_directory, unfinished
 from testbed.reports.html import rendering
 
 LOOPBACK = "127.0.0.1"
@@ -43,6 +42,10 @@ class Entry(NamedTuple):
     """Empty if it is not known yet."""
     evidence: str = ""
     """Where it ran. Empty for a validation, which has both kinds, or if it cannot be read."""
+    given_name: str = ""
+    """The name given with `--name`, if any."""
+    settings: str = ""
+    """The protocols, the sizes and the varied settings."""
 
     @property
     def order(self) -> tuple[str, str]:
@@ -94,9 +97,10 @@ class ResultsServer(ThreadingHTTPServer):
             made = f"{datetime.fromtimestamp(time_s):%Y-%m-%d %H:%M}"
         else:
             return None
-        return Entry(
-            path, made, run_directory.read_current_headline(run_dir), _read_evidence(run_dir)
-        )
+        result = _listing.describe_result(run_dir)
+        evidence = result.evidence.replace("emulated", "on hosts") if result.protocols else ""
+        headline = run_directory.read_current_headline(run_dir)
+        return Entry(path, made, headline, evidence, result.given_name, result.describe_settings())
 
     def run(self, path: str) -> Path:
         """Returns the directory of the listed run with that path. Raises `UsageError` for any other
@@ -178,19 +182,6 @@ class ResultsServer(ThreadingHTTPServer):
                 for path in (first, second)
             )
             return html.comparison(text_tables.compare_groups(one, other))
-
-
-def _read_evidence(run_dir: Path) -> str:
-    """Returns "on hosts" or "simulated" for a run or a sweep; "" for a validation, or if no
-    manifest can be read."""
-    name = run_directory.MANIFEST
-    for file in chain([run_dir / name], run_dir.glob(f"*/[0-9]*/{name}")):
-        with suppress(TestbedError):
-            manifest = schema_checks.read_document(file)
-            if "experiment" not in manifest:
-                return ""
-            return "simulated" if manifest.get("evidence") == "simulated" else "on hosts"
-    return ""
 
 
 class Request(BaseHTTPRequestHandler):

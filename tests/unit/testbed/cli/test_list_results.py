@@ -29,17 +29,27 @@ def test_runs_sweeps_and_validations_are_listed_once(results: Path, capsys) -> N
     assert main(["list", "results", "--results", str(results)]) == 0
     rows = [line.split() for line in capsys.readouterr().out.splitlines()[1:-1]]
     assert rows[0][:3] == [RUN, "2026-12-17", "21:18"]
-    assert [(row[-4], row[-1]) for row in rows] == [
-        ("simulated", "nodes=8,16"),
-        ("simulated", "fan_out=1,2"),
-        ("hosts", "nodes=4,8"),
-        ("hosts", "nodes=4,8"),
-        ("hosts", "claims=C1,C11"),
-        ("simulated", "-"),
+    assert [(row[3], *row[6:]) for row in rows] == [
+        ("simulated", "push", "nodes=8,16"),
+        ("simulated", "push", "nodes=8", "fan_out=1,2"),
+        ("emulated", "push", "nodes=4,8"),
+        ("emulated", "push", "nodes=4,8"),
+        ("emulated", "claims=C1,C11"),
+        ("simulated", "push", "nodes=8"),
     ]
     for name, *_ in rows:
         found = run_directory.sweep(name, results) or run_directory.find(name, results)
         assert found == results / name
+
+
+def test_a_named_result_fits_a_narrow_terminal(results: Path, capsys, monkeypatch) -> None:
+    manifest = results / RUN / "manifest.json"
+    manifest.write_text(json.dumps(json.loads(manifest.read_text()) | {"name": "before"}))
+    monkeypatch.setenv("COLUMNS", "80")
+    monkeypatch.setattr("sys.stdout.isatty", lambda: True)
+    assert main(["list", "results", "--results", str(results)]) == 0
+    lines = capsys.readouterr().out.splitlines()
+    assert "    before: push  nodes=8,16" in lines and max(map(len, lines)) <= 80
 
 
 def test_the_size_is_that_of_du(results: Path) -> None:

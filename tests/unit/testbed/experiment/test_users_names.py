@@ -43,7 +43,12 @@ NEWER_KEYWORDS = [
     for name in inspect.signature(getattr(testbed, function)).parameters
     if name not in FIRST_KEYWORDS
 ]
-VALUES = {"metrics": "traffic", "expect": "rounds_to_all = O(log N)", "extend": "latest"}
+VALUES = {
+    "metrics": "traffic",
+    "expect": "rounds_to_all = O(log N)",
+    "extend": "latest",
+    "name": "before",
+}
 """The testbed's keywords take these values too."""
 TOPOLOGY = """
 from topologies.graph import Router, topology
@@ -124,8 +129,9 @@ def test_a_keyword_means_the_option_of_the_user(function, name, owner, plan, tmp
     keywords = {name: VALUES[name], owner: write_text_option(tmp_path, owner, name)}
     with pytest.warns(Notice, match=f"{name} means the option of mine.py"):
         asked = plan(function, **keywords)
-    assert f'{name}="{VALUES[name]}"' in asked["settings"] and not asked.get(name)
-    assert plan(function, **keywords, settings={f"{owner}.{name}": "x"})[name]
+    argument = "result_name" if name == "name" else name
+    assert f'{name}="{VALUES[name]}"' in asked["settings"] and not asked.get(argument)
+    assert plan(function, **keywords, settings={f"{owner}.{name}": "x"})[argument]
 
 
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")

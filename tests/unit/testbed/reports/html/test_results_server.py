@@ -51,6 +51,7 @@ def test_the_list_has_all_runs_with_their_answers(home: ResultsServer) -> None:
     page = Page(get(home, "/")[1])
     # They are from a version that kept no answers, so their names stand there at first.
     assert sum(run.path in page.text for run in home.runs()) == whole
+    assert "<strong>push  nodes=8  fan_out=1,2</strong>" in home.answer("/")[1]
     evidence = {run.path: run.evidence for run in home.runs()}
     assert evidence[RUN] == evidence["sweeps/latency-c359827c1cfc"] == "simulated"
     assert evidence["latency/20261217T211919.312544Z-7"] == "on hosts"
