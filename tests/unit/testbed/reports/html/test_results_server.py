@@ -55,7 +55,7 @@ def test_the_list_has_all_runs_with_their_answers(home: ResultsServer) -> None:
     evidence = {run.path: run.evidence for run in home.runs()}
     assert evidence[RUN] == evidence["sweeps/latency-c359827c1cfc"] == "simulated"
     assert evidence["latency/20261217T211919.312544Z-7"] == "on hosts"
-    assert "latency, on hosts, 2026" in page.text
+    assert "latency, emulated, 2026" in page.text
     news = json.loads(get(home, "/news")[1])
     assert news["runs"] == whole
     while missing := json.loads(get(home, "/news")[1])["headlines"]:
