@@ -1,7 +1,7 @@
 """Reopens the stored verdicts that rest on a load which this version doubts, or on shared faults.
 
 Tables and remarks are computed from the runs, but verdicts are stored. A page must not doubt a load
-and call its bound kept. All other verdicts stay as they were stored, and no file changes.
+and call its bound kept. Other verdicts only get correct run counts, and no file changes.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from testbed.records import provenance, run_directory, schema_checks
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import RunTables
 from testbed.reports import redraw
+from testbed.reports._stored_run_counts import correct_run_counts
 
 
 def reopen_doubted(run_dir: Path, stored: list[Verdict]) -> list[Verdict]:
@@ -28,6 +29,7 @@ def reopen_doubted(run_dir: Path, stored: list[Verdict]) -> list[Verdict]:
     manifest = schema_checks.read_document(run_dir / run_directory.MANIFEST)
     if manifest.get("testbed_code") == provenance.code_hash():
         return stored
+    stored = correct_run_counts(run_dir, manifest, stored)
     if manifest.get("timelines") and any(row.claim == BOUND for row in stored):
         stored = _rejudge_bounds_with_shared_faults(run_directory.load(run_dir), stored)
     tables = [*_load_saturated_experiments(run_dir)]

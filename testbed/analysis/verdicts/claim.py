@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from testbed.analysis.queries import _host_clock
+from testbed.analysis.queries._run_counts import count_runs
 from testbed.analysis.stats._growth import SURE_ALPHA
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion, margin_p_values
 from testbed.analysis.verdicts import _each_size, _load_samples
@@ -234,6 +235,8 @@ class Claim:
             if timed and "measured" in frame and (missed := len(arm.unfinished)):
                 left_out = f"{missed} of {len(arm.healthy)} runs missed a node, and have no time"
                 frame["notes"] = (*frame.get("notes", ()), left_out)
+            if "measured" in frame and "rounds" in frame["length"]:
+                frame["notes"] = (*frame.get("notes", ()), _describe_measured_rounds(arm))
         return Finding(
             claim=self.id,
             part=part,
@@ -279,6 +282,7 @@ class Claim:
             "predicted": predicted if expected is None else geometric_mean([*expected.values()]),
             "unit": unit,
             "runs": sum(arm.runs for arm in arms),
+            "voided": sum(arm.voided for arm in arms),
         }
         if blocks or not ratios:
             why = tuple(dict.fromkeys(blocks)) or ("no sizes in common",)
@@ -348,6 +352,11 @@ def _make_arm_fields(arm: Arm) -> dict[str, Any]:
     }
 
 
+def _describe_measured_rounds(arm: Arm) -> str:
+    rows = _load_samples.select_measured(arm.healthy)
+    return f"{(rows['rounds'] * rows['runs']).sum():,.0f} rounds were measured in total"
+
+
 def _suggest_more_sizes(arm: Arm) -> str:
     """Returns the remedy for too few sizes if `hosts_per_subnet` sets them; otherwise "". The usual
     remedy, `nodes`, does not work then."""
@@ -383,4 +392,4 @@ def _find_run_length_settings(arm: Arm) -> dict[str, int]:
         if any(rows.get("has_memory", ())):  # longer runs alone may not narrow the interval
             length["repeats"] = int(_load_samples.count_runs(rows).max())
         return length
-    return {"repeats": int(rows["nodes"].value_counts().max())}
+    return {"repeats": max(count_runs(of_size) for _, of_size in rows.groupby("nodes"))}

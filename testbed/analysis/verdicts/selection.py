@@ -21,6 +21,7 @@ from numpy.typing import NDArray
 
 from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions, faults, networks
+from testbed.analysis.queries._run_counts import count_runs
 from testbed.analysis.queries.cell_conditions import Conditions, find_differences
 from testbed.analysis.queries.spread import compute_infection_curves
 from testbed.analysis.stats import estimates
@@ -129,14 +130,13 @@ class Arm:
 
     @property
     def runs(self) -> int:
-        """The number of rows, including voided ones. A row for a batch counts once for each of its
-        runs."""
-        return int(self.rows["runs"].sum()) if "runs" in self.rows else len(self.rows)
+        """The number of runs, including void ones. A run may have several rows."""
+        return count_runs(self.rows)
 
     @property
     def voided(self) -> int:
-        """The number of voided rows."""
-        return int(self.rows["voided"].sum())
+        """The number of void runs."""
+        return count_runs(self.rows[self.rows["voided"].to_numpy(bool)])
 
     def values(self, column: str, nodes: int) -> NDArray[np.float64]:
         """Returns a column's values in the healthy rows of one size."""
@@ -178,12 +178,12 @@ class Arm:
             share = cell["voided"].mean()
             name = f"{self.protocol} N={nodes}"
             if share > MAX_VOIDED_SHARE:
-                reasons.append(
-                    f"{name}: {share:.0%} of {len(cell)} voided{_describe_void_reason(cell)}"
-                )
+                why = _describe_void_reason(cell)
+                reasons.append(f"{name}: {share:.0%} of {count_runs(cell)} voided{why}")
             elif (left := int((~cell["voided"].astype(bool)).sum())) < least:
+                unit = "runs" if count_runs(cell) == len(cell) else "measurements"
                 reasons.append(
-                    f"{name}: {left} healthy runs, fewer than {least}; raise the repeats"
+                    f"{name}: {left} healthy {unit}, fewer than {least}; raise the repeats"
                 )
         return (*reasons, *_load_samples.list_blocks(self.rows))
 
