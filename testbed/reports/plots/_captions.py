@@ -61,7 +61,7 @@ def describe_conditions(
     round, and one `in_bytes` the size of a payload. `with_paired` adds the settings that change
     with the size."""
     cells = [cell for each in drawn for cell in (each.cells if isinstance(each, Arm) else [each])]
-    evidence = _style.join_distinct((EVIDENCE[cell.evidence] for cell in cells), "and")
+    evidence = _style.join_distinct((cell.evidence for cell in cells), "and")
     words = [
         evidence,
         *_describe_shared_settings(cells, but),
@@ -104,7 +104,7 @@ def _describe_shared_settings(cells: Sequence[Conditions], but: Collection[str])
 
 def _describe_clock(cells: Sequence[Conditions]) -> Iterator[str]:
     if any(skipping := [cell.skips_idle_time for cell in cells if cell.evidence == "emulated"]):
-        yield f"idle time skipped{'' if all(skipping) else ' in some cells'} (clock = skip)"
+        yield f"virtual time{'' if all(skipping) else ' in some cells'} (clock = skip)"
     if any(cell.skips_idle_time and cell.has_queues for cell in cells):
         yield "rates and queues left out"
 

@@ -33,7 +33,7 @@ from testbed.reports.plots import (
     _style,
 )
 
-TITLE = "rounds until the last host has the multicast"
+TITLE = "rounds to reach every host"
 NEEDS = "it needs disseminations at three sizes, such as the experiment latency"
 CLAIMS = ("C1", "C12")
 LEVEL = _style.LEVEL
@@ -115,7 +115,7 @@ def _make_footnote(arms: Sequence[Arm]) -> str:
     )
     fits = " Coloured lines: fits of a + b ln N." if len(arms) > FORMULAS else ""
     return (
-        f"Dots: runs, n = {span} a size. Bars: {LEVEL:.0%} interval of the mean."
+        f"Dots: runs, n = {span} per size. Bars: {LEVEL:.0%} interval of the mean."
         f"{fits}{never if unreached else ''} "
         f"{_captions.describe_conditions(arms)}"
     )

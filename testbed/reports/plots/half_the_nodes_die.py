@@ -65,7 +65,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     runs = [len(dead.values("rounds_to_all", n)) for n in dead.sizes]
     _style.set_footnote(
         figure,
-        f"Markers: means, {_style.span(runs)} runs a size with dead hosts; bars: their "
+        f"Markers: means, {_style.span(runs)} runs per size with dead hosts; bars: their "
         f"{LEVEL:.0%} interval. Hosts are killed before the start, and their peers are not told. "
         f"{_captions.describe_conditions(filter(None, [dead, lossy]))}"
         f"{_style.left_out(len(failed) - 1)}",
