@@ -1,16 +1,11 @@
-"""A validation on one screen: a line for each claim, in words, with the number that it is about.
+"""The list of a validation's claims, which `--details` prints: a line for each, with its figure.
 
-The words are the claims' own (`Part.summary`), and the standings choose among them. Claims that
-hold on hosts come first, then those that hold for the protocols' code in the simulator, then those
-that hold in a model, then those of which only a part was judged. If the headline counts claims, so
-do the headings, and each group belongs to one of the headline's counts.
-Claims that are refuted or open come last, with the reason and the remedy, because the end of the
-output stays in sight. If they need the room, other claims are only named.
+The words are the claims' own (`Part.summary`). Claims that hold are grouped by their strongest
+evidence: emulation, simulation or a model. Partly tested, refuted and open claims follow.
 """
 
 from __future__ import annotations
 
-import textwrap
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
@@ -21,17 +16,12 @@ from testbed.analysis.verdicts import _standing
 from testbed.analysis.verdicts._standing import Standing
 from testbed.analysis.verdicts.claim import ALL
 from testbed.analysis.verdicts.verdict import REFUTED, Verdict
+from testbed.reports._main_results import describe_evidence
 
 MARGIN = 7
 """The width of the column of numbers, such as `  C12  `."""
 LABEL = 54
 """The width of a line before its figures. Three figures fill the rest of 80 columns."""
-HEIGHT = 37
-"""Lines of 80 columns, with the headline and the notes. With the path of the page, they make 40."""
-NOTICE_HEIGHT = 3
-"""Of the notice that no hosts can be emulated, which stands above a simulated validation."""
-REASONS = 2
-"""The most reasons for one claim. The page and `--details` have all."""
 
 
 class ScreenLine(NamedTuple):
@@ -43,20 +33,15 @@ class ScreenLine(NamedTuple):
 
 BLANK = ScreenLine("")
 _ON_HOSTS = "on N emulated hosts: real packets through Linux routers"
-_SKIPPING = "on N emulated hosts: real packets, but computed times (clock = skip)"
+_SKIPPING = "on N emulated hosts: real packets, but virtual time (clock = skip)"
 _SIMULATED = "in simulation: the protocols' code, without a real network"
 _IN_MODEL = "in a model of the protocol: the figures are not from its code"
 _IN_PART = "Of these claims, the runs show only this much"
 _MODELLED = "Only a model of the protocol shows these: the figures are not from its code"
 
 
-def make_screen_lines(
-    verdicts: Sequence[Verdict], *, explain_not_run: bool, beside: Sequence[str] = ()
-) -> list[ScreenLine]:
-    """Returns the lines of a validation's screen between the headline and the notes. `beside` has
-    the headline and the notes, which take up room too. `explain_not_run` adds the reason for each
-    claim that was not run."""
-    room = HEIGHT - sum(_count_wrapped_lines(ScreenLine(text, indent=0)) for text in beside)
+def list_every_claim(verdicts: Sequence[Verdict]) -> list[ScreenLine]:
+    """Returns a line for each claim that was run, under the headings of their groups."""
     standings = _registry.standings(verdicts)
     failed = [each for each in standings if each.failed]
     passed = [each for each in standings if each.held and not each.failed]
@@ -68,30 +53,42 @@ def make_screen_lines(
     where = _describe_hosts(on_hosts)
     simulated = [each for each in held if each not in on_hosts]
     is_short = len(standings) <= wording.NAMED
-    last = _describe_unjudged_claims(verdicts, standings, explain=explain_not_run or is_short)
-    for only_named in range(4):
-        screen = [
-            *_make_group_heading(where, on_hosts, counted=not is_short),
-            *_describe_held_claims(on_hosts, named=only_named >= 2, details=is_short),
-            *_make_group_heading(_SIMULATED, simulated, counted=not is_short),
-            *_describe_held_claims(simulated, named=only_named >= 1, details=is_short),
-            *_make_group_heading(_IN_MODEL, in_model, counted=not is_short),
-            *_describe_held_claims(in_model, named=only_named >= 1, details=False),
-            *_describe_partly_judged_claims(
-                in_part, modelled, named=only_named >= 1, counted=not is_short
-            ),
-            *_describe_failed_claims(failed, named=only_named >= 3),
-            *([BLANK, *last] if last else []),
-        ]
-        screen = _drop_blank_lines(screen, room if on_hosts else room - NOTICE_HEIGHT)
-        if not failed or sum(map(_count_wrapped_lines, screen)) <= room:
-            break
-    return screen
+    return [
+        *_make_group_heading(where, on_hosts, counted=not is_short),
+        *_describe_held_claims(on_hosts, details=is_short),
+        *_make_group_heading(_SIMULATED, simulated, counted=not is_short),
+        *_describe_held_claims(simulated, details=is_short),
+        *_make_group_heading(_IN_MODEL, in_model, counted=not is_short),
+        *_describe_held_claims(in_model, details=False),
+        *_describe_partly_judged_claims(in_part, modelled, counted=not is_short),
+        *_describe_failed_claims(failed),
+        *_describe_unjudged_findings(standings),
+    ]
+
+
+def describe_selected_claims(standings: Sequence[Standing]) -> Iterator[ScreenLine]:
+    """Yields the summary's lines on the claims that the user selected. A refuted or open claim only
+    gets its findings here, because the summary opens with its verdict and reasons."""
+    for each in standings:
+        if each.failed:
+            yield from (ScreenLine(f"{each.id}: {text}", indent=4) for text in _list_findings(each))
+        elif each.held:
+            yield ScreenLine(_claim_lines.describe_standing(each, brief=True), indent=4)
+            rows = select_shown_verdicts(each)
+            texts = _claim_lines.list_detail_lines(each)
+            if each.holds and not each.own:
+                texts = texts or [*_summarize_parts(each, rows)]
+            texts.append(f"evidence: {'; '.join(dict.fromkeys(map(describe_evidence, rows)))}")
+            yield from (ScreenLine(f"  {text}", indent=4) for text in texts)
+    yield from _describe_unjudged_findings(standings)
+    verdicts = [row for each in standings for row in each.rows]
+    yield from map(ScreenLine, describe_unmet_assumptions(verdicts))
+    yield from _describe_claims_not_run(standings)
 
 
 def _select_modelled(passed: Sequence[Standing]) -> list[Standing]:
     """Returns the claims whose lines report the figures of a model."""
-    return [each for each in passed if _select_shown_verdicts(each)[0].from_model]
+    return [each for each in passed if select_shown_verdicts(each)[0].from_model]
 
 
 def _describe_hosts(on_hosts: Sequence[Standing]) -> str:
@@ -99,26 +96,6 @@ def _describe_hosts(on_hosts: Sequence[Standing]) -> str:
     time."""
     clocks = {row.clock for each in on_hosts for row in wording.select_emulated(each.held)}
     return _SKIPPING if clocks == {"skip"} else _ON_HOSTS
-
-
-def _describe_unjudged_claims(
-    verdicts: Sequence[Verdict], standings: Sequence[Standing], *, explain: bool
-) -> list[ScreenLine]:
-    """Returns the last lines of the screen: findings without a verdict, unmet assumptions, and the
-    claims that were not run."""
-    not_run = [each for each in standings if each.word == _standing.WAS_NOT_RUN]
-    return [
-        *_describe_unjudged_findings(standings),
-        *map(ScreenLine, describe_unmet_assumptions(verdicts)),
-        *_describe_claims_not_run(not_run, explain=explain),
-    ]
-
-
-def _drop_blank_lines(screen: list[ScreenLine], room: int) -> list[ScreenLine]:
-    """Removes blank lines, the last one first, until the screen has at most `room` lines."""
-    excess = max(0, sum(map(_count_wrapped_lines, screen)) - room)
-    gaps = [index for index, line in enumerate(screen) if line == BLANK][::-1][:excess]
-    return [line for index, line in enumerate(screen) if index not in gaps]
 
 
 def describe_judged_claims(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
@@ -168,7 +145,7 @@ def describe_unmet_assumptions(verdicts: Sequence[Verdict]) -> Iterator[str]:
         yield f"No verdict on {', '.join(names)}: {verb} {why}{remedy}."
 
 
-def _select_shown_verdicts(standing: Standing) -> list[Verdict]:
+def select_shown_verdicts(standing: Standing) -> list[Verdict]:
     """Returns the holding verdicts that a claim's line reports. They all have one kind of evidence:
     hosts, or else simulated code, or else a model. If the claim holds only in part and is not
     limited to one size, a model with a summary comes before code without one."""
@@ -203,14 +180,6 @@ def _indent_lines(texts: Sequence[str]) -> Iterator[ScreenLine]:
     return (ScreenLine(" " * MARGIN + text) for text in texts)
 
 
-def _count_wrapped_lines(line: ScreenLine) -> int:
-    return len(textwrap.wrap(line.text, 80, subsequent_indent=" " * line.indent)) or 1
-
-
-def _join_claim_ids(standings: Sequence[Standing]) -> str:
-    return "  " + ", ".join(dict.fromkeys(each.id for each in standings))
-
-
 def _choose_colour(standing: Standing) -> str:
     if not standing.failed:
         return ""
@@ -226,21 +195,15 @@ def _make_group_heading(
         yield ScreenLine(f"{count if counted else 'These hold'} {where}", "bold green")
 
 
-def _describe_held_claims(
-    held: Sequence[Standing], *, named: bool, details: bool
-) -> Iterator[ScreenLine]:
+def _describe_held_claims(held: Sequence[Standing], *, details: bool) -> Iterator[ScreenLine]:
     """Yields the lines on claims that hold: tables of the claims with a figure for each size, then
-    a line for each other claim. With `named`, one line only lists their ids. `details` adds what
-    each finding showed."""
+    a line for each other claim. `details` adds what each finding showed."""
     if not held:
-        return
-    if named:
-        yield ScreenLine(_join_claim_ids(held), indent=2)
         return
     tables: dict[tuple[str, ...], list[str]] = {}
     others, findings = [], []
     for each in held:
-        summaries = _summarize_parts(each, _select_shown_verdicts(each))
+        summaries = _summarize_parts(each, select_shown_verdicts(each))
         if each.own:  # a summary names the lecture's protocol
             others.append(_prefix_claim_id(each, _claim_lines.describe_standing(each)))
             others += [" " * MARGIN + text for text in _claim_lines.list_detail_lines(each)]
@@ -284,7 +247,7 @@ def _format_table_row(label: str, figures: Sequence[str]) -> str:
 
 
 def _describe_partly_judged_claims(
-    standings: Sequence[Standing], modelled: Sequence[Standing], *, named: bool, counted: bool
+    standings: Sequence[Standing], modelled: Sequence[Standing], *, counted: bool
 ) -> Iterator[ScreenLine]:
     """Yields the lines on claims of which only some parts were judged, with what the runs showed.
     The `modelled` ones come last."""
@@ -298,9 +261,7 @@ def _describe_partly_judged_claims(
         yield ScreenLine(f"{count} judged in part, and only this much is shown", "bold")
     elif of_code:
         yield ScreenLine(_IN_PART, "bold")
-    if named and of_code:
-        yield ScreenLine(_join_claim_ids(of_code), indent=2)
-    for each in () if named else of_code:
+    for each in of_code:
         texts = [*_claim_lines.describe_partial_results(each)]
         if each.one_size:
             texts.append(_claim_lines.ONE_SIZE)
@@ -310,7 +271,7 @@ def _describe_partly_judged_claims(
         yield from _indent_lines(_claim_lines.describe_other_constants(each))
     if of_model:
         yield ScreenLine(f"  {_MODELLED}" if counted or of_code else _MODELLED, "bold")
-        yield from _describe_held_claims(of_model, named=named, details=False)
+        yield from _describe_held_claims(of_model, details=False)
 
 
 def _describe_unjudged_findings(standings: Sequence[Standing]) -> Iterator[ScreenLine]:
@@ -324,25 +285,17 @@ def _describe_unjudged_findings(standings: Sequence[Standing]) -> Iterator[Scree
                 yield ScreenLine(f"{each.id}: {text}")
 
 
-def _describe_failed_claims(failed: Sequence[Standing], *, named: bool) -> Iterator[ScreenLine]:
+def _describe_failed_claims(failed: Sequence[Standing]) -> Iterator[ScreenLine]:
     """Yields the lines on claims that are refuted or open, with their reasons and remedies. Claims
-    with the same reasons share them. With `named`, only the first claim gets its reasons."""
+    with the same reasons share them."""
     if not failed:
         return
     alike: dict[tuple[str, ...], list[Standing]] = {}
     for each in failed:
-        alike.setdefault(_list_reasons(each), []).append(each)
+        alike.setdefault((*_list_findings(each), *_claim_lines.list_reasons(each)), []).append(each)
     yield BLANK
     yield ScreenLine("These are refuted or open", "bold")
-    if named:
-        for status in dict.fromkeys(map(_describe_status, failed)):
-            group = [each for each in failed if _describe_status(each) == status]
-            yield ScreenLine(f"{_join_claim_ids(group)}: {status}", "yellow", indent=2)
-        first, *others = alike.items()
-        yield ScreenLine(f"{_join_claim_ids(first[1][:1])}: {'; '.join(first[0])}")
-        if others:
-            yield ScreenLine("  The page and --details have the reasons for the others.")
-    for reasons, group in () if named else alike.items():
+    for reasons, group in alike.items():
         for each in group:
             yield ScreenLine(
                 _prefix_claim_id(
@@ -363,28 +316,18 @@ def _describe_status(standing: Standing) -> str:
     return _standing.describe_standing(standing) if standing.own else standing.word
 
 
-def _list_reasons(standing: Standing) -> tuple[str, ...]:
-    """Returns what the runs showed about a claim, and then why that does not support it."""
-    reasons = _claim_lines.list_reasons(standing)
-    more = len(reasons) - REASONS
-    return (
+def _list_findings(standing: Standing) -> list[str]:
+    """Returns what the runs showed about a refuted or open claim."""
+    return [
         *_claim_lines.list_findings(standing, [row for row in standing.rows if not row.from_model]),
-        *reasons[:REASONS],
-        *([f"{more} more: see --details"] if more > 0 else []),
         *_claim_lines.describe_other_constants(standing),
         *([_claim_lines.ONE_SIZE] if standing.one_size else []),
-    )
+    ]
 
 
-def _describe_claims_not_run(
-    standings: Sequence[Standing], *, explain: bool
-) -> Iterator[ScreenLine]:
-    names = {
-        each.id: f"{each.id} ({claims.files([each.id])[0].replace('_', ' ')})" for each in standings
-    }
-    if explain:
-        rows = (row for each in standings for row in each.rows)
-        reasons = (f"{names[row.claim]}: {reason}" for row in rows for reason in row.reasons)
-        yield from map(ScreenLine, dict.fromkeys(reasons))
-    elif names:
-        yield ScreenLine(f"Not run: {', '.join(names.values())}.")
+def _describe_claims_not_run(standings: Sequence[Standing]) -> Iterator[ScreenLine]:
+    for each in standings:
+        if each.word == _standing.WAS_NOT_RUN:
+            name = f"{each.id} ({claims.files([each.id])[0].replace('_', ' ')})"
+            reasons = dict.fromkeys(reason for row in each.rows for reason in row.reasons)
+            yield from (ScreenLine(f"{name}: {reason}") for reason in reasons)

@@ -39,7 +39,7 @@ from testbed.errors import TestbedError, UsageError
 @click.option("--hosts", is_flag=True, help="Stop if hosts cannot be emulated here.")
 @click.option("--simulate", is_flag=True, help="Judge by simulations, and emulate no hosts.")
 @click.option("--sudo", is_flag=True, help="Use sudo if AppArmor denies namespaces to plain users.")
-@click.option("--details", is_flag=True, help="Print all parts of the claims, each with its rule.")
+@click.option("--details", is_flag=True, help="List every claim, and each part with its rule.")
 @cluster_options
 @set_option
 @seed_option()
@@ -66,7 +66,7 @@ def validate(
 ) -> int:
     """Judges the lecture's claims by experiments.
 
-    Prints a line for each claim, and writes a page with plots and intervals.
+    Prints a summary of the results, and writes an HTML report with plots and intervals.
 
     CLAIM is a number or a name of `testbed list claims`; C1 to C23 by default. A claim that you
     name is run, also with --quick.
@@ -133,18 +133,16 @@ def validate(
 def _write_page(run_dir: Path, *, quiet: bool) -> None:
     """Writes the validation's HTML page. A failure is only reported, because the verdicts have been
     shown already."""
-    from testbed.reports import html
+    from testbed.reports import _summary_screen, html
 
-    if not quiet:
-        click.echo("\nPlots, confidence intervals and animations:")
     try:
-        page = html.write(run_dir)
+        html.write(run_dir)
     except (TestbedError, OSError) as error:
         command = shlex.join(["testbed", "report", str(run_dir)])
         say(f"no page was written, `{command}` tries again: {error}", 0)
         return
     if not quiet:
-        click.echo(f"  {page}")
+        click.echo(_summary_screen.format_report_line(run_dir))
 
 
 def _parse_replacement(text: str) -> tuple[str, str]:

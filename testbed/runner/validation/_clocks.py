@@ -178,6 +178,26 @@ def list_clock_notes(tables: Sequence[RunTables], obstacle: str) -> list[str]:
     return [*_describe_clock(tables, obstacle), *left_out]
 
 
+def summarize_clock(tables: Sequence[RunTables], obstacle: str) -> list[str]:
+    """Returns the lines of `list_clock_notes` that the summary needs. It names the clocks itself,
+    and the cross-check in real time takes one sentence."""
+    left_out = _clock_lines.describe_omitted_limits(each.health for each in tables)
+    if not (comparisons := _real_time.compare(tables)):
+        return list_clock_notes(tables, obstacle) if obstacle else left_out
+    if any(each.disagrees for each in comparisons):
+        result = "Real-time runs disagree with virtual time."
+    elif not all(map(counts_for_health, tables)):
+        result = "The machine was too busy to complete the cross-check in real time."
+    elif any(math.isnan(each.real) for each in comparisons):
+        result = "The cross-check in real time has too few measurements."
+    else:
+        sizes = " or ".join(f"{n:,}" for n in sorted({each.nodes for each in comparisons}))
+        gaps = (abs(each.real / each.skipped - 1) for each in comparisons if each.skipped)
+        percent = max(1, math.ceil(100 * max(gaps, default=0)))
+        result = f"Real-time runs with {sizes} hosts agree with virtual time within {percent}%."
+    return [result, *left_out]
+
+
 def _describe_clock(tables: Sequence[RunTables], obstacle: str) -> list[str]:
     if not (comparisons := _real_time.compare(tables)):
         line = f"Hosts did not skip their idle time, because {obstacle} needs real time."

@@ -110,6 +110,8 @@ class Plan:
     so no samples are drawn then."""
     errors: Mapping[str, str] = field(default_factory=dict)
     """Why some experiments of `left_out` cannot run here, or with the user's settings."""
+    named: bool = False
+    """Whether the user chose the claims."""
 
     @property
     def clock(self) -> str:
@@ -215,6 +217,7 @@ def make(
         needs_real_time=obstacle,
         unmodelled=loader.unmodelled,
         errors=loader.errors,
+        named=named,
     )
 
 

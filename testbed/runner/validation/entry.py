@@ -184,6 +184,14 @@ def _conclude_validation(
         repetition = store_sources_and_command(
             "validate", experiments, ledger.seed, directory.partial
         )
+        remarks = (
+            *work._early.list_corrections(verdicts),
+            *user_protocols.describe_against_push(
+                _clocks.select_judged(tables), _settings.name_arms
+            ),
+        )
+        copies = [*describe_copies(repetition)]
+        notes = (*remarks, *clock_notes, *_list_notes(plan, ledger), *copies)
         directory.write_json(
             "manifest.json",
             {
@@ -192,6 +200,14 @@ def _conclude_validation(
                 "variant": plan.variant,
                 "clock": plan.clock,
                 "clock_notes": clock_notes,
+                "named": plan.named,
+                "notes": notes,
+                "summary_notes": [
+                    *remarks,
+                    *_clocks.summarize_clock(tables, plan.needs_real_time),
+                    *_explain_missing_hierarchy(plan),
+                    *copies,
+                ],
                 "left_out": list(plan.left_out),
                 "left_out_because": dict(plan.errors),
                 "seed": ledger.seed,
@@ -221,15 +237,7 @@ def _conclude_validation(
         brief=True,
         plots={name: final / "plots" / path.name for name, path in drawn.items()},
         tables=claim_registry.tables(verdicts),
-        notes=(
-            *work._early.list_corrections(verdicts),
-            *user_protocols.describe_against_push(
-                _clocks.select_judged(tables), _settings.name_arms
-            ),
-            *clock_notes,
-            *_list_notes(plan, ledger),
-            *describe_copies(repetition),
-        ),
+        notes=notes,
     )
     run_directory.store_headline(final, outcome.headline)
     return outcome
@@ -532,6 +540,11 @@ def _was_late(run_dir: Path) -> bool:
     return health.void_only_for_lateness(tables.health, tables.runs)
 
 
+def _explain_missing_hierarchy(plan: Plan) -> list[str]:
+    because = plan.errors.get(_three_levels.LOAD)
+    return [f"C22: {because}."] if because else []
+
+
 def _list_notes(plan: Plan, ledger: ResumeLog) -> tuple[str, ...]:
     notes = [
         f"{name} was run twice, because the machine was too busy at first: {path} is not judged"
@@ -540,8 +553,7 @@ def _list_notes(plan: Plan, ledger: ResumeLog) -> tuple[str, ...]:
     if more := ledger.whole.keys() - {step.name for step in plan.steps}:
         again = ", ".join(sorted({name.partition(",")[0] for name in more}))
         notes.append(f"Claims were open at first, so more runs followed: {again}")
-    if because := plan.errors.get(_three_levels.LOAD):
-        notes.append(f"C22: {because}.")
+    notes += _explain_missing_hierarchy(plan)
     if not (later := {*plan.left_out} - {*plan.errors}):
         return tuple(notes)
     judged = (claim_registry.load(name).CLAIM for name in plan.claims)
