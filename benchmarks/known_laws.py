@@ -9,6 +9,20 @@ status is 1 if a case has a finding.
 The second form measures the rule of `--expect`, on modelled curves or on resampled runs of
 `latency`; see tests/generated/known_curves.py. The status is 1 if over 1% of the true laws are
 refuted, or over 2% of the next slower ones hold.
+
+The error rates in docs/internals/statistics.md come from these arguments:
+
+- `10 15 --curves`: 20 runs per size, with 1% or 12% noise. The rule makes no error on the 15 curves
+  that were not used to calibrate it.
+- `0 20 --runs RESULTS`: 10, 20 or 50 resampled runs per size. RESULTS holds five results of
+  `latency --quick` for push, topology_aware and tests/data/claims/gateway.py, and two for torus.py.
+
+A curve that is still approaching its limit, or lies between two growth rates, usually stays open.
+With only 8 to 256 hosts, true claims can be refuted: O(N) for N^2 / (N + 30) and max(1, N - 20),
+and O(log N) for ln(1 + N / 16). The false claim O(N log N) holds for N + N^2 / 1000.
+
+With `simulate latency --quick` and seeds 101 to 120, O(log N) always holds for topology_aware and
+gateway.py. For push, it holds 19 times and is open once.
 """
 
 from __future__ import annotations

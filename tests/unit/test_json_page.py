@@ -73,8 +73,16 @@ def tables(page):
     found = {}
     for section in re.split(r"^##+ ", page, flags=re.M)[1:]:
         heading = section.partition("\n")[0]
-        rows = re.findall(r"^\| `(\w+)` \| ((?:\\\||[^|])*) \|", section, re.M)
-        found[heading.lower().replace(" ", "-")] = dict(rows)
+        rows = re.findall(r"^\| (`[\w`, ]+`) \| ((?:\\\||[^|])*) \|", section, re.M)
+        found[heading.lower().replace(" ", "-")] = {
+            name: kind for names, kind in rows for name in re.findall(r"\w+", names)
+        }
+    for fields in found.values():
+        for name, kind in fields.items():
+            if shared := re.fullmatch(r"as in .*\(#([\w-]+)\)", kind):
+                fields[name] = found[shared[1]][name]
+    for document in re.findall(r"^\| `testbed .*\(#([\w-]+)\)", page, re.M):
+        found[document]["schema"] = "number"
     found["row-of-a-sweep"] |= {
         name: kind for name, kind in found["cell"].items() if name not in found["row-of-a-sweep"]
     }

@@ -4,6 +4,10 @@ The first rounds of each run are compared with as many last ones. A steady timer
 in one of the two windows, but not if their width is a multiple of its period. Every period up to
 half a run has a multiple between a quarter and a half of the run. So the load has changed only if
 the windows differ at all these widths.
+
+Without a core, the test uses the packets that hosts sent to other subnets. A result stored without
+events lacks these, and is not tested. A bound also tests its own load: bytes for a bound in Mbit/s,
+packets sent to other subnets for the busiest link, and all sent packets for the busiest router.
 """
 
 from __future__ import annotations

@@ -86,7 +86,7 @@ Some settings are not for every engine. If you change one, the others refuse it 
 ## `[[faults]]`
 
 What goes wrong in every run: see the [guide](../guides/faults.md), and the
-[fields](#faults-in-detail) below.
+[fields](../guides/faults.md#kinds-of-faults) there.
 
 ## `[expect]`
 
