@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from testbed.analysis import claims
-from testbed.analysis.queries import loads, networks, notes, program_runs
-from testbed.analysis.summaries import _settings, cell_summary, network_line, wording
+from testbed.analysis.queries import cell_conditions, loads, networks, notes, program_runs
+from testbed.analysis.summaries import _row, _settings, cell_summary, figures, network_line, wording
 from testbed.analysis.summaries._long_note import LongNote
+from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts import user_protocols
 from testbed.analysis.verdicts.selection import LEAST_RUNS
 from testbed.experiment.programs import note_names
@@ -47,6 +49,7 @@ def list_notes(
         *(too_few_runs_notes if tables.runs["nodes"].nunique() > 1 or script.get("claims") else ()),
         *_describe_unjudged_claims(asked_claim_files if script else (), judged_claim_ids),
         *map(LongNote, comparisons),
+        *_describe_silent_protocols(tables),
         *_describe_printed_output(run_dir),
         *_describe_program_counts(tables),
         *_describe_program_events(tables),
@@ -56,6 +59,31 @@ def list_notes(
         *tables.health.get("captures", ()),
         *_describe_stale_latest(run_dir.parent),
     )
+
+
+def _describe_silent_protocols(tables: RunTables) -> Iterator[str]:
+    """Suggests `testbed check` for each user's protocol that never reached a second host."""
+    conditions = cell_conditions.read_conditions(tables)
+    rows_by_file: dict[str, list[Row]] = {}
+    if any(each.protocol_source.endswith(".py") for each in conditions.values()):
+        for row in cell_summary.summarize_cells(tables):
+            rows_by_file.setdefault(conditions[row["cell"]].protocol_source, []).append(row)
+    for file, rows in rows_by_file.items():
+        if file.endswith(".py") and all(map(_reached_nobody, rows)):
+            path = Path(file)
+            shown = f"./{path.relative_to(Path.cwd())}" if path.is_relative_to(Path.cwd()) else file
+            yield (
+                f"Run `testbed check {shlex.quote(shown)}` to find out why {rows[0]['protocol']} "
+                "reached no host except the source."
+            )
+
+
+def _reached_nobody(row: Row) -> bool:
+    if _row.is_program(row) or _row.is_detector(row) or not figures.has_receiver(row):
+        return False
+    if _row.is_stream(row):
+        return _row.get_entry(row, "delivery_ratio").get("mean") == 0
+    return _row.get_entry(row, "hosts_reached").get("mean") == 1
 
 
 def _describe_unjudged_claims(

@@ -275,9 +275,9 @@ HEAVY = ("matplotlib", "mininet", "numba", "numpy", "pandas", "rich", "scipy")
         ("import testbed; print('imported')", "imported", []),
         ("command('--help')", "validate", []),
         ("command('list', 'metrics')", "residue", []),
-        ("command('check', 'flood.py', '--schedules', '1')", "kept its promises", []),
+        ("command('check', 'flood.py', '--schedules', '1')", "passed all checks", []),
         # Push says how it draws its targets, which is a question for statistics.
-        ("command('check', 'push', '--schedules', '1')", "kept its promises", ["numpy", "scipy"]),
+        ("command('check', 'push', '--schedules', '1')", "passed all checks", ["numpy", "scipy"]),
         # The reference of a small group needs no compiler.
         (
             "command('simulate', 'latency', '--set', 'nodes=8', '--repeats', '1', '--seed', '1')",
