@@ -71,6 +71,21 @@ def find_end_columns(header: Sequence[str]) -> tuple[int, int] | None:
     return None
 
 
+def find_numbered_ends(header: Sequence[str]) -> tuple[int, int] | None:
+    """Returns the columns of the only pair such as `node1` and `node2`, in any position. The
+    regions of a matrix may have such names too, so the caller must rule out a matrix."""
+    columns = {name: at for at, name in enumerate(header)}
+    has_time = any(map(_TIME.search, header))
+    pairs = [
+        (at, columns[name[:-1] + second])
+        for name, at in columns.items()
+        for first, second, third in ("123", "abc", "uvw")
+        if name.endswith(first) and (has_time or name == "node1")
+        if name[:-1] + second in columns and name[:-1] + third not in columns
+    ]
+    return pairs[0] if len(pairs) == 1 else None
+
+
 def find_time_column(header: Sequence[str]) -> str | None:
     """Returns the heading of the column with the typical delay or round-trip time, such as `avg`
     among `min`, `avg` and `rtt_stddev`; None if no column has times.

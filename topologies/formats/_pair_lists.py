@@ -141,7 +141,9 @@ def _group_rows_by_pair(
         a, b = normalize_cell(filled[ends[0]]), normalize_cell(filled[ends[1]])
         if not (a and b):
             raise GraphError(f"line {line}: the column {header[ends[bool(a)]]!r} is empty; fill it")
-        if (a, b) == (header[ends[0]], header[ends[1]]):  # joined files repeat their header
+        # Joined files repeat their header, but a row with numbers is a link from node1 to node2.
+        is_like_header = (a, b) == (header[ends[0]], header[ends[1]])
+        if is_like_header and not any(cell[:1].isdigit() for cell in filled):
             continue
         for name, end in zip((a, b), ends, strict=True):
             if labels.setdefault(name, filled[end]) != filled[end]:

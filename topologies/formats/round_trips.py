@@ -39,9 +39,14 @@ def read(rows: Iterable[Row], notes: list[str]) -> Mesh:
     for at, (_, cells) in enumerate(head[: _pair_lists.TITLE_ROWS]):
         header, body = [*map(normalize_cell, cells)], chain(head[at + 1 :], rest)
         title = " ".join(cell for _, above in head[:at] for cell in above)
-        if ends := _headings.find_end_columns([*map(_headings.normalize_heading, cells)]):
+        headings = [*map(_headings.normalize_heading, cells)]
+        labels = _find_label_column(header, head[at + 1 :])
+        numbered = _headings.find_numbered_ends(headings)
+        # A list may name its nodes like its headings, and R writes a matrix without a corner.
+        is_matrix = labels is not None and (labels not in (numbered or ()) or len(header) == 2)
+        if ends := _headings.find_end_columns(headings) or (None if is_matrix else numbered):
             return _pair_lists.read_pair_list(cells, ends, body, title, notes)
-        if (labels := _find_label_column(header, head[at + 1 :])) is not None:
+        if labels is not None:
             _limits.check_regions(len({*header[labels + 1 :]} - {"", *_OF_REGIONS}))
             filled = ((line, row[labels:]) for line, row in body if any(row[labels:]))
             graph = _parse_matrix(cells[labels:], _take_matrix_rows(filled), title, notes)
