@@ -22,6 +22,7 @@ from testbed.experiment.experiment_file import DEFAULT, Document, describe_optio
 from testbed.experiment.programs import catalog as programs
 from topologies.graph import Graph, GraphError, Link
 from topologies.parts._core import has_only_router_names
+from topologies.parts._labels import describe_namesake
 from topologies.parts._setting_names import impairs_level
 
 
@@ -238,6 +239,14 @@ def _describe_payload_risks(cell: Cell) -> Iterator[tuple[str, str]]:
     if (limit := min(impairment.queue_packets or number for impairment in ways)) < number:
         overflow = f"one message can overflow queue_packets = {limit}"
         yield "limit", f"{large}: {overflow}; raise the limit{remedy}"
+
+
+def warn_of_ambiguous_places(cell: Cell, graph: Graph) -> None:
+    """Warns if a fault names a generated subnet, and a node in the user's file has that name."""
+    for fault in cell.faults:
+        for place in (fault.nodes, fault.within, *(fault.sets or ())):
+            if isinstance(place, str) and (namesake := describe_namesake(graph, place)):
+                _warn(f"fault {fault}: {namesake}")
 
 
 def warn_of_moved_nodes(cell: Cell, graph: Graph) -> None:

@@ -10,6 +10,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import Annotated, Literal, TypeVar
 
+from topologies.parts._labels import resolve_router
 from topologies.parts._uniform_load import compute_uniform_load
 from topologies.parts.errors import GraphError, suggest_names
 from topologies.parts.impairments import FIELDS
@@ -59,6 +60,7 @@ def check_core_names(names: Sequence[str], routers: Collection[str]) -> None:
 def apply_core(network: Network, names: Sequence[str]) -> Network:
     """Returns the network with the named routers as its core, or with its default core if there are
     no names. Routes and groups stay."""
+    names = [*dict.fromkeys(resolve_router(network, name) for name in names)]
     check_core_names(names, network.numbers)
     if not names and network.core_routers is None and not network.core_is_chosen:
         names = _find_core_below_idle_root(network)

@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import TypeVar
 
 from topologies.parts import _host_classes
+from topologies.parts._labels import describe_namesake, resolve_router
 from topologies.parts._precedence import Combined, General, Layer, combine, make_topology_layer
 from topologies.parts.elements import GraphError, Host, Link, suggest_names
 from topologies.parts.impairments import PERFECT, Impairment, parse
@@ -70,7 +71,12 @@ def apply_settings(
     of_classes = _host_classes.make_class_layers(classes, network.nodes)
     new_hosts = tuple(map(impair_host, network.hosts, of_classes))
     new_links = tuple(map(impair_link, network.links))
-    overrides = (override for each in combined.values() for override in each.overrides)
+    overrides = [override for each in combined.values() for override in each.overrides]
+    for name in (name for name, _ in split_entries(links) if name in hosts):
+        if namesake := describe_namesake(network, name):
+            own = [*network.adjacent(resolve_router(network, name)).values()]
+            example = f", so name its link instead, as in {own[0].name}" if own else ""
+            overrides.append(f"in `links`, {namesake}{example}")
     return replace(
         network, hosts=new_hosts, links=new_links, overrides=(*dict.fromkeys(overrides),)
     )
@@ -96,7 +102,7 @@ def _find_link(graph: Tree, name: str) -> Link:
     """Returns the link that is named by its two routers or, in a tree, by the lower one."""
     uplinks = {} if graph.has_cycles else {link.lower: link for link in graph.links}
     try:
-        return uplinks.get(name) or graph.link_named(name)
+        return uplinks.get(resolve_router(graph, name)) or graph.link_named(name)
     except GraphError:
         known = [*(uplinks or (link.name for link in graph.links)), *(h.name for h in graph.hosts)]
         where = "above " if uplinks else ""

@@ -4,7 +4,7 @@ import gzip
 import json
 import lzma
 import warnings
-from itertools import pairwise
+from itertools import pairwise, permutations
 
 import networkx as nx
 import pytest
@@ -336,3 +336,47 @@ def test_a_limit_is_found_before_the_broken_end_of_a_file(read, suffix, head, ro
 def test_unpacking_stops_at_the_limit(read):
     with pytest.raises(GraphError, match="over 20 MB"):
         read("gml.gz", gzip.compress(b" " * 1_000_000) * 10_000)
+
+
+@pytest.mark.parametrize("ends", [("Node1", "Node2"), ("site_a", "site_b"), ("u", "v")])
+@pytest.mark.parametrize("names", [("north", "hub", "south"), ("node1", "node2", "node3")])
+def test_the_order_of_the_columns_does_not_change_a_list_of_links(read, ends, names):
+    rows = [(*ends, "Delay (ms)"), (*names[:2], "12.5"), (*names[1:], "20")]
+    first, *others = (
+        read("csv", "\n".join(",".join(row[at] for at in order) for row in rows))[0]
+        for order in permutations(range(3))
+    )
+    assert between(first, names[0], names[2]) == (32.5, 0)
+    assert others == [first] * 5
+
+
+def test_a_matrix_may_have_two_numbered_regions(read):
+    graph, _ = read("csv", "rtt_ms,node1,node2\nnode1,2,40\nnode2,40,2")
+    assert between(graph, "node1", "node2") == (20, 0)
+
+
+OFFICES = "source,target,delay_ms\nh1,s1,1\nh2,s1,1\ns1,s2,10\ns2,s3,10\nh3,s2,1\nh4,s3,100"
+
+
+@pytest.mark.parametrize(("setting", "value"), [("core", "{}s3"), ("links", "{}s3 delay_ms=5")])
+def test_a_setting_accepts_the_label_and_the_name_of_a_router(read, setting, value):
+    by_label, by_name = (read("csv", OFFICES, **{setting: value.format(p)})[0] for p in ("", "r_"))
+    assert by_label == by_name != read("csv", OFFICES)[0]
+
+
+def test_a_note_tells_a_generated_host_from_the_node_of_that_name(read):
+    _, notes = read("csv", OFFICES, links="h4 delay_ms=500")
+    assert "h4 means the generated host h4" in notes
+    graph, notes = read("csv", OFFICES, links=f"{notes.split()[-1]} delay_ms=500")
+    assert between(graph, "r_h4", "r_s3") == (500, 0) and "generated" not in notes
+
+
+def test_a_warning_tells_a_generated_subnet_from_the_node_of_that_name(tmp_path):
+    (tmp_path / "net.csv").write_text(OFFICES)
+    file = tmp_path / "outage.toml"
+    file.write_text(
+        '[grid]\nprotocol = "push"\ntopology = "./net.csv"\nnodes = 14\n'
+        '[[faults]]\nkind = "kill"\nnodes = "s2"\nat_round = 1\n'
+    )
+    with pytest.warns(match="s2 means the generated subnet s2 .* is the router r_s2"):
+        experiment.load(str(file))
