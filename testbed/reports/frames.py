@@ -13,7 +13,6 @@ from testbed.analysis.summaries import _intervals, _optional_parameters, _row, _
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts.verdict import Verdict
 
-_OF_METRIC = {"mean", "sd", "low", "high"}
 _OF_VERDICT = (
     *("claim", "part", "verdict", "measured", "low", "high", "unit"),
     *("predicted_low", "predicted_high", "margin_low", "margin_high", "level", "p", "p_refute"),
@@ -67,11 +66,16 @@ def _flatten_row(row: Mapping[str, Any], varied: set[str], options: set[str]) ->
             "missed_pattern",
         ):
             flat[name] = json.dumps(value)
-        elif isinstance(value, dict) and value.keys() >= _OF_METRIC:
+        elif _row.is_entry(value):
+            metric = name.removeprefix(_row.METRIC_PREFIX)
             parts = (part for part in value if part not in _intervals.EXTRA_KEYS)
-            flat |= {f"{name}_{part}": _none_to_nan(value[part]) for part in parts}
+            flat |= {f"{metric}_{part}": _none_to_nan(value[part]) for part in parts}
         elif name != "settings":
             flat[name] = value
+    # A setting that is named like a metric has a column both with and without its prefix.
+    for owner, table, keys in ("protocol", "options", options), ("topology", "parameters", varied):
+        shared = (key for key in row[table] if key in keys and _row.METRIC_PREFIX + key in row)
+        flat |= {f"{owner}.{key}": row[table][key] for key in shared}
     return flat
 
 

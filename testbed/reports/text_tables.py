@@ -330,6 +330,7 @@ def make_sweep_columns(
 ) -> list[Column]:
     """Returns the columns of a sweep's table: the swept `keys`, and the mean values. `among` is as
     in `make_summary_columns`."""
+    rows = [_row.unflatten(row, keys) for row in rows]
     # A trial may have several cells. The table shows the conditions in which they differ.
     paired = _make_paired_columns(rows, excluded=[key.rpartition(".")[2] for key in keys])
     rows = [

@@ -133,6 +133,8 @@ class Row(_FirstFields, total=False):
 
 
 _LATER_FIELDS = Row.__optional_keys__ - _FirstFields.__optional_keys__
+METRIC_PREFIX = "metric."
+"""In a flattened row, it precedes the name of a metric that a user's setting also has."""
 
 
 def get_entry(row: Row, metric: str) -> Entry:
@@ -158,13 +160,24 @@ def add_point(row: Mapping[str, Any], point: Mapping[str, Any]) -> Row:
 def flatten(row: Mapping[str, Any], names: Collection[str] = ()) -> dict[str, Any]:
     """Returns a row as users get it, with the swept keys among its fields.
 
-    A metric or a field of version 0.4.0 replaces a swept key of its name: `protocol` is a name, not
-    a path. A newer field is left out if its name is a swept key or among the user's `names`.
+    A field of version 0.4.0 replaces a swept key of its name: `protocol` is a name, not a path.
+    Otherwise the swept keys and the user's `names` take precedence: a newer field of such a name is
+    left out, and a metric gets `METRIC_PREFIX`.
     """
     point = row.get("_point", {})
-    left_out = {"_point", *_LATER_FIELDS.intersection([*point, *names])}
-    first = {"trial": row["trial"]} if "trial" in row else {}
-    return {**first, **point, **{name: row[name] for name in row if name not in left_out}}
+    taken = {*point, *names} - _FirstFields.__optional_keys__
+    flat = {"trial": row["trial"], **point} if "trial" in row else {**point}
+    for name, value in row.items():
+        if name in taken and is_entry(value):
+            flat[METRIC_PREFIX + name] = value
+        elif name != "_point" and not (name in taken and name in _LATER_FIELDS):
+            flat[name] = value
+    return flat
+
+
+def is_entry(value: object) -> bool:
+    """Returns whether a value in a row is the `Entry` of a metric."""
+    return isinstance(value, dict) and value.keys() >= {"mean", "sd", "low", "high"}
 
 
 def merge(*parts: Mapping[str, Any]) -> Row:
@@ -173,12 +186,15 @@ def merge(*parts: Mapping[str, Any]) -> Row:
 
 
 def unflatten(row: Row, swept: Collection[str]) -> Row:
-    """Undoes `flatten` for the `swept` keys that share their name with a field added after version
-    0.4.0: it moves them back to `_point`."""
-    point = {key: get_field(row, key) for key in _LATER_FIELDS.intersection(swept) if key in row}
+    """Undoes `flatten` for the `swept` keys that share their name with a metric, or with a field
+    added after version 0.4.0: it moves them back to `_point`."""
+    shared = (key for key in swept if key in _LATER_FIELDS or METRIC_PREFIX + key in row)
+    point = {key: get_field(row, key) for key in shared if key in row}
     if "_point" in row or not point:
         return row
-    return add_point({name: value for name, value in row.items() if name not in point}, point)
+    others = (name for name in row if name not in point)
+    fields = {name.removeprefix(METRIC_PREFIX): get_field(row, name) for name in others}
+    return add_point(fields, point)
 
 
 def is_program(row: Row) -> bool:

@@ -437,8 +437,9 @@ def _spread_into_columns(row: dict[str, Any]) -> dict[str, Any]:
     lists and dictionaries as JSON text."""
     flat: dict[str, Any] = {}
     for name, value in row.items():
-        if isinstance(value, dict) and set(value) >= {"mean", "sd", "low", "high"}:
-            flat |= {f"{name}_{part}": value[part] for part in ("mean", "sd", "low", "high")}
+        if _row.is_entry(value):
+            metric = name.removeprefix(_row.METRIC_PREFIX)
+            flat |= {f"{metric}_{part}": value[part] for part in ("mean", "sd", "low", "high")}
         else:
             flat[name] = json.dumps(value) if isinstance(value, dict | list) else value
     return flat

@@ -8,6 +8,7 @@ import pandas as pd
 import pytest
 
 import testbed
+from testbed.analysis import metrics
 from testbed.analysis.summaries import _row, headline
 from testbed.progress import Progress
 from testbed.reports import frames
@@ -44,6 +45,18 @@ def test_a_later_field_never_replaces_a_swept_key(name: str) -> None:
 def test_a_later_field_never_takes_the_column_of_an_option(name: str) -> None:
     row = {"protocol": "mine", "nodes": 8, "options": {name: 2}, "parameters": {}, name: {}}
     assert frames.make_cells_frame([row])[name].tolist() == [2]
+
+
+def test_no_metric_replaces_a_swept_key_or_takes_the_column_of_an_option() -> None:
+    entry = {"mean": 7.0, "sd": 1.0, "low": 6.0, "high": 8.0}
+    for name in metrics.names():
+        cell = {"protocol": "mine", "nodes": 8, "options": {name: 2}, "parameters": {}, name: entry}
+        row = _row.add_point(cell, {name: 2})
+        flat = _row.flatten(row)
+        assert (flat[name], flat[f"metric.{name}"]) == (2, entry)
+        assert _row.unflatten(flat, [name]) == row
+        columns = [name, f"protocol.{name}", f"{name}_mean"]
+        assert frames.make_cells_frame([cell, row])[columns].to_numpy().tolist() == [[2, 2, 7]] * 2
 
 
 def test_an_option_named_label_keeps_its_column_unless_a_script_gives_a_label() -> None:
