@@ -65,7 +65,7 @@ def make_order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
     )
     run = make(RunSettings, select_given("payload_bytes"))
     round_s, source = own.round_s, str(plugin.path)
-    warn_of_misfits(plugin.name, plugin.protocol, options, round_s)
+    warn_of_misfits(plugin, options, round_s)
     if program is not None:
         check_commands(program)
         if select_given("round_s", "timing"):

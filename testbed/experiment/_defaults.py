@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Any
 
 from agents._hooks import get_hook
-from agents.api import Protocol
 from agents.options import OptionError, describe, make
+from agents.registry import Plugin
 from testbed.errors import Notice
 from testbed.experiment import _dead_hosts, experiment_file
 from testbed.experiment._protocol_traits import knows_options
@@ -201,11 +201,12 @@ def _issue_notice(note: str) -> None:
     warnings.warn(note, Notice, stacklevel=1)
 
 
-def warn_of_misfits(
-    name: str, protocol: type[Protocol], given: Mapping[str, Any], round_s: float
-) -> None:
-    """Warns of each `given` option that the protocol reports as unsuitable for rounds of
-    `round_s`."""
+def warn_of_misfits(plugin: Plugin, given: Mapping[str, Any], round_s: float) -> None:
+    """Issues the warnings about a protocol's file, and warns of each `given` option that the
+    protocol reports as unsuitable for rounds of `round_s`."""
+    name, protocol = plugin.name, plugin.protocol
+    for text in plugin.warnings:
+        _issue_notice(f"warning: protocol {name}: {text}")
     if not knows_options(protocol, "misfits"):
         return
     misfits = get_hook(protocol, "misfits")(make(protocol.Options, given), round_s)
