@@ -36,17 +36,17 @@ CLAIM = Claim(
     title="gossip is attractive at scale",
     rests_on=(LOAD, ARRIVES),
     statement=(
-        "With 30% of the datagrams lost, more than 99% of gossip's deliveries take place. The "
-        "load of its busiest node for a multicast grows more slowly than the square root of the "
-        "group, while the load of a central sender grows in proportion to the group."
+        "With 30% packet loss, gossip achieves a delivery ratio above 99%. The load per multicast "
+        "on its busiest node grows more slowly than sqrt N, whereas the load on a central sender "
+        "grows in proportion to N."
     ),
     source='lecture, "Summary": when concerned about scale and fault-tolerance, gossip is an '
     "attractive solution",
     assumptions=(
-        "a stream of multicasts from one source; nodes gossip each multicast for c ln n rounds, "
+        "one source sends a stream of multicasts, and nodes gossip each one for c ln n rounds, "
         "with b = c = 2",
-        "the load is the number of datagrams of all types that a node sends and receives until "
-        "every node has delivered everything",
+        "a node's load is the number of datagrams that it sends and receives until all deliveries "
+        "are complete",
     ),
     requires=(
         assume.NO_FAULTS,
@@ -68,19 +68,19 @@ CLAIM = Claim(
             summary="gossip scales: the busiest host's load grows only like N^{value:.2f}",
             says="the load of the busiest host grew like N^{}",
             margin=Interval(-math.inf, rules.EXPONENT_REFUTES),
-            reason="exponent in N of the busiest node's load. A load that grows like log N has "
-            "the exponent 0.36 over 8 to 64 nodes",
+            reason="growth exponent of the busiest node's load. Rationale: a load that grows like "
+            "log N has the exponent 0.36 over 8 to 64 nodes",
         ),
         ARRIVES: Part(
             margin=Interval(0.99, math.inf),
-            reason="share of all deliveries that took place",
+            reason="delivery ratio of gossip",
         ),
         CENTRAL: Part(
             needs_sizes=True,
             margin=Interval(0.75, math.inf),
-            reason="the same exponent for a central sender with acknowledgements. It sends N-1 "
-            "copies and receives N-1 answers, which gives 1; a load like N / log N would give "
-            "0.75",
+            reason="growth exponent of the load on a central sender that uses acknowledgements. "
+            "Rationale: it sends N-1 copies and receives N-1 answers, which gives 1; a load like N "
+            "/ log N would give 0.75",
         ),
     },
     refuted_if="the interval of the exponent or of the share lies outside its margin",

@@ -36,12 +36,12 @@ CLAIM = Claim(
     title="gossip for c ln n rounds reaches everybody",
     rests_on=(WHOLE,),
     statement=(
-        "If each node gossips a multicast for c ln n of its own rounds and then stops, all nodes "
-        "get it, with small c and b that do not depend on n."
+        "If each node gossips a multicast for c ln n of its own rounds and then stops, the "
+        "multicast reaches all nodes. Both c and b are small constants that do not depend on n."
     ),
     source='lecture, "Multicast": atomicity, 100% receipt; "Analysis (contd.)": c and b small and '
     "independent of n",
-    assumptions=("c = b = 2, no loss, no failures",),
+    assumptions=("c = b = 2, and there is no loss or failure",),
     requires=(
         assume.at_least("c", C),
         assume.at_least("fan_out", FAN_OUT),
@@ -53,13 +53,14 @@ CLAIM = Claim(
             summary="c ln n rounds of gossip reached every host in {value:.1%} of the runs",
             says="{:.0%} of the runs reached every host",
             margin=Interval(rules.COMPLETE, math.inf),
-            reason="as for C1, 95% of the runs must reach every node. The reference leaves out a "
+            reason="fraction of runs that reach every node. Rationale: the reference leaves out a "
             "node in less than one run of 10,000; with c = 1/2 it does so in most runs",
         ),
         ALL: Part(
             margin=Interval(0.999, math.inf),
-            reason="the same share in synchronous rounds, with ten thousand runs of 64 nodes. No "
-            "number of runs can show 100%. With a third of the rounds it would be 0.87",
+            reason="the same fraction in 10,000 runs of 64 nodes with synchronous rounds. No "
+            "number of runs can demonstrate 100%. Rationale: with a third of the rounds it would "
+            "be 0.87",
         ),
         target_check.CHECK: target_check.make_check_part(push=target_check.UNIFORM),
     },

@@ -43,38 +43,40 @@ CLAIM = Claim(
     title="the routes predict the load of every link",
     rests_on=(LINKS,),
     statement=(
-        "On a network with cycles every link carries what its routes predict. With uniform choice "
-        "the load of the busiest link grows like N; with topology-aware choice it stays constant."
+        "In a network with cycles, the routes predict the load on every link. The load on the "
+        "busiest link grows like N with uniform gossip, and stays constant with topology-aware "
+        "gossip."
     ),
     source='lecture, "Topology-Aware Gossip", applied to links instead of one core router',
     assumptions=(
-        "a network with cycles, with hosts at the same routers at every size",
+        "the network has cycles, and hosts attach to the same routers at every size",
         "every node spreads the multicast (saturated rounds)",
-        "no faults; loss before a link lowers its predicted load",
+        "there are no faults, and the prediction accounts for loss before a link",
     ),
     requires=(_CYCLES, *_predicted_load.KNOWN_LOAD, assume.CONNECTED),
     parts={
         LINKS: Part(
             says="the link farthest from its prediction carried {} times as much",
             margin=Interval(0.9, 1.1),
-            reason="packets over their prediction, for each direction of each link, pooled over "
-            "the sizes. On a ring of six, equal paths that all went clockwise would change it by "
-            "a third",
+            reason="packets in each direction of each link, divided by the prediction. A link that "
+            "is on no route must carry no packets. Rationale: on a ring of six, equal paths that "
+            "all went clockwise would change it by a third",
         ),
         UNIFORM: Part(
             needs_sizes=True,
             summary="uniform choice: O(N)",
             by_size=BY_SIZE,
             margin=Interval(0.9, 1.1),
-            reason="exponent of the busiest link's load in N. N / log N has 0.73 over 12..192 "
-            "nodes",
+            reason="growth exponent of the busiest link's load with uniform gossip. Rationale: N / "
+            "log N has 0.73 over 12..192 nodes",
         ),
         AWARE: Part(
             needs_sizes=True,
             summary="topology-aware choice: O(1)",
             by_size=BY_SIZE,
             margin=Interval(-0.1, 0.1),
-            reason="the same exponent. log N has 0.27 over 12..192 nodes",
+            reason="the same exponent with topology-aware gossip. Rationale: log N has 0.27 over "
+            "12..192 nodes",
         ),
         target_check.CHECK: target_check.make_check_part(
             push=target_check.UNIFORM, topology_aware=target_check.NESTED

@@ -26,23 +26,23 @@ from testbed.records.tables import RunTables
 
 PARTED, AGREED, COMMITTED, BOOKED = "while parted", "in the end", "committed", "every hour"
 PROTOCOL = "bayou"
-REASON = "share of the runs. It should be 1, and 40 runs can show this bound"
+REASON = "Rationale: it should be 1, and 40 runs can demonstrate this bound"
 
 CLAIM = Claim(
     id="bayou",
     title="conflicting writes on both sides of a partition become one result",
     rests_on=(PARTED, AGREED, COMMITTED),
     statement=(
-        "Servers accept writes even while the network is partitioned, so their databases differ. "
-        "When the network is whole again, all servers agree on one order of the writes, and so "
-        "on the result of each write. They ignore no write."
+        "Servers accept writes during a network partition, so their databases diverge. After the "
+        "partition heals, all servers agree on the order of the writes, and therefore on the "
+        "result of each write. No write is ignored."
     ),
     source='lecture, "Some implementations": Bayou; Terry et al., SOSP 1995; Petersen et al., SOSP '
     "1997",
     system="Bayou",
     assumptions=(
-        "all servers book a room at once, with the same alternatives",
-        "the primary stays up; nobody writes after the partition",
+        "all servers try to book a meeting room at once, with the same alternative hours",
+        "the primary stays up, and there are no writes after the partition",
     ),
     requires=(
         assume.only_faults("partition"),
@@ -52,10 +52,26 @@ CLAIM = Claim(
         assume.NEGLIGIBLE_DELAY,
     ),
     parts={
-        PARTED: Part(margin=Interval(0.85, math.inf), reason=REASON, plot="meeting_room"),
-        AGREED: Part(margin=Interval(0.85, math.inf), reason=REASON, plot="meeting_room"),
-        COMMITTED: Part(margin=Interval(0.85, math.inf), reason=REASON, plot="meeting_room"),
-        BOOKED: Part(margin=Interval(0.85, math.inf), reason=REASON, plot="meeting_room"),
+        PARTED: Part(
+            margin=Interval(0.85, math.inf),
+            reason=f"fraction of runs whose databases differ when the partition ends. {REASON}",
+            plot="meeting_room",
+        ),
+        AGREED: Part(
+            margin=Interval(0.85, math.inf),
+            reason=f"fraction of runs that end with identical databases. {REASON}",
+            plot="meeting_room",
+        ),
+        COMMITTED: Part(
+            margin=Interval(0.85, math.inf),
+            reason=f"fraction of runs that end with no tentative writes. {REASON}",
+            plot="meeting_room",
+        ),
+        BOOKED: Part(
+            margin=Interval(0.85, math.inf),
+            reason=f"fraction of runs in which each hour is booked by a different server. {REASON}",
+            plot="meeting_room",
+        ),
     },
     refuted_if="the interval of a share lies outside its margin",
     evidence=("emulated", "simulated"),

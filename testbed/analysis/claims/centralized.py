@@ -74,14 +74,13 @@ CLAIM = Claim(
     rests_on=(LOAD, ARRIVES),
     needs_sizes=True,
     statement=(
-        "If the source itself sends to all other nodes, it sends N-1 messages and gets N-1 "
-        "acknowledgements, and the last receiver waits for a time that grows in proportion to N."
+        "If the source sends directly to all other nodes, it sends N-1 messages and receives N-1 "
+        "acknowledgements, and the last receiver's latency grows in proportion to N."
     ),
     source='lecture, "Centralized"',
     assumptions=(
-        "one sender with a limited rate, which sends to each receiver separately; nothing is lost",
-        "latency: the sender passes all copies to its link at once, and the link has a limited "
-        "rate",
+        "one sender sends a separate copy to each receiver, and no packets are lost",
+        "for the latency, the sender queues all copies at once on a rate-limited link",
     ),
     requires=(
         assume.NO_FAULTS,
@@ -97,23 +96,23 @@ CLAIM = Claim(
         LOAD: Part(
             says="the source sent {:.3f} (N-1) copies of a multicast",
             margin=Interval(0.999, 1.001),
-            reason="messages that the source sends for a multicast, over N-1. The count is "
-            "exact, so the margin only allows for rounding",
+            reason="messages that the source sends per multicast, divided by N-1. Rationale: the "
+            "count is exact, so the margin only allows for rounding",
         ),
         IMPLOSION: Part(
             margin=Interval(0.999, 1.001),
-            reason="acknowledgements that the source receives for a multicast, over N-1. This "
-            "count is also exact",
+            reason="acknowledgements that the source receives per multicast, divided by N-1. "
+            "Rationale: this count is also exact",
         ),
         LATENCY: Part(
             requires=(_ONE_BOTTLENECK,),
             margin=Interval(0.9, 1.1),
-            reason="delay that each further receiver adds, over the time that the link takes for "
-            "a copy. If hosts are late by 1 ms, that adds 2% over 8 to 64 nodes",
+            reason="delay added by each further receiver, divided by the transmission time of one "
+            "copy. Rationale: if hosts are late by 1 ms, that adds 2% over 8 to 64 nodes",
         ),
         ARRIVES: Part(
             margin=Interval(0.999, math.inf),
-            reason="share of the deliveries that took place. Nothing is lost, so it must be 1",
+            reason="delivery ratio. Rationale: nothing is lost, so it must be 1",
         ),
     },
     refuted_if="the sender does not send N-1 messages or does not receive N-1 answers, or each "

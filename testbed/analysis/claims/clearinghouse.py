@@ -53,25 +53,26 @@ CLAIM = Claim(
     title="anti-entropy repairs what mail and rumors miss",
     rests_on=(MAIL, BACKUP),
     statement=(
-        "Mail and rumors leave some replicas without an update, and anti-entropy brings it to "
-        "all. A deleted item comes back from a node that missed the deletion, unless a death "
-        "certificate is left. If partners are mostly near, a long-distance link has less load."
+        "Mail and rumors miss some replicas, and anti-entropy delivers the update to the rest. "
+        "Without a death certificate, a node that missed a deletion brings the item back. "
+        "Preferring nearby peers reduces the load on a long-distance link."
     ),
     source='lecture, "Some implementations": Clearinghouse; Demers et al., PODC 1987',
     system="Clearinghouse",
     assumptions=(
-        "backup: a tenth of the datagrams is lost, and nodes compare replicas in every fifth round",
-        "certificates: some nodes are cut off when the item is deleted, and return later",
-        "link: a partner at distance d is chosen with probability Q(d)^-2; nodes compare "
-        "replicas in every round, and the replicas mostly agree",
+        'in the "backup" part, 10% of the datagrams are lost, and nodes compare replicas every '
+        "fifth round",
+        "in the certificate parts, some nodes are cut off during the deletion and return later",
+        "in the link part, nodes compare mostly identical replicas in every round, and prefer "
+        "nearby peers with distance_power = 2",
     ),
     requires=(assume.NO_DUPLICATES, assume.NO_QUEUES, assume.DELAY_WITHIN_ROUND),
     parts={
         MAIL: Part(
             requires=_LOSSY,
             margin=Interval(0.8, 1.2),
-            reason="share of the nodes without the update, over the loss ratio. Each node gets "
-            "one datagram, and is left out if that is lost",
+            reason="fraction of nodes that miss the update, divided by the loss ratio. Rationale: "
+            "each node gets one datagram, and is left out if that is lost",
             plot="missed_updates",
         ),
         BACKUP: Part(
@@ -81,30 +82,30 @@ CLAIM = Claim(
                 assume.watched(rounds=30),
             ),
             margin=Interval(-math.inf, 0.1),
-            reason="share of the runs that leave out a node after 30 rounds. It should be 0, and "
-            "60 runs can show this bound",
+            reason="fraction of runs with anti-entropy that still miss a node after 30 rounds. "
+            "Rationale: it should be 0, and 60 runs can show this bound",
             plot="missed_updates",
         ),
         RETURNS: Part(
             requires=_PARTED,
             margin=Interval(0.9, math.inf),
-            reason="share of the runs that end with the deleted item. It should be 1, with the "
-            "same bound",
+            reason="fraction of runs without certificates that end with the deleted item present. "
+            "Rationale: it should be 1, with the same bound",
             plot="deleted_item",
         ),
         DELETED: Part(
             requires=_PARTED,
             margin=Interval(-math.inf, 0.1),
-            reason="share of the runs that end with the deleted item at any node. It should be "
-            "0, with the same bound",
+            reason="fraction of runs with certificates that end with the deleted item on any node. "
+            "Rationale: it should be 0, with the same bound",
             plot="deleted_item",
         ),
         LINK: Part(
             requires=(assume.NO_FAULTS, assume.NO_LOSS, assume.ONE_PACKET, _TWO_HALVES),
             margin=Interval(0.8, 1.25),
-            reason="factor by which near partners reduce the load of the link, over the factor "
-            "by which they reduce the calls across it. Answers add some packets while the update "
-            "spreads. With uniform choice the load would not fall",
+            reason="factor by which preferring nearby peers reduces the link's load, divided by "
+            "the factor by which it reduces the calls across the link. Rationale: answers add some "
+            "packets while the update spreads. With uniform choice the load would not fall",
             plot="long_distance_link",
         ),
     },

@@ -79,30 +79,33 @@ CLAIM = Claim(
     title="dying out is possible, improbable, and early",
     rests_on=(SELDOM, ESTABLISHED),
     statement=(
-        "With failures an epidemic may die out, but that is improbable. Once m nodes are "
-        "infected, the probability falls like q0^m. Packet loss alone never ends an epidemic as "
-        "long as nodes continue to gossip."
+        "Failures can make an epidemic die out, but this is unlikely. If it dies out with "
+        "probability q0 from one infected node, it does so with probability about q0^m from m "
+        "nodes. Packet loss alone never ends an epidemic as long as nodes keep gossiping."
     ),
     source='lecture, "Fault-tolerance": possible, but improbable, once a few nodes are infected; '
     "Harris, The Theory of Branching Processes, 1963",
     assumptions=(
-        "infect and die: each node gossips in one round only, to different targets, with 50% loss",
-        "crashes: an infected node fails with probability 0.1 at the start of each round",
+        'with "infect and die", each node gossips to distinct targets for one round only, under '
+        "50% loss",
+        'in the "crashes" model, an infected node fails with probability 0.1 at the start of each '
+        "round",
         "an epidemic has died out if fewer than a tenth of the nodes were ever infected",
     ),
     requires=assume.LOSS_RATIO_ONLY,
     parts={
         SELDOM: Part(
             margin=Interval(0.0, 0.5),
-            reason="share of runs that die out. Possible means more than none, and improbable "
-            "fewer than half. Theory says 0.09 if nodes gossip in one round only, and 0.11 if a "
-            "fifth of the nodes crash in each round",
+            reason="fraction of runs that die out, which must be above zero. Rationale: possible "
+            "means more than none, and improbable fewer than half. Theory says 0.09 if nodes "
+            "gossip in one round only, and 0.11 if a fifth of the nodes crash in each round",
             plot="early_death",
         ),
         ESTABLISHED: Part(
             margin=Interval(-math.inf, 0.05),
-            reason="share that dies out among the runs whose source reached three nodes or more. "
-            "With high probability means 95%, as for C1. Theory says 0.0007 for three nodes",
+            reason="fraction of runs that die out although the source reached at least three "
+            "nodes. Rationale: with high probability means 95%, as for C1. Theory says 0.0007 for "
+            "three nodes",
             experiments=("infect_and_die",),
         ),
         NEVER: Part(
@@ -110,54 +113,57 @@ CLAIM = Claim(
             summary="packet loss alone ends no epidemic while hosts go on gossiping",
             says="if hosts go on gossiping, at 50% loss, {:.1%} of the epidemics died out",
             margin=Interval(-math.inf, 0.005),
-            reason="share of runs that leave out a node. The true value is 0, and 4000 runs can "
-            "show this bound at the family's level",
+            reason="fraction of runs that miss a node if nodes gossip forever. Rationale: the true "
+            "value is 0, and 4000 runs can show this bound at the family's level",
             experiments=("half_the_packets_die",),
         ),
         STOPPING: Part(
             summary="an epidemic seldom dies out: {value:.0%} do if each host gossips only once",
             says=_SAYS_STOPPING,
             margin=Interval(0.0587, 0.1161),
-            reason="share of runs that die out. Theory says 0.0874 for very large groups, and "
-            "0.004 more for a thousand nodes. 4000 runs can tell 0.014 more or less, half of the "
-            "margin",
+            reason="fraction of runs that die out in the model if nodes gossip for one round. "
+            "Rationale: theory says 0.0874 for very large groups, and 0.004 more for a thousand "
+            "nodes. 4000 runs can tell 0.014 more or less, half of the margin",
             source=HARRIS,
         ),
         CRASHING: Part(
             margin=Interval(0.0723, 0.1297),
-            reason="share of runs that die out. Theory says 0.101. If nodes gossiped only once "
-            "it would be 0.19, and without crashes 0; both lie outside",
+            reason="fraction of runs that die out in the model if nodes crash. Rationale: theory "
+            "says 0.101. If nodes gossiped only once it would be 0.19, and without crashes 0; both "
+            "lie outside",
             source=HARRIS,
         ),
         DECAY: Part(
             margin=Interval(0.75, 1.25),
-            reason="change of ln(share that dies out) for each further node at the start, over "
-            "ln q0. If the probability did not fall with m, this would be 0",
+            reason="change in ln(fraction that dies out) per additional initially infected node in "
+            "the model, divided by ln q0. Rationale: if the probability did not fall with m, this "
+            "would be 0",
             source=HARRIS,
         ),
         STOPPING_HOSTS: Part(
             summary="an epidemic seldom dies out: {value:.0%} do if each host gossips only once",
             says=_SAYS_STOPPING,
             margin=Interval(0.055, 0.13),
-            reason="share of runs that die out. Theory says 0.092 at 64 nodes and 0.087 for very "
-            "large groups, for any timing. With b = 3 it would be 0.24, and without loss 0; both "
-            "lie outside",
+            reason="fraction of protocol runs that die out if nodes gossip for one round. "
+            "Rationale: theory says 0.092 at 64 nodes and 0.087 for very large groups, for any "
+            "timing. With b = 3 it would be 0.24, and without loss 0; both lie outside",
             plot="early_death",
             source=HARRIS,
             experiments=("infect_and_die",),
         ),
         CRASHING_HOSTS: Part(
             margin=Interval(0.07, 0.155),
-            reason="share of runs that die out. The reference gives 0.114. Without crashes it "
-            "would be 0, and with crashes only at the start of a round 0.21; both lie outside",
+            reason="fraction of protocol runs that die out if a fifth of the nodes crash per "
+            "round. Rationale: the reference gives 0.114. Without crashes it would be 0, and with "
+            "crashes only at the start of a round 0.21; both lie outside",
             plot="early_death",
             source=HARRIS,
             experiments=("early_death",),
         ),
         DECAY_HOSTS: Part(
             margin=Interval(0.5, 1.5),
-            reason="change of ln(share that dies out) from m = 1 to 2, over ln q0. If the "
-            "probability did not fall with m, this would be 0",
+            reason="change in ln(fraction that dies out) from m = 1 to 2 in protocol runs, divided "
+            "by ln q0. Rationale: if the probability did not fall with m, this would be 0",
             plot="early_death",
             source=HARRIS,
             experiments=("infect_and_die",),

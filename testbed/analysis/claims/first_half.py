@@ -37,7 +37,7 @@ this much."""
 
 CLAIM = Claim(
     id="C8",
-    title="the first half takes O(log N) rounds in every form",
+    title="all forms of gossip reach half the nodes in O(log N) rounds",
     rests_on=(FORM,),
     statement=(
         "With push, pull and push-pull, the number of rounds until half of the nodes have the "
@@ -46,9 +46,9 @@ CLAIM = Claim(
     source='lecture, "Pull Gossip: Analysis": in all forms O(log(N)) rounds before about N/2 '
     "processes get the gossip",
     assumptions=(
-        "synchronous rounds, in which no node passes on what it has received in the same round "
-        "(with immediate timing the bound holds for hops, but not for periods)",
-        "nodes answer any number of pulls",
+        "rounds are synchronous, so a node never forwards a multicast in the round in which it "
+        "arrived (with immediate timing, the lower bound applies to hops instead of rounds)",
+        "nodes answer any number of pull requests",
     ),
     requires=(*assume.IN_STEP, assume.setting("fan_out", 1)),
     parts={
@@ -56,33 +56,34 @@ CLAIM = Claim(
             needs_sizes=True,
             summary="reaching the first half of the hosts takes O(log N) rounds",
             margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
-            reason="exponent of the rounds in N, with the margin of C1. The exact exponents over "
-            "16..256 nodes are 0.26",
+            reason="growth exponent of the rounds needed to reach half of the nodes, by the O(log "
+            "N) rule, for each protocol. Rationale: the exact exponents over 16..256 nodes are "
+            "0.26",
         ),
         EXACT: Part(
             says="half of the hosts had the multicast after {:.2f} times the rounds of theory",
             margin=Interval(0.9, 1.1),
-            reason="mean rounds over the exact mean at the same sizes. One round more or less "
-            "would change it by at least 12%",
+            reason="mean number of rounds, divided by the exact theoretical mean. Rationale: one "
+            "round more or less would change it by at least 12%",
         ),
         BOUND: Part(
             margin=Interval(-math.inf, 0.5),
-            reason="number of runs of push that are faster than the bound. In synchronous rounds "
-            "there can be none",
+            reason="number of push runs that beat the lower bound. Rationale: in synchronous "
+            "rounds there can be none",
         ),
         FASTEST: Part(
             needs_sizes=True,
             margin=Interval(0.5, math.inf),
-            reason="rounds that each doubling of N adds to the mean, in each form. It is 1 for "
+            reason="additional rounds per doubling of N, for each protocol. Rationale: it is 1 for "
             "push and pull and 0.63 for push-pull. If the time grew like log log N, it would be "
             "0.2 over 64 to 256 nodes",
         ),
         _concurrent_multicasts.PART: Part(
             requires=_concurrent_multicasts.REQUIRES,
             margin=Interval(0.9, 1.1),
-            reason="the ratio of `constant`, for each of eight multicasts that spread at the same "
-            "time. Push-pull that does not answer calls which bring a multicast would need 1.4 "
-            "times as long",
+            reason="the same ratio as `constant`, for each of eight concurrent multicasts. "
+            "Rationale: push-pull that does not answer calls which bring a multicast would need "
+            "1.4 times as long",
         ),
         target_check.CHECK: target_check.make_check_part(
             push=target_check.UNIFORM, pull=target_check.UNIFORM, push_pull=target_check.UNIFORM

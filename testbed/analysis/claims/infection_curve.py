@@ -1,4 +1,4 @@
-"""C21: the infected grow like the logistic curve, at the rate b.
+"""C21: the number of infected nodes follows a logistic curve with rate b.
 
 The lecture solves the equations of the simple epidemic. Its curve has one parameter, the rate b,
 and two halves that mirror each other. Runs differ mostly in the time when they take off, which the
@@ -33,18 +33,18 @@ FROM = 64
 
 CLAIM = Claim(
     id="C21",
-    title="the infected follow the logistic curve at rate b",
+    title="the infected fraction follows a logistic curve with rate b",
     rests_on=(RISE, FALL),
     statement=(
-        "The share of nodes that have a multicast grows at the rate b until half of them have it, "
-        "and the share that lacks it falls at the same rate after that."
+        "The fraction of nodes that have a multicast grows at rate b until it reaches one half. "
+        "After that, the fraction without the multicast falls at the same rate."
     ),
     source='lecture, "Epidemic Multicast Analysis": y = (n+1) / (1 + n e^(-b t)); Bailey, The '
     "Mathematical Theory of Infectious Diseases, 1975",
     assumptions=(
-        "timers are not synchronised, nothing is lost, and no node stops",
-        "runs are aligned at the time when half of the nodes are infected, because chance "
-        "decides when a run takes off",
+        "timers are not synchronised, no packets are lost, and no node stops",
+        "runs are aligned at the moment when half of the nodes are infected, because their early "
+        "growth varies randomly",
     ),
     requires=(
         assume.FREE_TIMING,
@@ -58,14 +58,15 @@ CLAIM = Claim(
             summary="the number of infected hosts follows the logistic curve",
             says="from 10% to 50% of the hosts took {:.2f} times as long as on the logistic curve",
             margin=Interval(0.9, 1.1),
-            reason="periods from 10% to 50% of the nodes, over ln 9 / b. Synchronous rounds, "
-            "whose rate is ln(1+b), would take 1.4 to 1.8 times as long",
+            reason="rounds needed to go from 10% to 50% of the nodes, divided by (ln 9)/b. "
+            "Rationale: synchronous rounds, whose rate is ln(1+b), would take 1.4 to 1.8 times as "
+            "long",
             plot="infection_curve",
         ),
         FALL: Part(
             margin=Interval(0.9, 1.1),
-            reason="periods from 50% to 90% of the nodes, over ln 9 / b, because the curve is "
-            "symmetric",
+            reason="rounds needed to go from 50% to 90% of the nodes, divided by (ln 9)/b. "
+            "Rationale: the curve is symmetric",
             plot="infection_curve",
         ),
         target_check.CHECK: target_check.make_check_part(push=target_check.UNIFORM),

@@ -25,18 +25,18 @@ RUNS = 60
 
 CLAIM = Claim(
     id="C4",
-    title="log N is low: some 55 rounds reach all IPv4 addresses",
+    title="log N is low: about 55 rounds reach all IPv4 addresses",
     rests_on=(ADDRESSES,),
     statement=(
-        "The logarithm to base 2 is about 10 for a thousand nodes, 20 for a million, 30 for a "
-        "billion, 32 for all IPv4 addresses and 128 for all IPv6 addresses. Push with fan-out 1 "
-        "reaches every IPv4 address in a few times 10 rounds."
+        "The base-2 logarithm is about 10 for a thousand nodes, 20 for a million, 30 for a "
+        "billion, 32 for all IPv4 addresses and 128 for all IPv6 addresses. Push with a fan-out of "
+        "1 reaches every IPv4 address in a few dozen rounds."
     ),
     source='lecture, "Why is log(N) low?"; Doerr & Kuennemann, ANALCO 2014',
     assumptions=(
-        "logarithms have base 2; push takes log2 N + ln N rounds and a constant, not only log2 N",
-        "rounds: synchronous, with uniform choice and no loss. They are sampled from the exact "
-        "chain for the number of infected nodes: no computer can run a protocol for 2^32 nodes",
+        "push takes log2 N + ln N rounds plus a constant, not just log2 N",
+        "the protocol cannot be run with 2^32 nodes, so the testbed samples the exact Markov chain "
+        "for synchronous rounds, uniform targets and no loss",
     ),
     parts={
         ADDRESSES: Part(
@@ -45,7 +45,7 @@ CLAIM = Claim(
             says="push with b = 1 needs log2 N = 32 rounds and about ln N = 22 more. All IPv4 "
             "addresses had the multicast after {} rounds",
             margin=Interval(*push_rounds_bounds(IPV4)),
-            reason="mean number of rounds. These are the proven bounds for 2^32 nodes",
+            reason="mean number of rounds to reach 2^32 nodes, compared with the proven bounds",
         ),
     },
     refuted_if="the interval of the mean lies outside the proven bounds",

@@ -65,21 +65,22 @@ def _outlasts_death(cell: Conditions) -> bool:
 
 CLAIM = Claim(
     id="membership",
-    title="a death gets known to all; probes cost a member O(1), digests O(N)",
+    title="all members detect a failure; probes cost each O(1), digests O(N)",
     rests_on=(KNOWN, CONSTANT, LINEAR),
     statement=(
-        "All members learn that one has died, and hardly ever take a living one for dead. What a "
-        "member sends for that does not depend on the size of the group with SWIM, and grows with "
-        "it in Cassandra, whose gossip names everybody."
+        "All members detect a failed member, and they rarely declare a live one dead. With SWIM, "
+        "the traffic per member does not depend on the group size. With Cassandra it grows, "
+        "because every digest lists all members."
     ),
     source='lecture, "Some implementations": Cassandra; Das, Gupta & Motivala, SWIM, DSN 2002; '
     "apache/cassandra, gms/Gossiper.java",
     system="Cassandra",
     assumptions=(
-        "a round of one second: a probe, or an exchange of digests",
-        "one member leaves for 6 s; then one dies for 45 s, and meanwhile one pauses for 3 s, and "
-        "four lose 80% for 10 s",
-        "a multicast a second travels with the probes or digests, and is counted with them",
+        "each member sends one probe, or starts one digest exchange, per second",
+        "one member leaves for 6 s, and then one fails for 45 s. Meanwhile, one pauses for 3 s, "
+        "and four lose 80% of their packets for 10 s",
+        "one multicast per second travels with the probes or digests, and counts as part of their "
+        "traffic",
     ),
     requires=(
         _MILD,
@@ -93,28 +94,28 @@ CLAIM = Claim(
         KNOWN: Part(
             requires=(assume.Assumption("a run lasts for 45 s after the death", _outlasts_death),),
             margin=Interval(0.75, math.inf),
-            reason="share of the deaths that all members know before the dead member is back. It "
-            "should be 1, and 11 to 15 runs can show this bound",
+            reason="fraction of failures that all members detect before the failed member returns. "
+            "Rationale: it should be 1, and 11 to 15 runs can show this bound",
             plot="membership",
         ),
         FALSE: Part(
             margin=Interval(-math.inf, 0.05),
-            reason="share of the other members that a member wrongly takes for dead. The four that "
-            "lose 80% may take each other for dead, which is 0.05 among 16 members",
+            reason="fraction of the other members that a member wrongly declares dead. Rationale: "
+            "the four that lose 80% may take each other for dead, which is 0.05 among 16 members",
             plot="membership",
         ),
         CONSTANT: Part(
             needs_sizes=True,
             margin=Interval(-0.25, 0.25),
-            reason="exponent in N of the bytes for each member. O(1) means 0; the number of copies "
-            "of each piece of news grows like log N",
+            reason="growth exponent of SWIM's bytes per member. Rationale: O(1) means 0; the "
+            "number of copies of each piece of news grows like log N",
             plot="membership",
         ),
         LINEAR: Part(
             needs_sizes=True,
             margin=Interval(0.5, 1.1),
-            reason="exponent in N of the bytes for each member. O(N) means 1; headers, which do "
-            "not grow, make it 0.7 to 0.9 for 16 to 64 members",
+            reason="growth exponent of Cassandra's bytes per member. Rationale: O(N) means 1; "
+            "headers, which do not grow, make it 0.7 to 0.9 for 16 to 64 members",
             plot="membership",
         ),
     },

@@ -58,7 +58,7 @@ _STATUS = (
     *_REPAIRED,
     assume.setting("sources", "one"),
     assume.Assumption(
-        "a status is due with each multicast",
+        "one status message is due per multicast",
         lambda cell: cell.options.get("t_ack_s", cell.run.interval_s) == cell.run.interval_s,
         lambda cell: f"t_ack_s = {cell.options['t_ack_s']:g}, interval_s = {cell.run.interval_s:g}",
     ),
@@ -69,27 +69,28 @@ CLAIM = Claim(
     title="trees, SRM and RMTP cost O(N) ACKs or NAKs",
     rests_on=(TREE, SIZED, RMTP),
     statement=(
-        "Trees need O(N) acknowledgements for each multicast, and the other protocols do not "
-        "avoid that growth. With fixed timers, SRM's requests for one packet grow in proportion "
-        "to the group. In a large group nearly every packet causes a request and a repair, which "
-        "all members receive. RMTP's status messages also grow like N, but not at the source. In "
-        "return, more than 99% of the deliveries take place although packets are lost."
+        "Trees need O(N) acknowledgements per multicast, and SRM and RMTP do not avoid this "
+        "growth. With fixed timers, the number of SRM requests per lost packet is proportional to "
+        "the group size. In a large group, nearly every packet causes a request and a repair, "
+        "which all members receive. RMTP's status traffic also grows like N, but not at the "
+        "source. In return, the delivery ratio stays above 99% despite packet loss."
     ),
     source='lecture, "Tree-based Multicast Protocols": still cause an O(N) ACK/NAK overhead; Floyd '
     "et al., IEEE/ACM ToN 5(6), 1997; Paul et al., IEEE JSAC 15(3), 1997",
     assumptions=(
-        "requests: a star with equal delays in which all receivers lose the packet; timers are "
-        "uniform in a window of C2 d with C2 = 2, without backoff",
-        "control: each of the N-1 receivers loses a packet independently, with probability p = 0.1",
+        'the "requests" parts use a star of G nodes with equal delays d, in which all receivers '
+        "lose the packet. Timers are uniform in a window of C2 d, with C2 = 2 and no backoff",
+        'in the "control" part, each receiver loses a packet independently with probability p = '
+        "0.1",
     ),
     parts={
         TREE: Part(
             needs_sizes=True,
             requires=(assume.NO_LOSS, *_STREAM),
             margin=Interval(0.9, 1.2),
-            reason="exponent in N of the acknowledgements in the whole network. N-1 "
-            "acknowledgements give 1.05 over 8 to 64 nodes, and inner nodes also confirm their "
-            "own copies; sqrt N would give 0.5",
+            reason="growth exponent of the total number of acknowledgements. Rationale: N-1 "
+            "acknowledgements give 1.05 over 8 to 64 nodes, and inner nodes also confirm their own "
+            "copies; sqrt N would give 0.5",
             plot="ack_implosion",
             experiments=("ack_implosion",),
         ),
@@ -97,60 +98,61 @@ CLAIM = Claim(
             summary="SRM's NAKs for one lost multicast grow like N^{value:.2f}: O(N)",
             says="SRM's requests for a lost multicast grew like N^{}",
             margin=Interval(0.9, 1.1),
-            reason="exponent of the requests in the group's size G. If C2 grew like sqrt G, it "
-            "would be 0.5",
+            reason="growth exponent of the number of SRM requests in the model. Rationale: if C2 "
+            "grew like sqrt G, it would be 0.5",
         ),
         CONSTANT: Part(
             margin=Interval(0.98, 1.02),
-            reason="requests over the exact formula 1 + (G-1)/C2 - C2^-(G-1). The paper's "
-            "approximation is smaller by 1/C2, which is 1.5% at 64 nodes",
+            reason="requests in the model, divided by the exact prediction 1 + (G-1)/C2 - "
+            "C2^-(G-1). Rationale: the paper's approximation is smaller by 1/C2, which is 1.5% at "
+            "64 nodes",
         ),
         SIZED: Part(
             requires=srm_arms.BY_ALL,
             margin=Interval(0.85, 1.15),
-            reason="requests in runs over 1 + (G-1)/C2 - C2^-(G-1), at each size. If the "
-            "requests grew like sqrt G and agreed at the middle one of 6, 12 and 24 nodes, they "
-            "would be 26% off at the smallest size and 29% at the largest",
+            reason="requests in protocol runs, divided by the same prediction, at each size. "
+            "Rationale: if the requests grew like sqrt G and agreed at the middle one of 6, 12 and "
+            "24 nodes, they would be 26% off at the smallest size and 29% at the largest",
             plot="nak_implosion",
             experiments=("nak_implosion",),
         ),
         PROVOKED: Part(
             requires=_CHANCE,
             margin=Interval(0.75, 1.25),
-            reason="share of the multicasts that some node requests, over 1 - (1-p)^(N-1), at "
-            "each size. That is 0.52, 0.79 and 0.96 at 8, 16 and 32 nodes; a constant share "
-            "would be 36% off at the smallest size and 26% at the largest",
+            reason="fraction of multicasts that at least one node requests, divided by 1 - "
+            "(1-p)^(N-1), at each size. Rationale: that is 0.52, 0.79 and 0.96 at 8, 16 and 32 "
+            "nodes; a constant share would be 36% off at the smallest size and 26% at the largest",
             experiments=("nak_provoked",),
         ),
         HEARD: Part(
             requires=_CHANCE,
             margin=Interval(0.9, 1.1),
-            reason="members that receive a request or a repair, over the (1-p)(N-1) members that "
-            "a multicast reaches, at each size. A unicast would reach one",
+            reason="members that receive each request or repair, divided by (1-p)(N-1), at each "
+            "size. Rationale: a unicast would reach one",
             experiments=("nak_provoked",),
         ),
         SPOKEN: Part(
             requires=_CHANCE,
             margin=Interval(0.75, 1.25),
-            reason="requests and repairs for a multicast, over those of an independent reference, "
-            "at each size. If every member that has the packet repaired it at once, this would "
-            "be 2 to 4",
+            reason="requests and repairs per multicast, divided by those of the reference model, "
+            "at each size. Rationale: if every member that has the packet repaired it at once, "
+            "this would be 2 to 4",
             experiments=("nak_provoked",),
         ),
         SOURCE: Part(
             requires=(*_STATUS, assume.EQUAL_SUBNETS),
             margin=Interval(0.9, 1.1),
-            reason="status messages that the source receives, over the number that it should "
-            "get: from each node of its own subnet, and one from each other subnet. Without "
-            "designated receivers this would be 1.7 to 4",
+            reason="status messages that the source receives, divided by the prediction of one per "
+            "node in its own subnet and one per other subnet. Rationale: without designated "
+            "receivers this would be 1.7 to 4",
             plot="rmtp_status",
             experiments=("rmtp_status",),
         ),
         REPAIRS: Part(
             requires=_REPAIRED,
             margin=Interval(0.95, math.inf),
-            reason="share of the repairs that come from the nearest designated receiver; a few "
-            "come from the source first, which multicasts what several subnets miss. Without "
+            reason="fraction of repairs that come from the nearest designated receiver. Rationale: "
+            "a few come from the source first, which multicasts what several subnets miss. Without "
             "designated receivers it would be 0.2 to 0.5",
             experiments=("rmtp_status",),
         ),
@@ -161,16 +163,15 @@ CLAIM = Claim(
                 assume.watched(seconds=5),
             ),
             margin=Interval(0.99, math.inf),
-            reason="share of the deliveries that took place, with SRM's NAKs and with the ACKs or "
-            "NAKs of a tree at 10% loss, and with RMTP's ACKs at 5%. Without repairs it would be "
-            "0.9 or less, and 0.95",
+            reason="delivery ratio of SRM and trees at 10% loss, and of RMTP at 5% loss. "
+            "Rationale: without repairs it would be 0.9 or less, and 0.95",
         ),
         RMTP: Part(
             needs_sizes=True,
             requires=_STATUS,
             margin=Interval(0.9, 1.1),
-            reason="exponent in N of the status messages in the whole network. N-1 messages give "
-            "1.05 over 8 to 64 nodes; sqrt N would give 0.5",
+            reason="growth exponent of the total number of status messages. Rationale: N-1 "
+            "messages give 1.05 over 8 to 64 nodes; sqrt N would give 0.5",
             plot="rmtp_status",
             experiments=("rmtp_status",),
         ),

@@ -43,44 +43,46 @@ CLAIM = Claim(
     title="random delays and exponential backoff avoid NAK storms",
     rests_on=(RUN_SPREAD, RUN_BACKOFF),
     statement=(
-        "If all receivers lose a packet, random delays divide the largest number of requests "
-        "within one network delay by C2, and each backoff halves that number again. Without "
-        "randomness all receivers ask at once. The first request comes after C1 + C2/G delays."
+        "If all receivers lose a packet and their timers are not random, they all request it at "
+        "once. Random timers in a window of C2 network delays divide the peak number of requests "
+        "by C2, and each backoff halves the peak again. In a group of G nodes, the first request "
+        "is sent after C1 + C2/G delays."
     ),
     source='lecture, "Tree-based Multicast Protocols": random delays and exponential backoff to '
     "avoid NAK storms; Floyd et al., IEEE/ACM ToN 5(6), 1997",
     assumptions=(
-        "a star with equal delays d, in which all receivers lose the packet and notice that "
-        "together",
-        "requests with backoff i are counted before a repair arrives",
+        "the network is a star with equal delays, and all receivers detect the loss at the same "
+        "time",
+        "the peak is the largest number of requests within one network delay, counted before a "
+        "repair arrives",
     ),
     requires=(*srm_arms.BY_ALL, assume.setting("c2", C2)),
     parts={
         STORM: Part(
             margin=Interval(0.999, 1.001),
-            reason="requests within one delay with C2 = 0, over the G-1 receivers",
+            reason="peak in the model with C2 = 0, divided by G-1",
         ),
         SPREAD: Part(
             says="with random delays there were {:.2f} times the requests of theory",
             margin=Interval(0.95, 1.05),
-            reason="requests within one delay, over 1 + (G-1)/C2",
+            reason="peak in the model, divided by 1 + (G-1)/C2",
         ),
         BACKOFF: Part(
             summary="each backoff halves the peak of SRM's NAKs for one lost multicast",
             margin=Interval(0.9, 1.1),
-            reason="exponent with which the peak, without the first request, falls with the "
-            "window. It should halve with each backoff, which gives 1; a linear backoff would "
-            "give 0.6",
+            reason="exponent with which the model's peak, excluding the first request, falls as "
+            "the window grows. Rationale: it should halve with each backoff, which gives 1; a "
+            "linear backoff would give 0.6",
         ),
         SUPPRESSION: Part(
             margin=Interval(0.95, 1.05),
-            reason="total number of requests without suppression (G-1) over the total with it, "
-            "over the formula for this ratio",
+            reason="factor by which suppression reduces the model's requests, divided by the "
+            "predicted factor",
         ),
         RUN_STORM: Part(
             margin=Interval(0.95, 1.05),
-            reason="in runs without randomness: requests within one delay, over the G-1 "
-            "receivers. With random delays and C2 = 2 it would be half of them",
+            reason="peak in protocol runs without random timers, divided by G-1. Rationale: with "
+            "random delays and C2 = 2 it would be half of them",
             plot="nak_implosion",
             experiments=("nak_storm",),
         ),
@@ -88,33 +90,34 @@ CLAIM = Claim(
             says="with random delays there were {:.2f} times the requests of theory",
             summary="with random delays, about half of SRM's receivers send a NAK at once",
             margin=Interval(0.9, 1.1),
-            reason="in runs: requests within one delay, over 1 + (G-1)/C2. Single losses scatter "
-            "by 20% to 30%, and a validation has 420. Without random delays this would be "
+            reason="peak in protocol runs, divided by 1 + (G-1)/C2. Rationale: single losses "
+            "scatter by 20% to 30%, and a validation has 420. Without random delays this would be "
             "1.4 at 6 nodes and 1.8 at 24",
             plot="nak_implosion",
             experiments=("nak_implosion",),
         ),
         RUN_SUPPRESSION: Part(
             margin=Interval(0.9, 1.1),
-            reason="in runs: requests without suppression over those with it, over the formula "
-            "for this ratio. If suppression had no effect, it would be off by a factor of 1.4 to "
-            "1.8",
+            reason="factor by which suppression reduces the requests in protocol runs, divided by "
+            "the predicted factor. Rationale: if suppression had no effect, it would be off by a "
+            "factor of 1.4 to 1.8",
             plot="nak_implosion",
         ),
         RUN_DELAY: Part(
             margin=Interval(0.7, 1.3),
-            reason="time that the first request waits beyond C1, over C2/G delays. Without "
-            "random delays this would be 0, and with timers from half of the window 0.5. Single "
-            "losses scatter by as much as the mean. A timer that is 1 ms late adds 0.05 at 6 "
-            "nodes and 0.2 at 24",
+            reason="time that the first request waits beyond C1 delays, divided by C2/G delays. "
+            "Rationale: without random delays this would be 0, and with timers from half of the "
+            "window 0.5. Single losses scatter by as much as the mean. A timer that is 1 ms late "
+            "adds 0.05 at 6 nodes and 0.2 at 24",
             experiments=("nak_implosion",),
         ),
         RUN_BACKOFF: Part(
             summary="exponential backoff leaves {value:.0%} of SRM's repeated NAKs",
             requires=(assume.setting("c1", 2),),
             margin=Interval(-math.inf, 0.25),
-            reason="requests with backoff over those without, from the second backoff on. By "
-            "then the windows are 4 and 8 times as wide, so there are fewer requests",
+            reason="requests with backoff, divided by requests without it, from the second backoff "
+            "onwards. Rationale: by then the windows are 4 and 8 times as wide, so there are fewer "
+            "requests",
             plot="nak_backoff",
             experiments=("nak_backoff",),
         ),

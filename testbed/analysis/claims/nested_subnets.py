@@ -1,4 +1,4 @@
-"""C22: with topology-aware choice the core carries b packets a round for each of its branches.
+"""C22: with topology-aware choice, the core carries b packets per round for each branch.
 
 The lecture's picture has two subnets. With m subnets below the core, each of them sends b packets a
 round to the others once all of its nodes spread the multicast, whatever its size. That makes m b
@@ -50,18 +50,18 @@ _BRANCHES = assume.Assumption(
 
 CLAIM = Claim(
     id="C22",
-    title="topology-aware choice: b packets a saturated round for each branch of the core",
+    title="topology-aware choice: b packets per saturated round and core branch",
     rests_on=(LOAD,),
     statement=(
-        "If each node chooses a target outside a group of g nodes around it with probability "
-        "1/g, the core router carries b packets a round for each group directly below it, "
-        "whatever the number of nodes and however deep the groups are nested."
+        "Suppose that a node in a group of g nodes chooses a target outside that group with "
+        "probability 1/g. The core router then carries b packets per round for each group directly "
+        "below it, regardless of the number of nodes and the depth of the hierarchy."
     ),
     source='lecture, "Topology-Aware Gossip": network topology is hierarchical, subnet i with n_i '
     "nodes, router load O(1)",
     assumptions=(
-        "loss before the core lowers the predicted load",
-        "every node spreads (saturated rounds)",
+        "the prediction accounts for loss before the core",
+        "every node spreads the multicast (saturated rounds)",
     ),
     requires=(
         _BRANCHES,
@@ -75,8 +75,8 @@ CLAIM = Claim(
             summary="nested subnets: about b packets a round for each branch of the core",
             says="each branch of the core router carried up to {} b packets a round",
             margin=Interval(0.9, 1.1),
-            reason="packets a round at the core over m b, at every size, where m is the number "
-            "of branches of the core. One branch more or less of 8 would change it by 12%",
+            reason="core packets per round, divided by m b for a core with m branches, at every "
+            "size. Rationale: one branch more or less of 8 would change it by 12%",
             experiments=("nested_subnets", _three_levels.LOAD),
         ),
         target_check.CHECK: target_check.make_check_part(topology_aware=target_check.NESTED),

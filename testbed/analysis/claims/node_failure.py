@@ -52,33 +52,33 @@ _NO_OTHER_FAULT = assume.Assumption(
 
 CLAIM = Claim(
     id="C6",
-    title="50% of the nodes failed: as with n/2 nodes and half the fan-out",
+    title="50% node failure is like halving the group and the fan-out",
     rests_on=(REACH, HALVED),
     statement=(
-        "If half of the nodes have failed and the others do not know that, push needs the same "
-        "time to reach all survivors as a group of half the size with half the fan-out. For the "
-        "same share of missing nodes, it needs twice as many rounds as without failures."
+        "If half of the nodes have failed without the others knowing, push takes as long to reach "
+        "all survivors as it would in a group of half the size with half the fan-out. The same "
+        "reliability takes twice as many rounds as it does without failures."
     ),
     source='lecture, "Fault-tolerance": 50% of the nodes fail: n replaced with n/2, b with b/2, '
     "the rest as with packet loss",
     assumptions=(
-        "nodes crash before the start, but not the source; targets are still drawn from all N "
-        "nodes",
-        "nodes gossip for ever; C7 is about failures during the epidemic",
+        "nodes other than the source crash before the start, and targets are still chosen from all "
+        "N nodes",
+        "nodes gossip forever (C7 covers failures during the spread)",
     ),
     requires=(assume.KEEP_GOSSIPING, _NO_OTHER_FAULT, *_fault_tolerance.NETWORK),
     parts={
         REACH: Part(
             requires=(assume.LONG_HORIZON,),
             margin=Interval(rules.COMPLETE, math.inf),
-            reason="as for C1, 95% of the runs must reach every survivor",
+            reason="fraction of runs that reach every survivor",
             plot="half_the_nodes_die",
         ),
         HALVED: Part(
             requires=(assume.LONG_HORIZON,),
             margin=Interval(0.9, 1.1),
-            reason="mean time over that of N/2 nodes with 50% loss. Theory says 1.01 to 1.04. "
-            "The whole group instead of half of it would give 1.16 to 1.2",
+            reason="mean time, divided by that of N/2 nodes with 50% loss. Rationale: theory says "
+            "1.01 to 1.04. The whole group instead of half of it would give 1.16 to 1.2",
             plot="half_the_nodes_die",
         ),
         RELIABILITY: Part(
@@ -86,7 +86,8 @@ CLAIM = Claim(
             summary="half the hosts dead: {value:.1f} times the rounds, the lecture says 2",
             says="with half of the hosts dead, the same reliability took {} times the rounds",
             margin=Interval(1.5, 2.5),
-            reason="factor by which the number of rounds grows. As for C5, the nearest whole "
+            reason="factor by which the failures increase the number of rounds until, on average, "
+            "a fraction 1/N of the nodes is missing. Rationale: as for C5, the nearest whole "
             "number must be 2. Theory says 1.8 in synchronous rounds and 1.9 in free timing, and "
             "more if fewer nodes may be missing",
             plot="half_the_nodes_die",

@@ -48,52 +48,54 @@ _LOSSY = (assume.NO_FAULTS, assume.UNIFORM_LOSS, assume.WHOLE_MESSAGES)
 
 CLAIM = Claim(
     id="overlays",
-    title="an overlay of a few neighbours repairs itself, and gossip finds a tree in it",
+    title="a sparse overlay repairs itself, and gossip finds a tree in it",
     rests_on=(REPAIR, TREE),
     statement=(
-        "When up to nine of ten nodes die at once, HyParView soon brings multicasts to all others "
-        "again. Over the same overlay, Plumtree brings each node a single copy. Gossip "
-        "makes up for a loss of 10%, in Plumtree's tree and in a GossipSub mesh of degree 2."
+        "If up to 90% of the nodes fail at once, HyParView soon delivers multicasts to all "
+        "survivors again. On the same overlay, Plumtree delivers a single copy to each node. "
+        "Gossip compensates for 10% packet loss, both in Plumtree and in a GossipSub mesh of "
+        "degree 2."
     ),
     source="Leitao, Pereira & Rodrigues, DSN 2007 (HyParView) and SRDS 2007 (Plumtree)",
     assumptions=(
-        "the nodes die before the first multicast of a run, and their neighbours do not know it",
-        "a multicast in every round; soon means after 30 rounds",
-        "a neighbour is dead when it has been silent for three rounds, not when TCP says so",
+        "nodes fail before the first multicast, without their neighbours knowing",
+        "one multicast is sent per round, and the overlay has 30 rounds to recover",
+        "failures are detected by three rounds of silence instead of by TCP",
     ),
     requires=(assume.NO_DUPLICATES, *assume.INSTANT, assume.watched(rounds=10)),
     parts={
         REPAIR: Part(
             requires=_DEATHS,
             margin=Interval(rules.COMPLETE, math.inf),
-            reason="share of the deliveries of the last quarter of the multicasts, with the 95% "
-            "of C1",
+            reason="HyParView's delivery ratio for the last quarter of the multicasts. Rationale: "
+            "C1 also requires 95%",
             plot="most_nodes_die",
         ),
         TREE: Part(
             requires=_DEATHS,
             margin=Interval(0.95, 1.25),
-            reason="copies for each delivery. Flooding over five neighbours gives three or "
-            "more. The first multicast of a run is flooded, which adds 0.1",
+            reason="copies received per delivery with Plumtree. Rationale: flooding over five "
+            "neighbours gives three or more. The first multicast of a run is flooded, which adds "
+            "0.1",
             plot="most_nodes_die",
         ),
         ARRIVES: Part(
             requires=_DEATHS,
             margin=Interval(rules.COMPLETE, math.inf),
-            reason="the same share as for the repair, with Plumtree",
+            reason="Plumtree's delivery ratio for the last quarter of the multicasts",
         ),
         GRAFTS: Part(
             requires=(*_LOSSY, assume.setting("loss_ratio", UNDER_LOSS[GRAFTS][1])),
             margin=Interval(rules.COMPLETE, math.inf),
-            reason="share of all deliveries of Plumtree at 10% loss, with the 95% of C1. A tree "
-            "without grafts gives at most 90%",
+            reason="Plumtree's delivery ratio at 10% loss. Rationale: a tree without grafts gives "
+            "at most 90%",
         ),
         GOSSIP: Part(
             requires=(*_LOSSY, assume.setting("loss_ratio", UNDER_LOSS[GOSSIP][1])),
             margin=Interval(rules.COMPLETE, math.inf),
-            reason="share of all deliveries of GossipSub at 10% loss, with the same 95%. Without "
-            "gossip a multicast makes 9 hops each way round the ring on average, and so reaches at "
-            "most 58% of 31 receivers",
+            reason="GossipSub's delivery ratio at 10% loss. Rationale: without gossip a multicast "
+            "makes 9 hops each way round the ring on average, and so reaches at most 58% of 31 "
+            "receivers",
         ),
     },
     refuted_if="the interval of the mean over the runs lies outside its margin",

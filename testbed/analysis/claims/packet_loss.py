@@ -56,19 +56,18 @@ PERIODS = _fault_tolerance.PERIODS
 
 CLAIM = Claim(
     id="C5",
-    title="50% packet loss takes twice the rounds",
+    title="50% packet loss doubles the number of rounds",
     rests_on=(RELIABILITY,),
     statement=(
-        "If half of the packets are lost, push behaves as if its fan-out were halved. The time "
-        "is still O(log N), and it takes twice as many rounds until equally few nodes are "
-        "missing."
+        "If half of the packets are lost, push behaves as if its fan-out were halved. Latency is "
+        "still O(log N), but the same reliability takes twice as many rounds."
     ),
     source='lecture, "Fault-tolerance": 50% packet loss: b replaced with b/2, the same reliability '
     "takes twice as many rounds",
     assumptions=(
-        "each datagram is lost independently with probability 1/2, from end to end",
-        "links may have further losses and delays; the runs without the 50% have them, too",
-        "nodes gossip for ever; each factor is for one timing, fan-out and size",
+        "each datagram is lost independently, with an end-to-end probability of 1/2",
+        "any other loss or delay on the links also applies to the baseline runs",
+        "nodes gossip forever, and each ratio is computed for one timing mode, fan-out and size",
     ),
     requires=(
         assume.KEEP_GOSSIPING,
@@ -82,37 +81,39 @@ CLAIM = Claim(
         FORM: Part(
             needs_sizes=True,
             margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
-            reason="exponent of the time in N, with the margin of C1. log N has the exponent "
-            "0.30 over 8..128 nodes, sqrt N has 0.5",
+            reason="growth exponent of the time to reach all nodes, by the O(log N) rule. "
+            "Rationale: log N has the exponent 0.30 over 8..128 nodes, sqrt N has 0.5",
             plot="half_the_packets_die",
         ),
         HALVED: Part(
             margin=Interval(0.9, 1.1),
-            reason="mean time with fan-out 2b and 50% loss, over that with fan-out b and no "
-            "loss. Theory says 1.02 to 1.09, because the datagrams that arrive are distributed "
-            "less evenly. Half the fan-out without any compensation would make it 1.84",
+            reason="mean time with fan-out 2b and 50% loss, divided by the mean time with fan-out "
+            "b and no loss. Rationale: theory says 1.02 to 1.09, because the datagrams that arrive "
+            "are distributed less evenly. Half the fan-out without any compensation would make it "
+            "1.84",
             plot="half_the_packets_die",
         ),
         RELIABILITY: Part(
             summary="{loss} the packets lost: {value:.1f} times the rounds, the lecture says 2",
             says="with half of the packets lost, the same reliability took {} times the rounds",
             margin=Interval(1.5, 2.5),
-            reason="factor by which the number of rounds grows. The nearest whole number must be "
-            "2. Theory says 1.82 to 2.2, depending on timing and fan-out",
+            reason="factor by which loss increases the number of rounds until an average of one "
+            "node is missing. Rationale: the nearest whole number must be 2. Theory says 1.82 to "
+            "2.2, depending on timing and fan-out",
             plot="half_the_packets_die",
         ),
         MESSAGES: Part(
             requires=(assume.NEGLIGIBLE_DELAY,),
             margin=Interval(1.9, 2.1),
-            reason="factor by which the number of messages grows. The coupon collector gives 2 "
-            "for any timing; the margin is 5%",
+            reason="factor by which loss increases the number of messages. Rationale: the coupon "
+            "collector gives 2 for any timing; the margin is 5%",
             plot="half_the_packets_die",
         ),
         TIME: Part(
             margin=Interval(0.93, 1.07),
-            reason="factor by which the mean time to the last node grows, over theory's factor: "
-            "1.84 in synchronous rounds, 2.03 in free timing. Without loss, the result would be "
-            "half as large",
+            reason="factor by which loss increases the mean time to reach all nodes, divided by "
+            "the predicted factor (1.84 with synchronous rounds, 2.03 with free timing). "
+            "Rationale: without loss, the result would be half as large",
             source="Fountoulakis, Huber & Panagiotou, INFOCOM 2010, for synchronous rounds",
             plot="half_the_packets_die",
         ),

@@ -1,4 +1,4 @@
-"""pbcast: Bimodal Multicast reaches almost none or almost all, as often as its exact law says.
+"""pbcast: Bimodal Multicast reaches almost no nodes or almost all, as often as theory predicts.
 
 Birman et al. show how many nodes a multicast reaches. If the first copy is lost next to its source,
 gossip reaches a few nodes. Otherwise it reaches nearly all, and numbers in between are rare. If all
@@ -44,19 +44,18 @@ CLAIM = Claim(
     title="Bimodal Multicast reaches almost none or almost all",
     rests_on=(BETWEEN,),
     statement=(
-        "A multicast of pbcast reaches almost none of the nodes if its first copy is lost next "
-        "to its source, and almost all of them otherwise. An exact recurrence gives the "
-        "distribution of the number of nodes."
+        "A pbcast multicast reaches almost no nodes if its first copy is lost on the source's "
+        "link, and almost all nodes otherwise. An exact recurrence gives the distribution of the "
+        "number of nodes reached."
     ),
     source='lecture, "Some implementations": Bimodal Multicast; Birman et al., ACM TOCS 17(2), '
     f"1999; {estimates.G_TEST}; {estimates.TWO_ONE_SIDED_TESTS}",
     system="Bimodal Multicast",
     assumptions=(
-        "all nodes begin their rounds together, a multicast's age counts from its origin's "
-        "round, and retransmissions have no limit",
-        "each datagram is lost with probability 10% next to its sender, where a first copy is "
-        "lost for all nodes, and with 10% at its receiver",
-        "nodes keep a multicast for only 1 or 3 rounds, so that gossip leaves some gaps",
+        "rounds are synchronous, age is measured in the origin's rounds, and retransmissions are "
+        "unlimited",
+        "the sender's and the receiver's link each lose 10% of the datagrams",
+        "nodes buffer a multicast for only 1 or 3 rounds, so that gossip leaves some gaps",
     ),
     requires=(
         *bimodal.REQUIRES,
@@ -66,16 +65,16 @@ CLAIM = Claim(
     parts={
         BETWEEN: Part(
             margin=Interval(-np.inf, 0.01),
-            reason="share of the multicasts that reach a quarter to three quarters of the nodes. "
-            "The exact distribution gives 0.06% for 1 and 3 rounds at 32 nodes; four rounds of "
-            "gossip alone would give 17%",
+            reason="fraction of multicasts that reach 25% to 75% of the nodes. Rationale: the "
+            "exact distribution gives 0.06% for 1 and 3 rounds at 32 nodes; four rounds of gossip "
+            "alone would give 17%",
             plot="pbcast_histogram",
         ),
         DISTRIBUTION: Part(
             margin=Interval(0.95, 1.05),
-            reason="mean number of nodes reached, over the exact mean. With 600 runs in each "
-            "cell, the sampling error is 0.9%. Without the loss next to the sender it would be "
-            "1.1",
+            reason="mean number of nodes reached, divided by the exact mean. The check also fails "
+            "if a G-test rejects the exact distribution. Rationale: with 600 runs in each cell, "
+            "the sampling error is 0.9%. Without the loss next to the sender it would be 1.1",
             plot="pbcast_histogram",
             check=True,
         ),

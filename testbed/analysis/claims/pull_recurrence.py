@@ -43,16 +43,16 @@ a tenth of it."""
 
 CLAIM = Claim(
     id="C9",
-    title="pull leaves p^(k+1) of a fraction p",
+    title="a round of pull cuts the uninfected fraction p to p^(k+1)",
     rests_on=(RECURRENCE,),
     statement=(
-        "If a fraction p of the nodes lacks the multicast, and each of these nodes asks k random "
-        "others, a fraction p^(k+1) is left after the round."
+        "If a fraction p of the nodes is missing the multicast and each of them asks k random "
+        "peers, a fraction p^(k+1) is still missing it after the round."
     ),
     source='lecture, "Pull Gossip: Analysis": p_{i+1} = p_i^(k+1); Demers et al., PODC 1987',
     assumptions=(
-        "synchronous rounds, all nodes answer, nothing is lost",
-        f"rounds that begin with {LEAST} uninfected nodes or more",
+        "rounds are synchronous, all nodes answer, and no packets are lost",
+        f"only rounds that begin with at least {LEAST} uninfected nodes are counted",
     ),
     requires=(*assume.IN_STEP, HAS_FAN_OUT),
     parts={
@@ -60,9 +60,9 @@ CLAIM = Claim(
             summary="a round of pull shrinks the uninfected share from p to p^(k+1)",
             says="the measured exponent of p was {:.2f} times k + 1",
             margin=Interval(0.93, 1.07),
-            reason="measured exponent over k + 1, for k = 1 in runs and for k = 2 and 3 in the "
-            "model of rounds. An exponent of 2k would be 1.33 and 1.5. Asking one node more would "
-            "change it by at least a quarter, and missing answers by half",
+            reason="fitted exponent of p, divided by k + 1. Protocol runs use k = 1, and the model "
+            "uses k = 2 and 3. Rationale: an exponent of 2k would be 1.33 and 1.5. Asking one node "
+            "more would change it by at least a quarter, and missing answers by half",
         ),
         target_check.CHECK: target_check.make_check_part(pull=target_check.UNIFORM),
     },

@@ -53,34 +53,34 @@ CLAIM = Claim(
     source='lecture, "Pull Gossip: Analysis": second half of pull gossip finishes in time '
     "O(log(log(N)), faster than push",
     assumptions=(
-        "synchronous rounds, all nodes answer, k = 1",
-        "part with loss: 50% of the requests and 50% of the answers are lost (legs = 2); the "
-        "lecture does not mention this case",
+        "rounds are synchronous, all nodes answer, and k = 1",
+        'the part "with loss" goes beyond the lecture, and drops 50% of both requests and replies',
     ),
     requires=assume.IN_STEP,
     parts={
         FORM: Part(
             margin=Interval(0.7, 1.3),
-            reason="rounds of the second half for each unit of log2 ln N. If the rounds grew "
-            "like log N, this would be at least 10",
+            reason="additional rounds for the second half per unit of log2 ln N. In addition, log "
+            "log N must fit better than log N, by more than 10 in Akaike's information criterion. "
+            "Rationale: if the rounds grew like log N, this would be at least 10",
         ),
         RUNS_FORM: Part(
             requires=(assume.setting("fan_out", 1),),
             margin=Interval(0.9, 1.1),
-            reason="rounds of the second half in runs of the protocol, over the mean of the exact "
-            "chain, from 16 nodes on. `form` judges how that grows",
+            reason="rounds for the second half in protocol runs with at least 16 nodes, divided by "
+            "the exact theoretical mean. Rationale: `form` judges how that grows",
         ),
         FASTER: Part(
             summary="for the second half, pull needs {value:.2f} times the rounds of push",
             says="the second half took {} times as long by pull as by push",
             margin=Interval(-math.inf, 1.0),
-            reason="rounds of pull's second half, over those of push. Theory says 0.60 at 16 "
-            "nodes and 0.49 at 128",
+            reason="rounds that pull needs for the second half, divided by those that push needs. "
+            "Rationale: theory says 0.60 at 16 nodes and 0.49 at 128",
         ),
         LOSSY: Part(
             margin=Interval(0.9, 1.1),
-            reason="rounds for each doubling of N, over 1 / log2 (1/e'). After each round a "
-            "share e' = 3/4 of the nodes is left",
+            reason="additional rounds per doubling of N, divided by 1 / log2(1/e'), where e' = 3/4 "
+            "is the probability that a pull fails",
             source="Doerr & Kostrygin, ICALP 2017: with losses the second half takes O(log N)",
         ),
         target_check.CHECK: target_check.make_check_part(

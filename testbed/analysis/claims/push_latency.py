@@ -52,13 +52,14 @@ CLAIM = Claim(
     title="push reaches everyone in O(log N) rounds",
     rests_on=(FORM,),
     statement=(
-        "If every node that has a multicast sends it to b random other nodes in each round, all "
-        "N nodes have it after a number of rounds that grows like log N."
+        "If every node that has a multicast sends it to b random peers per round, the number of "
+        "rounds needed to reach all N nodes grows like log N."
     ),
     source='lecture, "Analysis (contd.)": within c log(n) rounds [low latency]',
     assumptions=(
-        "nodes gossip for ever (retention forever)",
-        "no faults and no queues; the checks also need equal loss on all paths, and no delay",
+        "nodes gossip forever (retention = forever)",
+        "there are no faults or queues, and the checks also need equal loss on all paths and no "
+        "delay",
     ),
     requires=assume.SPREADS_TO_ALL,
     parts={
@@ -68,33 +69,32 @@ CLAIM = Claim(
             by_size=rules.ROUNDS_BY_SIZE,
             says=rules.SAYS_LOG_GROWTH,
             margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
-            reason="exponent of the time T in N. log N has the exponent 0.24 over 8..1024 "
-            "nodes, sqrt N has 0.5. Above 0.5 the claim is refuted; between 0.4 and 0.5 it is "
-            "inconclusive. log N must also fit: the mean of the largest size lies at most 3% above "
-            "a + b ln N through the smaller sizes, or chance explains that, and surely less than "
-            "15%. The verdict names the laws that its sizes cannot rule out. On other networks "
-            "than two equal subnets, both bounds rise by as much as the reference's exponent does",
+            reason="growth exponent of the time to reach all nodes, by the O(log N) rule. "
+            "Rationale: log N has an exponent of 0.24 over 8..1024 nodes, and sqrt N has 0.5",
             plot="dissemination_time",
         ),
         LARGE: Part(
             margin=Interval(0.95, 1.05),
-            reason="rounds for each unit of ln N from 16 to 2^20 nodes, over 1/ln(1+b) + 1/b. "
-            "These sizes tell log N from all laws that are tried, such as N^(1/4) and log^2 N",
+            reason="additional rounds per unit of ln N from 16 to 2^20 nodes, divided by 1/ln(1+b) "
+            "+ 1/b. Rationale: these sizes tell log N from all laws that are tried, such as "
+            "N^(1/4) and log^2 N",
         ),
         SENDS: Part(
             requires=assume.LOSS_RATIO_ONLY,
             margin=Interval(0.9, 1.1),
-            reason="messages until the last infection, over the coupon collector's count. Late "
-            "timers do not change this count, so 10% is for the sampling error. The check fails "
-            "if nodes stop, lose a tenth of their datagrams or contact themselves",
+            reason="messages sent until the last node is reached, divided by the coupon "
+            "collector's prediction. Rationale: late timers do not change this count, so 10% is "
+            "for the sampling error. The check fails if nodes stop, lose a tenth of their "
+            "datagrams or contact themselves",
             plot="dissemination_time",
             check=True,
         ),
         TIME: Part(
             requires=assume.LOSS_RATIO_ONLY,
             margin=Interval(0.9, 1.1),
-            reason="mean time over the reference's. Latency and late timers may add 3%. Another "
-            "timing mode (restart, immediate) would change it by 20% or more",
+            reason="mean time, divided by that of the reference model. Rationale: latency and late "
+            "timers may add 3%. Another timing mode (restart, immediate) would change it by 20% or "
+            "more",
             plot="dissemination_time",
             check=True,
         ),

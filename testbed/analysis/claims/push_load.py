@@ -39,14 +39,15 @@ CLAIM = Claim(
     title="a node sends at most c b ln n messages",
     rests_on=(ALTOGETHER, WITHIN),
     statement=(
-        "If nodes gossip a multicast for c ln n rounds, no node sends it more than c b ln n "
-        "times, and everybody gets it, with a c that does not depend on n."
+        "If nodes gossip a multicast for c ln n rounds, it reaches every node and no node sends it "
+        "more than c b ln n times. The constant c does not depend on n."
     ),
     source='lecture, "Analysis (contd.)": no more than cb log(n) gossip messages [lightweight]',
     assumptions=(
-        "c ln n is rounded up to whole rounds; the first part counts the first c ln n rounds "
-        "with c = 1, in which push with b = 2 reaches nearly all nodes",
-        "sends of the multicast count from its start; receipts do not count",
+        'c ln n is rounded up to whole rounds, and the part "within c ln n rounds" uses c = 1, '
+        "which reaches nearly all nodes with b = 2",
+        "sent messages are counted from the start of the multicast, and received messages are not "
+        "counted",
     ),
     requires=(assume.NO_FAULTS,),
     parts={
@@ -54,21 +55,23 @@ CLAIM = Claim(
             needs_sizes=True,
             requires=(assume.FREE_TIMING, *assume.SPREADS_TO_ALL),
             margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
-            reason="exponent in N of the most messages that a host sends until everybody has the "
-            "multicast, with the margin of C1",
+            reason="growth exponent of the number of messages that the busiest host sends until "
+            "all nodes are reached, by the O(log N) rule",
         ),
         WITHIN: Part(
             requires=(assume.FREE_TIMING, assume.KEEP_GOSSIPING, *_COUNTED),
             summary="in the first ln N rounds, no host sent more than b messages a round",
             says="in the first ln N rounds, the busiest host sent {note} that it may send",
             margin=Interval(-math.inf, 1.0 + 1e-9),
-            reason="most messages of any host over the bound. The bound always holds, so one "
-            "message too many at any host in any run refutes it",
+            reason="largest number of messages that any host sends in any run during those rounds, "
+            "divided by b ceil(c ln n). Rationale: the bound always holds, so one message too many "
+            "at any host in any run refutes it",
         ),
         ALTOGETHER: Part(
             requires=_COUNTED,
             margin=Interval(-math.inf, 1.0 + 1e-9),
-            reason="the same for nodes that stop after c ln n of their own rounds",
+            reason="the same ratio over a whole run, if nodes stop after c ln n of their own "
+            "rounds",
         ),
         target_check.CHECK: target_check.make_check_part(push=target_check.UNIFORM),
     },

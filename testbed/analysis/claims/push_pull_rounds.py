@@ -44,40 +44,38 @@ CLAIM = Claim(
     title="push-pull takes log3 N + O(log log N) rounds",
     rests_on=(FORM, CONSTANT),
     statement=(
-        "If every node calls a random other node in each round and news travels both ways, all "
-        "nodes have the multicast after log3 N + O(log log N) rounds. With a rule that ends the "
-        "calls, this takes O(N log log N) transmissions."
+        "If every node calls a random peer in each round and data travels both ways, a multicast "
+        "reaches all nodes in log3 N + O(log log N) rounds. With a termination rule, this takes "
+        "O(N log log N) transmissions."
     ),
     source='Karp et al., FOCS 2000; lecture, "Push vs. Pull": push-pull',
     assumptions=(
-        "synchronous rounds, one call by each node in each round, all nodes answer, nothing is "
-        "lost",
+        "rounds are synchronous, each node makes one call per round, all nodes answer, and no "
+        "packets are lost",
     ),
     requires=(*assume.IN_STEP, assume.setting("fan_out", 1)),
     parts={
         FORM: Part(
             margin=Interval(0.9, 1.1),
-            reason="rounds without log2 ln N, for each unit of log3 N. Push would give 2.7 and "
-            "pull 1.6",
+            reason="slope of (rounds - log2 ln N) against log3 N. Rationale: push would give 2.7 "
+            "and pull 1.6",
         ),
         CONSTANT: Part(
             says="all hosts had the multicast after {:.2f} times (log3 N + log2 ln N) rounds",
             margin=Interval(0.9, 1.1),
-            reason="mean rounds over log3 N + log2 ln N. The exact mean is 4% larger at 16 nodes "
-            "and 2% at 128. Pull alone would take 1.5 times as long",
+            reason="mean number of rounds, divided by log3 N + log2 ln N. Rationale: the exact "
+            "mean is 4% larger at 16 nodes and 2% at 128. Pull alone would take 1.5 times as long",
         ),
         SENDS: Part(
             margin=Interval(-math.inf, 1.4),
-            reason="exponent with which the transmissions of a node grow in ln ln N. The claim "
-            "allows up to 1, and growth like ln N would give 1.9; the margin ends between them. "
-            "Also 95% of the runs must reach every node, because stopping early would also save "
-            "transmissions",
+            reason="exponent x if transmissions per node grow like (ln ln N)^x. In addition, 95% "
+            "of runs must reach every node. Rationale: the claim allows up to 1, and growth like "
+            "ln N would give 1.9. Stopping too early would also save transmissions",
         ),
         _concurrent_multicasts.PART: Part(
             requires=_concurrent_multicasts.REQUIRES,
             margin=Interval(0.9, 1.1),
-            reason="the ratio of `constant`, for each of eight multicasts that spread at the same "
-            "time",
+            reason="the same ratio as `constant`, for each of eight concurrent multicasts",
         ),
         target_check.CHECK: target_check.make_check_part(push_pull=target_check.UNIFORM),
     },

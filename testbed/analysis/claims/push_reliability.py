@@ -1,4 +1,4 @@
-"""C2: after c ln n rounds push has left out no more than a power of n that falls with c b.
+"""C2: after c ln n rounds, push has missed at most a power of n, which falls as c b grows.
 
 The lecture's bound, n^(2-cb), comes from a model in continuous time. It holds for nodes with
 independent timers. In synchronous rounds infection grows by the factor 1+b in a round, and not by
@@ -34,18 +34,17 @@ describes."""
 
 CLAIM = Claim(
     id="C2",
-    title="after c ln n rounds push misses no more than a power of n",
+    title="push misses about n^(2-cb) nodes after c ln n rounds",
     rests_on=(FORM, CONSTANT),
     needs_sizes=True,
     statement=(
-        "If nodes send a multicast to b random others in each round, about n^(2 - cb) nodes have "
-        "not got it after c ln n rounds. That is a power of n, and each further ln n rounds make "
-        "it smaller by the factor n^-b."
+        "If nodes send a multicast to b random peers per round, about n^(2 - cb) nodes are still "
+        "missing it after c ln n rounds. Every further ln n rounds multiply that number by n^-b."
     ),
     source='lecture, "Analysis (contd.)": all but 1/n^(cb-2) nodes receive it [reliability]',
     assumptions=(
-        "nothing is lost, and no node stops before the round in question",
-        "rounds count from the source's multicast; timers are not synchronised, as in the lecture",
+        "no packets are lost, and no node stops before the measured round",
+        "rounds are counted from the start of the multicast, and timers are not synchronised",
     ),
     requires=(
         assume.setting("timing", "free", "sync"),
@@ -59,21 +58,24 @@ CLAIM = Claim(
             summary="the number of hosts left out falls by a constant factor in each round",
             says="the number of missing hosts fell at {:.2f} times the lecture's rate",
             margin=Interval(0.75, 1.25),
-            reason="fall of ln(missing nodes) in a round, over b, between n^(1/2) missing nodes "
-            "and 1. With b = 2, one target more or less would make it 1.5 or 0.5",
+            reason="decrease in ln(missing nodes) per round, divided by b, while the number of "
+            "missing nodes falls from sqrt n to 1. Rationale: with b = 2, one target more or less "
+            "would make it 1.5 or 0.5",
             experiments=("latency",),
         ),
         CONSTANT: Part(
             margin=Interval(1.75, 2.25),
-            reason="exponent of n for c = 0. The lecture says 2, and beyond this margin 1.5 or "
-            "2.5 would be nearer. Rare slow starts make it 2.1 with b = 2 and 32 to 256 nodes",
+            reason="fitted value of x in n^(x - cb). Rationale: the lecture says 2, and beyond "
+            "this margin 1.5 or 2.5 would be nearer. Rare slow starts make it 2.1 with b = 2 and "
+            "32 to 256 nodes",
             experiments=("latency",),
         ),
         SYNCHRONOUS: Part(
             margin=Interval(0.93, 1.07),
-            reason="exponent of n for c = 0 in synchronous rounds, over 1 + b/ln(1+b), which is "
-            "2.44 for b = 1. The exponent of continuous time is 0.82 of that",
-            source="Frieze & Grimmett, Discrete Appl. Math. 10, 1985, for the rounds that it takes",
+            reason="the same exponent x with synchronous rounds, divided by 1 + b/ln(1+b). "
+            "Rationale: the divisor is 2.44 for b = 1, and the continuous-time exponent is 0.82 of "
+            "that",
+            source="Frieze & Grimmett, Discrete Appl. Math. 10, 1985, for the number of rounds",
             experiments=("in_step",),
         ),
         target_check.CHECK: target_check.make_check_part(push=target_check.UNIFORM),

@@ -31,21 +31,21 @@ HIGH, MIDDLE = 0.8, 0.7
 
 CLAIM = Claim(
     id="radio",
-    title="radio nodes that gossip reach almost all, with fewer broadcasts than flooding",
+    title="wireless gossip reaches almost all nodes with fewer broadcasts than flooding",
     rests_on=(ALMOST, SAVED),
     statement=(
-        "If nodes broadcast a multicast with a probability between 0.6 and 0.8, almost every node "
-        "gets it in almost every run, for up to 35% fewer broadcasts than flooding. When it fails, "
-        "hardly any node gets it. Nodes that sleep reach more if they stay awake longer, and "
-        "almost all if they wait until all are awake."
+        "If nodes rebroadcast a multicast with a probability between 0.6 and 0.8, it reaches "
+        "almost every node in almost every run, with up to 35% fewer broadcasts than flooding. "
+        "When it fails, it reaches hardly any nodes. If nodes sleep, coverage improves as they "
+        "stay awake longer, and is almost complete if broadcasts wait until all nodes are awake."
     ),
     source='lecture, "Some implementations": sensor networks; Haas, Halpern & Li, INFOCOM 2002 '
     "(arXiv cs/0209011); Miller, Sengul & Gupta, ICDCS 2005",
     system="sensor networks",
     assumptions=(
-        "no collisions and no losses",
-        "225 nodes in a grid, or at random places with 10 neighbours on average",
-        "awake: 100 nodes in a grid pass on three of four multicasts at once",
+        "there are no collisions or losses",
+        "225 nodes are placed on a grid, or at random with an average of 10 neighbours",
+        'in the "awake" part, 100 nodes on a grid forward 75% of the multicasts immediately',
     ),
     requires=(
         assume.setting("topology", "grid", "random_geometric"),
@@ -55,32 +55,33 @@ CLAIM = Claim(
     parts={
         ALMOST: Part(
             margin=Interval(0.9, math.inf),
-            reason="share of the runs that reach 95% of the nodes with p = 0.8, the end of the "
-            "range that must suffice",
+            reason="fraction of runs that reach 95% of the nodes with p = 0.8. Rationale: the "
+            "upper end of the claimed range must be sufficient",
             plot="radio_flood",
         ),
         HUMPS: Part(
             margin=Interval(-math.inf, 0.15),
-            reason="share of the runs that reach a quarter to three quarters of the nodes with p = "
-            "0.7. If all numbers were equally likely, it would be 0.5",
+            reason="fraction of runs that reach 25% to 75% of the nodes with p = 0.7. Rationale: "
+            "if all numbers were equally likely, it would be 0.5",
             plot="radio_flood",
         ),
         SAVED: Part(
             margin=Interval(0.15, 0.4),
-            reason="share of flooding's broadcasts that p = 0.8 saves: 0.2 by the definition of p, "
-            "and more if nodes are left out",
+            reason="fraction of broadcasts that p = 0.8 saves compared with flooding. Rationale: "
+            "it is 0.2 by the definition of p, and more if nodes are missed",
             plot="radio_flood",
         ),
         AWAKE: Part(
             margin=Interval(0.1, 1.0),
-            reason="share of the nodes reached with q = 0.75, minus that with q = 0.25. If staying "
-            "awake did not help, it would be 0",
+            reason="fraction of nodes that `pbbf` reaches with q = 0.75, minus the fraction with q "
+            "= 0.25. Rationale: if staying awake did not help, it would be 0",
             plot="radio_sleep",
         ),
         PATIENT: Part(
             margin=Interval(0.75, math.inf),
-            reason="share of the runs that reach 95% of the nodes with p = 0, when every broadcast "
-            "waits until all are awake. It should be 1, and 20 runs can show this bound",
+            reason="fraction of `pbbf` runs that reach 95% of the nodes with p = 0, which defers "
+            "every broadcast until all nodes are awake. Rationale: it should be 1, and 20 runs can "
+            "show this bound",
             plot="radio_sleep",
         ),
     },

@@ -40,15 +40,16 @@ CLAIM = Claim(
     title="replicas apply updates in one order, and a dead replica stops the purging",
     rests_on=(ORDER, GROWS),
     statement=(
-        "With timestamped anti-entropy all replicas apply the same updates in the same order. An "
-        "update leaves the logs when every replica has it, so logs grow while one replica is dead."
+        "With timestamped anti-entropy, all replicas apply the same updates in the same order. An "
+        "update is purged from the logs only when every replica has it, so the logs grow while a "
+        "replica is dead."
     ),
     source='lecture, "Some implementations": refDBMS; Golding, PhD thesis, UC '
     "Santa Cruz, 1992; Golding, Long & Wilkes, USENIX 1994",
     system="refDBMS",
     assumptions=(
-        "clocks are synchronised; updates of two nodes, each an item of its own",
-        "nobody removes the dead replica from the group",
+        "clocks are synchronised, and two nodes write updates, each to a different item",
+        "the dead replica is never removed from the group",
     ),
     requires=(
         _ONE_KILL,
@@ -60,19 +61,19 @@ CLAIM = Claim(
     parts={
         ORDER: Part(
             margin=Interval(0.85, math.inf),
-            reason="share of the runs in which all replicas apply one order. It should be 1, and "
-            "40 runs can show this bound",
+            reason="fraction of runs in which all replicas apply the updates in the same order. "
+            "Rationale: it should be 1, and 40 runs can show this bound",
         ),
         APPLIED: Part(
             margin=Interval(0.8, math.inf),
-            reason="share of the runs in which all databases end with all updates, after the "
-            "replica has returned. It should be 1, and 20 runs can show this bound",
+            reason="fraction of runs in which every database ends up with all updates after the "
+            "replica returns. Rationale: it should be 1, and 20 runs can show this bound",
         ),
         GROWS: Part(
             margin=Interval(0.95, 1.2),
-            reason="length of the logs at the end, over the number of updates since the failure. "
-            "Logs also keep some updates from just before it, which the dead replica did not "
-            "confirm",
+            reason="final log length, divided by the number of updates since the failure. "
+            "Rationale: logs also keep some updates from just before it, which the dead replica "
+            "did not confirm",
             plot="dead_replica",
         ),
         PURGED: Part(

@@ -42,19 +42,19 @@ CLAIM = Claim(
     title="rumor mongering misses a fraction e^(-(k+1)(1-s))",
     rests_on=(FREE_FORM, FREE_CONSTANT),
     statement=(
-        "If nodes stop spreading a rumor after about k unnecessary contacts, a fraction s of "
-        "the nodes never gets it, with s = e^(-(k+1)(1-s)). If nodes send m updates each on "
-        "average, s = e^(-m), whatever rule stops them."
+        "If nodes stop spreading a rumor after about k redundant contacts, a fraction s of the "
+        "nodes never receives it, where s = e^(-(k+1)(1-s)). If each node sends m updates on "
+        "average, then s = e^(-m) for any stopping rule."
     ),
     source="Demers et al., PODC 1987, section 1.4",
     assumptions=(
-        "push, feedback, coin; uniform partners, no connection limit, no loss; 1000 sites",
-        "cycles have a barrier: a contact is useful if its receiver did not know the rumor at "
-        "the start of the cycle",
-        "published: push, feedback, counter, table 1",
-        "free: nodes have timers of their own; 256 sites run the protocol, on hosts or in virtual "
-        "time",
-        "other parts: a model samples the cycles, because hosts have no common cycles",
+        "1000 nodes push to uniformly chosen peers, with feedback and interest = coin, and without "
+        "loss or a connection limit",
+        "in synchronous cycles, a contact is useful if the receiver did not know the rumor when "
+        "the cycle began",
+        'the "published" part uses interest = counter, as in table 1 of the paper',
+        'the "free" parts run the protocol on 256 nodes with unsynchronised timers',
+        "the other parts sample a model with synchronous cycles",
     ),
     requires=(
         assume.FREE_TIMING,
@@ -65,37 +65,39 @@ CLAIM = Claim(
     parts={
         FORM: Part(
             margin=Interval(0.9, 1.1),
-            reason="-ln s over (k+1)(1-s). The recurrence for cycles gives 1.05. The next value of "
-            "k would change it by 25% or more",
+            reason="-ln s, divided by (k+1)(1-s). Rationale: the recurrence for cycles gives 1.05. "
+            "The next value of k would change it by 25% or more",
         ),
         CYCLES: Part(
             summary="rumor mongering misses a few hosts: {value:.2f} times as many as in theory",
             says="the share of missed nodes was {:.2f} times that of theory",
             margin=Interval(0.95, 1.05),
-            reason="s over the recurrence for cycles (0.175, 0.050 and 0.016). The equations for "
-            "single contacts give 0.203, 0.060 and 0.020, which is 16 to 20% more",
+            reason="s, divided by the prediction for synchronous cycles (0.175, 0.050 and 0.016 "
+            "for k = 1, 2 and 3). Rationale: the equations for single contacts give 0.203, 0.060 "
+            "and 0.020, which is 16 to 20% more",
         ),
         TRAFFIC: Part(
             margin=Interval(0.97, 1.03),
-            reason="-ln s over m. With a connection limit it would be 1.58",
+            reason="-ln s, divided by m. Rationale: with a connection limit it would be 1.58",
         ),
         TABLE: Part(
             margin=Interval(0.9, 1.1),
-            reason="s over the published residues, which have two digits and no error bars",
+            reason="s, divided by the published value. Rationale: the published residues have two "
+            "digits and no error bars",
         ),
         FREE_FORM: Part(
             margin=Interval(0.95, 1.05),
-            reason="-ln s over (k+1)(1-s). In cycles it would be above 1.05",
+            reason="-ln s, divided by (k+1)(1-s). Rationale: in cycles it would be above 1.05",
         ),
         FREE_CONSTANT: Part(
             says="the share of missed nodes was {:.2f} times that of theory",
             margin=Interval(0.9, 1.1),
-            reason="s over the solution of the equations. In cycles it would be 0.87, 0.82 and "
-            "0.81",
+            reason="s, divided by the solution of the equation above. Rationale: in cycles it "
+            "would be 0.87, 0.82 and 0.81",
         ),
         FREE_TRAFFIC: Part(
             margin=Interval(0.95, 1.05),
-            reason="-ln s over m. Hundreds of runs have an error of 1%",
+            reason="-ln s, divided by m. Rationale: hundreds of runs have an error of 1%",
         ),
         target_check.CHECK: target_check.make_check_part(rumor=Choice("uniform", steady=False)),
     },

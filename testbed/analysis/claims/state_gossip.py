@@ -41,17 +41,18 @@ CLAIM = Claim(
     title="one flipped bit misleads all servers, unless states carry a checksum",
     rests_on=(MISLED, CHECKED),
     statement=(
-        "Servers gossip their states. If one bit flips in the state of one server, all servers "
-        "take the wrong state, and gossip may use all the traffic that their links allow. A "
-        "checksum that the origin adds to its state prevents both."
+        "If one bit flips in the state that a server gossips, all servers adopt the wrong state, "
+        "and gossip can saturate their links. A checksum added by the origin prevents both "
+        "problems."
     ),
     source='lecture, "Some implementations": AWS EC2 and S3 Cloud (rumored); Amazon S3 '
     "Availability Event: July 20, 2008",
     system="AWS EC2 and S3 Cloud (rumored)",
     assumptions=(
         "the bit flips in memory, in the state that a server publishes",
-        "if a server receives a different state under its own name, it contradicts it",
-        "traffic: the last bit of the name flips, which turns it into a neighbour's name",
+        "a server that receives a different state under its own name republishes its own state",
+        'in the "traffic" part, the last bit of the name flips, which turns it into a neighbour\'s '
+        "name",
     ),
     requires=(
         assume.only_faults("flip"),
@@ -66,20 +67,20 @@ CLAIM = Claim(
     parts={
         MISLED: Part(
             margin=Interval(0.75, math.inf),
-            reason="share of the runs in which all servers take the wrong state. It should be 1, "
-            "and 20 runs can show this bound",
+            reason="fraction of runs without checksums in which all servers adopt the wrong state. "
+            "Rationale: it should be 1, and 20 runs can show this bound",
             plot="flipped_bit",
         ),
         BUSY: Part(
             margin=Interval(0.25, 1.05),
-            reason="news that a server sends in a round, over the limit of its link. It is 0 "
-            "before the flip, and 0.15 would be enough for one contradiction a round",
+            reason="new states that a server sends per round, divided by `news_limit`. Rationale: "
+            "it is 0 before the flip, and 0.15 would be enough for one contradiction a round",
             plot="flipped_bit",
         ),
         CHECKED: Part(
             margin=Interval(-math.inf, 0.15),
-            reason="share of the runs in which any server takes the wrong state. It should be 0, "
-            "and 40 runs can show this bound",
+            reason="fraction of runs with checksums in which any server adopts the wrong state. "
+            "Rationale: it should be 0, and 40 runs can show this bound",
             plot="flipped_bit",
         ),
     },

@@ -87,23 +87,23 @@ _BOUNDED_BY_SATURATION = (
 
 CLAIM = Claim(
     id="C12",
-    title="topology-aware choice: core load O(1) a round, time O(log N)",
+    title="topology-aware choice: core load O(1) per round, time O(log N)",
     # Older versions judged the growth by the constant, and had no part on the spreading.
     rests_on=((_GROWTH, LOAD), (SPREADING, TIME), TIME),
     statement=(
         "If a node in a subnet of n_i members chooses each target inside the subnet with "
-        "probability 1 - 1/n_i, the number of packets through the core router in a round does "
-        "not depend on N. All nodes still have the multicast after a number of rounds that grows "
-        "like log N."
+        "probability 1 - 1/n_i, the number of packets per round through the core router does not "
+        "depend on N. The number of rounds needed to reach all nodes still grows like log N."
     ),
     source='lecture, "Topology-Aware Gossip": router load = O(1), dissemination time = O(log(N))',
     assumptions=(
-        "two subnets or more, and for the load a core of one router or several",
-        "the load is O(1) only for a fixed number of subnets, or of branches of the core",
-        "the load is that of one round, not of a whole dissemination",
-        "for the constant load, every node spreads the multicast (saturated rounds)",
-        "a message is one packet; loss before the core lowers the predicted load",
-        "for the time, nodes gossip for ever (retention forever)",
+        "the network has at least two subnets, and the load is measured at a core of one or more "
+        "routers",
+        "the number of subnets, or of branches below the core, stays fixed as N grows",
+        "the load is measured per round, not per multicast",
+        "every node spreads the multicast while the constant load is measured (saturated rounds)",
+        "each message is one packet, and the prediction accounts for loss before the core",
+        "nodes gossip forever while latency is measured",
     ),
     requires=(_SUBNETS,),
     parts={
@@ -114,9 +114,9 @@ CLAIM = Claim(
             by_size=rules.CORE_BY_SIZE,
             says="the load of the core router has the exponent {:.2f} in N",
             margin=Interval(-math.inf, 0.125),
-            reason="exponent of the packets a round in N. The bound is half of the exponent that "
-            "log N has at the sizes that ran, here 16..256 nodes. The part stays open if the load "
-            "rises by more than 6% among the larger sizes, beyond chance",
+            reason="growth exponent of core packets per round. The limit is half the exponent of "
+            "log N over the tested sizes, and is shown for 16 to 256 nodes. The part stays open if "
+            "the load rises significantly, and by more than 6%, among the larger sizes",
             plot="core_load",
             experiments=("core_load",),
         ),
@@ -128,9 +128,10 @@ CLAIM = Claim(
             by_size=rules.CORE_BY_SIZE,
             says="the core router carried {} packets a round, whatever the size",
             margin=Interval(0.95, 1.05),
-            reason="packets a round at the core over 2b, for all sizes together, and within 20% "
-            "at every size; the verdicts show the packets. On other networks than two subnets, the "
-            "prediction from routes and losses takes the place of 2b",
+            reason="core packets per round over all sizes, divided by the prediction, which is 2b "
+            "for two subnets. Each size must also be within 20% of the prediction. Rationale: on "
+            "other networks, the prediction follows from the routes and losses. Verdicts report "
+            "the packets, not the ratio",
             plot="core_load",
             experiments=("core_load",),
         ),
@@ -143,13 +144,12 @@ CLAIM = Claim(
                 *assume.SPREADS_TO_ALL,
             ),
             margin=Interval(-math.inf, EACH_SIZE.high),
-            reason="datagrams a round between the subnets until the last node is infected, over "
-            "2b, at every size; the verdicts show the datagrams at the size with the most. The "
-            "bound is that of saturated rounds. On other networks than two subnets, or with loss "
-            "before the core, the core's own count is compared with its predicted load. A user's "
-            "protocol is compared with its own saturated load, if that is constant. "
-            "A higher load passes only if it does not grow, by the rule of `load: "
-            "form`",
+            reason="packets per round between subnets until the last node is reached, divided by "
+            "the same prediction, at every size. A user's protocol is compared with its own "
+            "saturated load, if that is constant. A higher load passes only if it meets the rule "
+            "of `load: form`. Rationale: saturated rounds give the upper bound. Unless there are "
+            "two subnets and no loss before the core, the core's own counter is used. Verdicts "
+            "report the packets at the size with the highest load",
             experiments=("latency",),
         ),
         TIME: Part(
@@ -159,8 +159,8 @@ CLAIM = Claim(
             by_size=rules.ROUNDS_BY_SIZE,
             says=rules.SAYS_LOG_GROWTH,
             margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
-            reason="exponent of the time in N, with the margin of C1. The reference gives 0.34 "
-            "over 8..256 nodes",
+            reason="growth exponent of the time to reach all nodes, by the O(log N) rule. "
+            "Rationale: the reference gives 0.34 over 8..256 nodes",
             plot="dissemination_time",
             experiments=("latency",),
         ),
@@ -168,9 +168,9 @@ CLAIM = Claim(
             constant=True,
             requires=(*assume.SPREADS_TO_ALL, *_predicted_time.MODELLED),
             margin=Interval(0.9, 1.1),
-            reason="time over that of uniform choice, over the reference's value for this ratio, "
-            "which is 1.2 over 16..256 nodes; the verdicts show the first ratio. Uniform choice "
-            "itself (1.0) would lie outside",
+            reason="slowdown relative to uniform push, divided by the reference model's slowdown "
+            "(1.2 for 16 to 256 nodes). Verdicts report the slowdown itself. Rationale: uniform "
+            "choice itself (1.0) would lie outside",
             plot="dissemination_time",
             experiments=("latency",),
         ),

@@ -57,9 +57,9 @@ CLAIM = Claim(
     ),
     source='lecture, "Tree-Based"; Knuth, TAOCP 1, 1997, 2.3.4.5',
     assumptions=(
-        "the tree is complete before the multicast, and nobody repairs it",
-        "runs: nothing is lost. Depth and load are measured before the fault, and its effect "
-        "until a node first asks for another parent, or to the end if the tree is not repaired",
+        "the tree is complete before the multicast, and is not repaired",
+        "protocol runs lose no packets, and measure depth and load before the failure. Its effect "
+        "is measured until a node first asks for a new parent, or else until the run ends",
     ),
     requires=(
         assume.only_faults("kill"),
@@ -72,32 +72,36 @@ CLAIM = Claim(
         DEPTH: Part(
             says="{:.0f} trees were deeper than log_K N, rounded up",
             margin=Interval(-math.inf, 0.5),
-            reason="number of trees that are deeper than ceil(log_K N). There may be none",
+            reason="number of computed trees that are deeper than ceil(log_K N). Rationale: there "
+            "may be none",
         ),
         LOAD: Part(
             margin=Interval(-math.inf, 0.5),
-            reason="number of trees in which a node sends to more than K others. There may be none",
+            reason="number of computed trees in which a node has more than K children. Rationale: "
+            "there may be none",
         ),
         CUT: Part(
             summary="in a tree, one failed host cuts off its whole subtree",
             margin=Interval(0.99, 1.01),
-            reason="nodes that are cut off if a child of the root of a full tree fails, over "
-            "(N-1)/K",
+            reason="nodes that are cut off when a child of the root fails in a full tree, divided "
+            "by (N-1)/K",
         ),
         DEPTH_RUNS: Part(
             margin=Interval(-math.inf, 0.5),
-            reason="hops beyond ceil(log_K N) of any copy in any run. There may be none",
+            reason="largest hop count in any run, minus ceil(log_K N). Rationale: there may be "
+            "none",
         ),
         LOAD_RUNS: Part(
             margin=Interval(-math.inf, 0.5),
-            reason="receivers beyond K of any node in any run. There may be none",
+            reason="largest number of receivers of one node in any run, minus K. Rationale: there "
+            "may be none",
         ),
         CUT_RUNS: Part(
             says="a failure cut off the subtree and no other host, with {:.0f} exceptions",
             summary="in a tree, one failed host cuts off its whole subtree",
             margin=Interval(-math.inf, 0.5),
-            reason="nodes that are cut off but not below the dead node, or below it but not cut "
-            "off, in the run with the most. There may be none",
+            reason="nodes that are cut off outside the dead node's subtree or reached inside it, "
+            "in the worst run. Rationale: there may be none",
             plot="interior_node_dies",
         ),
     },

@@ -1,4 +1,4 @@
-"""twins: runs on hosts are distributed as the simulator's, of the same protocol objects.
+"""twins: emulation and simulation of the same protocol code give the same distributions.
 
 This is a check of the testbed, not of the lecture. An emulator needs an independent prediction to
 show that it is right, and a simulator without a comparison may have the same errors as the theory
@@ -67,23 +67,24 @@ STATISTICS = {
     "time": Statistic(
         "rounds_to_all",
         Interval(0.94, 1.06),
-        "mean on hosts over the simulated mean. Lateness adds up to 3%, and the sampling error "
-        "is 0.9%",
+        "emulated mean time, divided by the simulated mean. This and the next three checks also "
+        "fail if a G-test finds that the distributions differ, after allowing for timers that are "
+        "up to 3% late. Rationale: lateness adds up to 3%, and the sampling error is 0.9%",
         1,
     ),
     "sends": Statistic(
         "sends_to_last_infection",
         Interval(0.93, 1.07),
-        "mean on hosts over the simulated mean. With push, lateness does not change this count; "
-        "if nodes poll for ever, they send more when the run takes longer. The sampling error is "
-        "1.3%",
+        "emulated mean number of messages, divided by the simulated mean. Rationale: with push, "
+        "lateness does not change this count; if nodes poll for ever, they send more when the run "
+        "takes longer. The sampling error is 1.3%",
         1,
     ),
     "crossings": Statistic(
         "core_crossings_per_round",
         Interval(0.92, 1.08),
-        "mean on hosts over the simulated mean. This is a count over a time, so lateness lowers "
-        "it. The sampling error is 1.5%",
+        "emulated mean core crossings per round, divided by the simulated mean. Rationale: this is "
+        "a count over a time, so lateness lowers it. The sampling error is 1.5%",
         -1,
     ),
 }
@@ -94,8 +95,8 @@ _COMPARED = {
     ("gossipsub", "time"): Statistic(
         "seconds_to_arrival",
         Interval(0.94, 1.06),
-        "mean arrival time on hosts over the simulated one, with rates, large messages and a time "
-        "for checks. The margin is that of the other times",
+        "emulated mean arrival time, divided by the simulated mean. Rationale: the margin is that "
+        "of the other times",
         1,
     ),
 }
@@ -109,8 +110,9 @@ the recorded lateness, or not even then."""
 _REPLAY_PARTS = {protocol: f"replay of {protocol}" for protocol in PROTOCOLS}
 _REPLAY = Part(
     margin=Interval(0.97, 1.03),
-    reason="mean time on hosts over that of the replays. Lateness adds up to 3%. With the recorded "
-    f"lateness, each host must be infected within {SAME_ROUNDS} rounds of its replay",
+    reason="emulated mean time, divided by that of the replays. When the recorded lateness is "
+    f"replayed too, each host's delivery time must match within {SAME_ROUNDS} rounds. Rationale: "
+    "lateness adds up to 3%",
     check=True,
     experiments=("twins",),
 )
@@ -119,9 +121,9 @@ _REPLAY = Part(
 _RECORDS = "records with clock = skip"
 _SAME_RECORDS = Part(
     margin=Interval(0.9999, 1.0),
-    reason="share of the runs that equal their simulation in every event, to the nanosecond, and "
-    "in every count of a router or link. With this clock the seed decides everything, "
-    "so one run that differs fails",
+    reason="fraction of runs that match their simulation in every event, to the nanosecond, and in "
+    "every router and link counter. Rationale: with this clock the seed decides everything, so one "
+    "run that differs fails",
     check=True,
     experiments=(TWINS_SKIP,),
 )
@@ -135,17 +137,18 @@ CLAIM = Claim(
     id="twins",
     title="hosts and simulator draw from the same distributions",
     statement=(
-        "The time to the last infection, the number of sends until then and the core crossings "
-        "in a round have the same distributions on hosts and in the event engine, which runs the "
-        "same protocol code over the same paths in virtual time. So has the mean arrival time "
-        "of gossipsub, where large messages wait in queues."
+        "Emulation and simulation run the same protocol code over the same paths. They give the "
+        "same distributions for the time to reach all nodes, the messages sent until then, and the "
+        "core crossings per round. They also agree on gossipsub's mean arrival time when large "
+        "messages wait in queues."
     ),
     source=f"{estimates.G_TEST}; {estimates.TWO_ONE_SIDED_TESTS}",
     assumptions=(
-        "free timing, fan-out 1, nodes push or poll for ever; end-to-end loss of 0 and 30%",
-        "gossipsub: messages of 10 kB, uplinks of 1 Mbit/s, checks of 20 ms, no loss",
-        "hosts and simulator have different seeds, and therefore different phases and sources; "
-        "a replay has the seed and the losses of its run",
+        "nodes push or poll forever with free timing and a fan-out of 1, at 0% and 30% end-to-end "
+        "loss",
+        "gossipsub uses 10 kB messages, 1 Mbit/s uplinks, 20 ms of validation time and no loss",
+        "emulation and simulation use different seeds, except that a replay reuses the seed and "
+        "losses of an emulated run",
     ),
     parts={
         _name_part(protocol, name): Part(

@@ -36,14 +36,14 @@ CLAIM = Claim(
     title="uniform choice loads the core router O(N)",
     rests_on=(FORM,),
     statement=(
-        "If targets are chosen at random from the whole group, the number of packets through the "
-        "core router in a round grows in proportion to N."
+        "If targets are chosen uniformly from the whole group, the number of packets per round "
+        "through the core router grows in proportion to N."
     ),
     source='lecture, "Topology-Aware Gossip": core routers face O(N) load',
     assumptions=(
-        "any network with a core of one router or several",
+        "the network has a core of one or more routers",
         "every node spreads the multicast (saturated rounds)",
-        "a message is one packet; loss before the core lowers the predicted load",
+        "each message is one packet, and the prediction accounts for loss before the core",
     ),
     requires=(_predicted_load.USED_CORE, *_predicted_load.KNOWN_LOAD),
     parts={
@@ -53,11 +53,11 @@ CLAIM = Claim(
             by_size=rules.CORE_BY_SIZE,
             says="the load of the core router grew like N^{}",
             margin=Interval(0.9, 1.1),
-            reason="exponent of the packets a round in N. The nearest slower law, N / log N, has "
-            "the exponent 0.75 over 16..256 nodes. On other networks than two equal subnets, the "
-            "margin is as wide, around the exponent that the routes predict. A load a + c N with a "
-            "large a has a lower exponent; it passes if that line fits, and if the larger sizes "
-            "have an exponent of 0.8..1.2",
+            reason="growth exponent of core packets per round. Unless the network has two equal "
+            "subnets, the range is centred on the exponent that its routes predict. A load of a + "
+            "c N with a large constant a also passes, if that line fits and the larger sizes have "
+            "an exponent of 0.8 to 1.2. Rationale: the nearest slower growth rate, N / log N, has "
+            "an exponent of 0.75 over 16..256 nodes",
             plot="core_load",
         ),
         CONSTANT: Part(
@@ -65,9 +65,9 @@ CLAIM = Claim(
             set_by_targets=True,
             requires=(_predicted_load.HAS_FAN_OUT,),
             margin=Interval(0.97, 1.03),
-            reason="packets a round over the formula, pooled over the sizes. If nodes also chose "
-            "themselves, the rate would change by 1/N; a margin of 3% is narrow enough to notice "
-            "that at the small sizes",
+            reason="core packets per round, divided by the prediction, which is b N^2 / (2 (N-1)) "
+            "for two equal subnets. Rationale: if nodes also chose themselves, the rate would "
+            "change by 1/N; a margin of 3% is narrow enough to notice that at the small sizes",
             plot="core_load",
         ),
         target_check.CHECK: target_check.make_check_part(push=target_check.UNIFORM),

@@ -34,16 +34,13 @@ CLAIM = Claim(
     title="the analysis holds without synchronised rounds",
     rests_on=(FORM, PERIODS),
     statement=(
-        "If the timers of the nodes are not synchronised, push also reaches all nodes in O(log "
-        "N) periods. It needs no more periods than with synchronous rounds, and the same number "
-        "of messages."
+        "Push still reaches all nodes in O(log N) rounds if their timers are not synchronised. It "
+        "needs no more rounds than synchronous push, and the same number of messages."
     ),
     source='lecture, "Analysis (contd.)": continuous time process',
     assumptions=(
-        "free timing: each node has a timer with period 1 and a random phase, which does not "
-        "depend on its infection",
-        "comparison with synchronous rounds at the same fan-out; nothing is lost, and no node "
-        "stops",
+        "each node's timer has a random phase, which does not depend on when the node is infected",
+        "the synchronous baseline has the same fan-out, no packets are lost, and no node stops",
     ),
     requires=(
         assume.FREE_TIMING,
@@ -57,20 +54,22 @@ CLAIM = Claim(
         FORM: Part(
             needs_sizes=True,
             margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),
-            reason="exponent of the time in N, with the margin of C1. log N has the exponent "
-            "0.24 over 8..1024 nodes",
+            reason="growth exponent of the time to reach all nodes, by the O(log N) rule. "
+            "Rationale: log N has the exponent 0.24 over 8..1024 nodes",
         ),
         PERIODS: Part(
             summary="unsynchronised push takes {value:.2f} of the rounds of the synchronous model",
             says="without synchronised rounds, the last host took {} times as long",
             margin=Interval(-math.inf, 1.0),
-            reason="mean time over that in synchronous rounds. For large groups this is 2/b over "
-            "1/ln(1+b) + 1/b, which is 0.82 for b = 1 and 0.71 for b = 2",
+            reason="mean time, divided by the exact mean for synchronous rounds. Rationale: for "
+            "large groups this is 2/b over 1/ln(1+b) + 1/b, which is 0.82 for b = 1 and 0.71 for b "
+            "= 2",
         ),
         MESSAGES: Part(
             margin=Interval(0.9, 1.1),
-            reason="messages until the last infection, over (N-1) H_(N-1), the coupon "
-            "collector's count, which does not depend on the timing",
+            reason="messages sent until the last node is reached, divided by the coupon "
+            "collector's prediction (N-1) H_(N-1). Rationale: this count does not depend on the "
+            "timing",
         ),
         target_check.CHECK: target_check.make_check_part(push=target_check.UNIFORM),
     },

@@ -30,18 +30,18 @@ LOAD = "core_bytes_per_message"
 
 CLAIM = Claim(
     id="usenet",
-    title="news servers bring each article to all, and CHECK keeps most copies off the network",
+    title="articles reach every news server, and CHECK avoids most duplicates",
     rests_on=(COMPLETE, SAVED),
     statement=(
-        "Servers that pass on each new article to their peers bring it to every server. If they "
-        "first ask whether a peer wants it, fewer bytes cross the network."
+        "If servers forward each new article to their peers, it reaches every server. If they "
+        "first ask whether a peer wants it (CHECK), fewer bytes cross the network."
     ),
     source='lecture, "Some implementations": Usenet; RFC 4644 (2006)',
     system="Usenet",
     assumptions=(
-        "every server feeds every other",
-        "an article has 1,200 bytes beside its headers",
-        "INN's servers also lose 10% of their packets, which TCP sends again",
+        "every server feeds every other server",
+        "each article has a body of 1,200 bytes",
+        "the INN servers also lose 10% of their packets, which TCP retransmits",
     ),
     requires=(
         assume.NO_FAULTS,
@@ -55,7 +55,8 @@ CLAIM = Claim(
     parts={
         COMPLETE: Part(
             margin=Interval(rules.COMPLETE, math.inf),
-            reason="share of the runs that bring all articles to all servers, with the 95% of C1",
+            reason="fraction of runs in which every article reaches every server. Rationale: C1 "
+            "also requires 95%",
             plot="news_check",
         ),
         SAVED: Part(
@@ -65,8 +66,8 @@ CLAIM = Claim(
                 assume.at_least("payload_bytes", 1200),
             ),
             margin=Interval(-math.inf, 0.9),
-            reason="bytes that cross the core, over those without CHECK. The questions also cost "
-            "bytes, so a smaller saving would not be worth them",
+            reason="bytes through the core with CHECK, divided by the bytes without it. Rationale: "
+            "the questions also cost bytes, so a smaller saving would not be worth them",
             plot="news_check",
         ),
     },

@@ -34,7 +34,7 @@ def _loses_on_every_path(cell: Conditions) -> bool:
 
 
 ADDED_LOSS = assume.Assumption(
-    "every path loses the share loss_ratio of its packets, besides the loss of its links",
+    "every path loses a fraction loss_ratio of its packets, besides the loss of its links",
     _loses_on_every_path,
     lambda cell: (
         "loss = per_link" if cell.settings["loss"] == "per_link" else describe_loss([cell])

@@ -46,10 +46,10 @@ UNIFORM, NESTED = Choice("uniform"), Choice("nested")
 
 PART = Part(
     margin=Interval(-math.inf, 0.25),
-    reason="root mean square deviation of the counts from the assumed law. The check also fails "
-    "if the law rules out one of the contacts, if nodes choose the same too often, if the number "
-    "of contacts in a round is not the fan-out, or if chance explains the choices in less than "
-    "one of 1,000 validations",
+    reason="root mean square deviation of the target counts from the assumed distribution. The "
+    "check also fails if a contact is impossible under that distribution, if nodes repeat choices "
+    "too often, if the number of contacts per round differs from the fan-out, or if the choices "
+    "would occur by chance in fewer than one of 1,000 validations",
     check=True,
     choices={"push": UNIFORM, "pull": UNIFORM, "push_pull": UNIFORM, "topology_aware": NESTED},
 )

@@ -9,43 +9,96 @@ RUN, the page of verdicts stays as it is.
 from __future__ import annotations
 
 import math
+import re
 import sys
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 from testbed.analysis import claims
 from testbed.analysis.stats.estimates import Interval
+from testbed.analysis.verdicts import assumptions as assume
+from testbed.analysis.verdicts import rules, target_check
 from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.verdict import SUPPORTED
 from testbed.records.schema_checks import RunError
 from testbed.reports.docs import _verdicts_page, lecture, markdown
 
 PAGE = markdown.REFERENCE / "claims.md"
 
 HEAD = f"""{markdown.format_header("Claims", "testbed/analysis/claims/")}
-What each claim predicts, and the rule that decides it. [Verdicts](verdicts.md) says what was found.
-Rules are fixed before each validation; [Upgrading](../guides/upgrading.md) lists changes.
+This page states each built-in claim and how it is tested. See [Verdicts](verdicts.md) for the
+results. Most claims come from the *lecture*, a set of slides on epidemic multicast from a
+university course on distributed systems.
 
-The *lecture* is a set of slides on epidemic multicast, from a university course on distributed
-systems. Some sentences are not from the lecture; then the source names the paper or book.
+`testbed validate` tests the numbered claims. To test the others, name them or pass `--full`.
+The rules are fixed before a validation starts, and [Upgrading](../guides/upgrading.md) lists
+changes to them. Each claim's source file gives its estimator, the theoretical predictions and the
+rationale for its ranges.
 
-A claim has one or more parts: its *form* (the order of growth), its *constant*, or other statements
-that can be right or wrong separately. A part holds if the measured value lies within its margin.
-A constant can be refuted although the form holds. The claims of a family share one
-error rate of 5%. A figure that pools sizes is also tested at each size, against the same margin.
-
-Evidence is *emulated* if the protocol runs on hosts. It is *simulated* if the protocol runs in
-virtual time, or if a model of its rounds is sampled. The model is for millions of nodes, or for
-thousands of runs, which would take too long in virtual time. *Computed* and *arithmetic* evidence
-has no runs.
-
-`testbed validate` judges the claims with a number. The others are judged if you name them, or with
-`--full`.
+Claims are grouped into families, whose members share one
+[error rate](../internals/statistics.md#error-rates):
 """
+_RULES = f"""## Shared rules
+
+N or n is the number of nodes, b is the fan-out, and c sets how long nodes gossip (c ln n rounds).
+A node is *infected* once it has the multicast. A *growth exponent* is the slope of a quantity
+against N on log-log axes: 0 if the quantity is constant, and 1 if it is linear.
+
+**Parts.** A claim consists of parts that are tested separately, such as its growth rate (`form`)
+and its constant factor (`constant`). A part *holds* if its confidence interval lies inside the
+accepted range, and is *refuted* if the interval lies outside. Otherwise it is *open*
+(inconclusive). A value that is averaged over network sizes is also tested at each size. The
+claim's title holds only if all parts shown in **bold** hold. A *check* verifies the experiment
+itself, and a failed check prevents the claim from holding.
+
+**Evidence.** *Emulated* evidence comes from running the protocol on emulated hosts. *Simulated*
+evidence comes from running it in virtual time, or from sampling a *model* of its rounds when
+millions of nodes or thousands of runs are needed. A *reference model* is an independent
+implementation that supplies a prediction.
+
+**The O(log N) rule.** Logarithmic growth holds if the growth exponent is at most
+{rules.EXPONENT_SUPPORTS:g} and [log N fits the data](../internals/statistics.md#laws-of-growth).
+It is refuted if the exponent exceeds {rules.EXPONENT_REFUTES:g}, or if significantly fewer than 95%
+of the runs finish at some size. On networks other than two equal subnets, C1 and C12
+raise both limits by as much as the reference model's exponent rises.
+
+**The target check.** Many claims assume that a node contacts b targets per round, chosen
+independently of other nodes and earlier rounds. The choice is either *uniform* over all other
+nodes, or *nested* as in [topology_aware](protocols.md#topology_aware). The part
+`{target_check.CHECK}` verifies this. It allows at most {target_check.PART.margin.high:g} for the
+{target_check.PART.reason}.
+
+**Requirements.** Runs that do not meet a claim's requirements get no verdict, and the output names
+the unmet requirement. No claim applies to runs with `transport = "tcp"`. This page uses the
+following names for common sets of requirements:
+"""
+_REQUIREMENT_SETS = {
+    "ideal network": assume.UNDISTURBED,
+    "clean links": assume.CLEAN_LINKS,
+    "uniform loss": assume.LOSS_RATIO_ONLY,
+    "light receiver loss": (
+        assume.LOSS_AFTER_CORE,
+        assume.UNIFORM_LOSS,
+        assume.loss_up_to(0.1),
+        assume.NO_FAULTS,
+    ),
+    "fast IP multicast": (
+        assume.WIRED,
+        assume.ONE_PACKET,
+        assume.NO_DUPLICATES,
+        assume.NO_QUEUES,
+        assume.delay_up_to(60),
+    ),
+    "complete spread": assume.SPREADS_TO_ALL,
+    "synchronous model": assume.IN_STEP,
+    "saturated load": assume.SATURATED,
+}
 LECTURE = """
 ## The lecture, sentence by sentence
 
-Definitions, questions to the audience and systems that are only named have no line.
+This table maps the lecture's statements to the claims and parts that test them. It omits
+definitions, questions to the audience, and systems that the testbed does not model.
 
 """
 VERDICTS = "\n## Verdicts\n"
@@ -58,14 +111,22 @@ make_verdicts_page_from_runs = _verdicts_page.make_verdicts_page_from_runs
 def make_claims_page() -> str:
     """Returns the Markdown page that describes all registered claims."""
     by_id = _load_claims()
-    listed = ((f"{c.id}: {c.title}", c.source, c.family, ", ".join(c.evidence)) for c in by_id)
-    lines = [
-        HEAD,
-        markdown.format_table(("claim", "source", "family", "evidence"), listed).rstrip(),
-    ]
-    return "\n".join(
-        [*lines, LECTURE + lecture.make_table(by_id), "", *map(_format_claim_section, by_id)]
+    families: dict[str, list[str]] = {}
+    for claim in by_id:
+        families.setdefault(claim.family, []).append(_format_link(claim))
+    members = ((family, ", ".join(links)) for family, links in families.items())
+    requirements = (
+        (f"*{name}*", "; ".join(each.text for each in group))
+        for name, group in _REQUIREMENT_SETS.items()
     )
+    sections = [
+        HEAD,
+        markdown.format_table(("Family", "Claims"), members),
+        _RULES,
+        markdown.format_table(("Name", "Requirements"), requirements),
+        *map(_format_claim_section, by_id),
+    ]
+    return "\n".join(sections) + LECTURE + lecture.make_table(by_id) + "\n"
 
 
 def _load_claims() -> list[Claim]:
@@ -77,70 +138,92 @@ def extract_verdicts_section(page: str) -> str:
     return VERDICTS + page.partition(VERDICTS)[2] if VERDICTS in page else ""
 
 
-def _list_requirements(claim: Claim) -> list[str]:
-    """Returns list items with the conditions that runs must meet to get a verdict: for the whole
-    claim, and for parts that need more."""
-    parts: dict[str, list[str]] = {}
-    for name, part in claim.parts.items():
-        if more := [each.text for each in part.requires if each not in claim.requires]:
-            parts.setdefault("; ".join(more), []).append(name)
-    whole = "; ".join(each.text for each in claim.requires)
-    return [
-        *([_format_list_item("Judged only if", whole)] if whole else []),
-        *(
-            _format_list_item(f"For {', '.join(names)}, only if", text)
-            for text, names in parts.items()
-        ),
-    ]
+def _format_link(claim: Claim) -> str:
+    anchor = re.sub(r"[^\w -]", "", f"{claim.id} {claim.title}").lower().replace(" ", "-")
+    return f"[{claim.id}](#{anchor})"
 
 
 def _format_claim_section(claim: Claim) -> str:
-    parts = [
-        "| part | holds within | measured value, and why this margin | expected |",
-        "|---|---|---|---|",
-        *(
-            f"| {name} | {_format_margin(part.margin)} | "
-            f"{markdown.escape_cell(_explain_margin(part))} | "
-            f"{'a check of the testbed' if part.check else part.expected} |"
-            for name, part in claim.parts.items()
-        ),
-    ]
+    module = claims.load(claim.id).__name__
+    choices = ", ".join(
+        f"`{protocol}` ({choice.law}{'' if choice.steady else ', at most b per round'})"
+        for part in claim.parts.values()
+        for protocol, choice in part.choices.items()
+    )
     return "\n".join(
         [
             f"## {claim.id}: {claim.title}\n",
-            textwrap.fill(claim.statement, WIDTH) + "\n",
+            textwrap.fill(claim.statement, WIDTH, break_on_hyphens=False) + "\n",
             _format_list_item("Source", claim.source),
-            *(_format_list_item("Assumes", text) for text in claim.assumptions),
+            _format_list_item("Setup", ". ".join(map(_capitalize, claim.assumptions))),
             *_list_requirements(claim),
-            *(
-                _format_list_item("Assumes", f"{protocol}: {choice}")
-                for part in claim.parts.values()
-                for protocol, choice in part.choices.items()
-            ),
-            *(_format_list_item("Expected", text) for text in claim.expect),
-            _format_list_item("The title rests on", _list_title_parts(claim)),
-            _format_list_item("Estimator", claim.estimator),
-            _format_list_item("Refuted if", claim.refuted_if),
+            *([_format_list_item("Target check", choices)] if choices else []),
+            _format_list_item("Evidence", " and ".join(claim.evidence)),
+            _format_list_item("Code", f"`{module.replace('.', '/')}.py`"),
             "",
-            *parts,
-            "",
+            _tabulate_parts(claim),
         ]
     )
 
 
-def _list_title_parts(claim: Claim) -> str:
-    names = (part if isinstance(part, str) else part[0] for part in claim.rests_on)
-    return ", ".join(f'"{name}"' for name in names) or "all parts"
+def _capitalize(text: str) -> str:
+    """Capitalizes a sentence, unless it starts with one of the variables b, c and n."""
+    return text if text.startswith(("b ", "c ", "n ")) else text[:1].upper() + text[1:]
 
 
-def _explain_margin(part: Part) -> str:
-    """Returns the reason for the margin, and the source of the part if it differs from the
-    claim's."""
-    return f"{part.reason}. Source: {part.source}" if part.source else part.reason
+def _list_requirements(claim: Claim) -> Iterator[str]:
+    """Yields a list item for the claim's requirements, and one for each group of parts that have
+    the same additional requirements."""
+    if claim.requires:
+        yield _format_list_item("Requirements", _join_requirements(claim.requires))
+    parts: dict[str, list[str]] = {}
+    for name, part in claim.parts.items():
+        if more := [each for each in part.requires if each not in claim.requires]:
+            parts.setdefault(_join_requirements(more, claim.requires), []).append(f"`{name}`")
+    for text, names in parts.items():
+        yield _format_list_item(f"Requirements for {', '.join(names)}", text)
+
+
+def _join_requirements(
+    requirements: Iterable[assume.Assumption], stated: Iterable[assume.Assumption] = ()
+) -> str:
+    """Lists the requirements, using the name of a set wherever all of its members are required.
+    Members may also be among the requirements that are already `stated`."""
+    remaining = list(dict.fromkeys(each.text for each in requirements))
+    required = {*remaining, *(each.text for each in stated)}
+    names = []
+    for name, group in sorted(_REQUIREMENT_SETS.items(), key=lambda item: -len(item[1])):
+        members = {each.text for each in group}
+        if members <= required and len(members.intersection(remaining)) > 1:
+            names.append(f"*{name}*")
+            remaining = [text for text in remaining if text not in members]
+    return "; ".join([*names, *remaining])
+
+
+def _tabulate_parts(claim: Claim) -> str:
+    """Returns the table of a claim's parts. Parts with the same rule share a row."""
+    essential = [each if isinstance(each, str) else each[0] for each in claim.rests_on]
+    names: dict[tuple[str, str], list[str]] = {}
+    for name, part in claim.parts.items():
+        if not part.choices:
+            label = f"**{name}**" if name in (essential or claim.parts) else name
+            names.setdefault((_describe_part(part), _format_margin(part.margin)), []).append(label)
+    rows = ((", ".join(labels), *rule) for rule, labels in names.items())
+    return markdown.format_table(("Part", "Measured value", "Accepted range"), rows)
+
+
+def _describe_part(part: Part) -> str:
+    """Says what a part measures. Its rationale is shown only if it is not expected to hold."""
+    text = part.reason.partition(". Rationale: ")[0]
+    if part.expected != SUPPORTED:
+        text = f"{part.reason}. Expected verdict: {part.expected}"
+    if part.source:
+        text += f" ({part.source})"
+    return f"check: {text}" if part.check else text
 
 
 def _format_list_item(name: str, text: str) -> str:
-    return textwrap.fill(f"- *{name}:* {text}.", WIDTH, subsequent_indent="  ")
+    return f"- **{name}:** {text}."
 
 
 def _format_margin(margin: Interval) -> str:
@@ -148,7 +231,7 @@ def _format_margin(margin: Interval) -> str:
         return f"at most {margin.high:.4g}"
     if math.isinf(margin.high):
         return f"at least {margin.low:.4g}"
-    return f"{margin.low:.4g} .. {margin.high:.4g}"
+    return f"{margin.low:.4g} to {margin.high:.4g}"
 
 
 def main(arguments: Sequence[str]) -> int:

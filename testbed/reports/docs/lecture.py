@@ -30,12 +30,14 @@ SUMMARY = "Summary"
 
 SENTENCES = (
     Sentence(
-        "Multicast", "everybody gets each multicast (atomicity)", {"C20": ("whole", "100% receipt")}
+        "Multicast",
+        "every node receives each multicast (atomicity)",
+        {"C20": ("whole", "100% receipt")},
     ),
     Sentence("Multicast", "multicasts are fast", {"C1": ("form",)}),
     Sentence(
         "Centralized",
-        "one sender serves everybody",
+        "one sender serves every receiver",
         {"C13": ("arrives", "load", "implosion", "latency")},
     ),
     Sentence(
@@ -60,19 +62,19 @@ SENTENCES = (
         "there are still O(N) ACKs or NAKs",
         {"C15": ("tree", "requests: each size", "control", "heard by all", "RMTP")},
     ),
-    Sentence(PROPERTIES, "push is light in large groups", {"C3": ("enough",)}),
-    Sentence(PROPERTIES, "it is fast", {"C1": ("form",)}),
+    Sentence(PROPERTIES, "push is lightweight in large groups", {"C3": ("enough",)}),
+    Sentence(PROPERTIES, "push is fast", {"C1": ("form",)}),
     Sentence(
         PROPERTIES,
-        "it tolerates many faults",
+        "push tolerates many faults",
         {"C5": ("form",), "C6": ("reach",), "C7": ("loss alone",)},
     ),
     Sentence(
         "Epidemic Multicast Analysis",
-        "the infected follow a logistic curve",
+        "the number of infected nodes follows a logistic curve",
         {"C21": ("growth", "saturation")},
     ),
-    Sentence(ANALYSIS, "the process needs no common rounds", {"C18": ("form",)}),
+    Sentence(ANALYSIS, "rounds need not be synchronised", {"C18": ("form",)}),
     Sentence(ANALYSIS, "c log n rounds are enough", {"C1": ("form", "large groups")}),
     Sentence(
         ANALYSIS,
@@ -92,22 +94,22 @@ SENTENCES = (
     ),
     Sentence(
         FAULTS,
-        "losing half of the packets is like half of the fan-out",
+        "losing half of the packets is like halving the fan-out",
         {"C5": ("half the fan-out",)},
     ),
     Sentence(
         FAULTS,
-        "the same reliability then takes twice the rounds",
+        "the same reliability then takes twice as many rounds",
         {"C5": ("same reliability",)},
     ),
     Sentence(
         FAULTS,
-        "losing half of the nodes is like half of the group and half of the fan-out",
+        "losing half of the nodes is like halving both the group and the fan-out",
         {"C6": ("half the group",)},
     ),
     Sentence(
         FAULTS,
-        "that takes as many rounds as packet loss does: twice as many",
+        "node failures then also double the number of rounds",
         {"C6": ("same reliability",)},
     ),
     Sentence(
@@ -117,26 +119,31 @@ SENTENCES = (
     ),
     Sentence(
         FAULTS,
-        "once a few nodes are infected, it hardly ever does",
+        "an epidemic rarely dies out once a few nodes are infected",
         {"C7": ("a few infected",)},
     ),
     Sentence(FAULTS, "so the analysis holds with high probability", {"C20": ("whole",)}),
-    Sentence(PULL, "all forms need O(log N) rounds for the first half", {"C8": ("form",)}),
-    Sentence(PULL, "nothing spreads faster than a tree grows", {"C8": ("bound", "no faster")}),
-    Sentence(PULL, "from then on pull is faster than push", {"C10": ("faster than push",)}),
     Sentence(
         PULL,
-        "each round takes the uninfected from p to p^(k+1), which is faster than exponential",
+        "all forms of gossip need O(log N) rounds to reach half of the nodes",
+        {"C8": ("form",)},
+    ),
+    Sentence(PULL, "nothing spreads faster than a tree grows", {"C8": ("bound", "no faster")}),
+    Sentence(PULL, "pull is faster than push for the second half", {"C10": ("faster than push",)}),
+    Sentence(
+        PULL,
+        "each round reduces the uninfected fraction from p to p^(k+1), which is faster than "
+        "exponential",
         {"C9": ("recurrence",)},
     ),
     Sentence(PULL, "the second half of pull takes O(log log N)", {"C10": ("form", "runs")}),
-    Sentence(TOPOLOGY, "random targets load the core router O(N)", {"C11": ("form",)}),
+    Sentence(TOPOLOGY, "random targets put a load of O(N) on the core router", {"C11": ("form",)}),
     Sentence(
         TOPOLOGY,
-        "targets mostly in one's own subnet load it O(1)",
+        "choosing mostly local targets reduces that load to O(1)",
         {"C12": ("load: constant",), "C22": ("load",)},
     ),
-    Sentence(TOPOLOGY, "the time stays O(log N)", {"C12": ("time: form",)}),
+    Sentence(TOPOLOGY, "latency remains O(log N)", {"C12": ("time: form",)}),
     Sentence(
         SUMMARY,
         "gossip is attractive at scale and with faults",
@@ -144,7 +151,7 @@ SENTENCES = (
     ),
     Sentence(
         SUMMARY,
-        "it is fast, reliable, fault-tolerant, scalable and aware of the topology",
+        "gossip is fast, reliable, fault-tolerant, scalable and topology-aware",
         {
             "C1": ("form",),
             "C20": ("whole",),
@@ -168,7 +175,7 @@ def make_table(claims: Sequence[Claim]) -> str:
         LINE.format(slide=each.slide, says=each.says, judges=_format_claim_parts(each.judged))
         for each in (*before, *systems, *SENTENCES[len(before) :])
     ]
-    return "\n".join(["| slide | statement, in other words | judged by |", "|---|---|---|", *lines])
+    return "\n".join(["| Slide | Statement (paraphrased) | Tested by |", "|---|---|---|", *lines])
 
 
 def _format_claim_parts(judged: dict[str, tuple[str, ...]]) -> str:

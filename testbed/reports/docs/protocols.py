@@ -22,7 +22,8 @@ PAGE = markdown.REFERENCE / "protocols.md"
 ITEMS = ("Reference", "Timers", "Order")
 PROMISES = {
     "FIFO": "each origin's multicasts are delivered in the order in which they were sent",
-    "RELIABLE": "once packet loss ends, every node that stays up receives every multicast",
+    "RELIABLE": "once packet loss ends, every multicast is delivered, provided that its origin and "
+    "the receiver stay up",
     "AGREES": "once packet loss ends, all live nodes converge on the same data",
 }
 

@@ -167,10 +167,9 @@ def test_a_refuted_claim_has_a_line_and_open_claims_share_one(capsys) -> None:
     rows = [verdict(claim=claim, **undecided) for claim in ("C1", "C12")]
     rows.append(verdict(claim="C11", evidence="simulated", verdict=REFUTED))
     assert of_experiment(capsys, [summary_row()], rows).endswith(
-        "claims: C11 is refuted: uniform choice loads the core router O(N) "
-        'C1 ("push reaches everyone in O(log N) rounds") and '
-        'C12 ("topology-aware choice: core load O(1) a round, time O(log N)") '
-        "are open; --details says why results: results"
+        'claims: C11 is refuted: uniform choice loads the core router O(N) C1 ("push reaches '
+        'everyone in O(log N) rounds") and C12 ("topology-aware choice: core load O(1) per round, '
+        'time O(log N)") are open; --details says why results: results'
     )
 
 

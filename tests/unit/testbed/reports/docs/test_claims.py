@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 from pathlib import Path
 
@@ -25,8 +26,23 @@ def test_the_page_has_every_claim_with_every_part() -> None:
     text = claims_page.make_claims_page()
     for name in claims.names():
         claim = claims.load(name).CLAIM
-        assert f"## {claim.id}: {claim.title}\n" in text
-        assert all(f"| {part} | " in text for part in claim.parts)
+        section = text.split(f"## {claim.id}: {claim.title}\n")[1].partition("\n## ")[0]
+        labels = ", ".join(re.findall(r"^\| (.*?) \|", section, re.MULTILINE)).replace("*", "")
+        for label, part in claim.parts.items():
+            assert part.choices or f", {label}," in f"{labels},"
+            assert all(f"`{key}` ({each.law}" in section for key, each in part.choices.items())
+
+
+def test_named_sets_expand_to_exactly_the_requirements_of_each_claim() -> None:
+    text = claims_page.make_claims_page()
+    sets = dict(re.findall(r"^\| (\*[\w ]+\*) \| (.*) \|$", text, re.MULTILINE))
+    for claim in (claims.load(name).CLAIM for name in claims.names()):
+        section = text.split(f"## {claim.id}: ")[1].partition("\n## ")[0]
+        for label, part in claim.parts.items():
+            lines = re.findall(rf"Requirements(?: for .*`{label}`.*)?:\*\* (.*)\.", section)
+            items = (sets.get(item, item) for line in lines for item in line.split("; "))
+            listed = {each for item in items for each in item.split("; ")}
+            assert listed == {each.text for each in (*claim.requires, *part.requires)}
 
 
 def test_each_numbered_claim_of_the_lecture_has_its_sentence() -> None:
