@@ -1,25 +1,24 @@
-"""The contract between a protocol and whatever drives it.
+"""The interface between a protocol and its *driver*, which is the emulator or the simulator.
 
-A protocol is a state machine without I/O. The driver calls it with messages, timers, rounds, the
-time and a seeded random source, and the protocol returns the actions it wants done. On hosts and in
-the simulator the same object runs, so a protocol must not read a clock, a socket or a global.
+A protocol is a state machine without I/O. The driver passes it messages, timer events, rounds, the
+time and a seeded random number generator, and the protocol returns a list of actions. The same code
+runs in emulation and in simulation, so it must not use a clock, a socket or global state.
 
-The driver keeps these promises:
+The driver guarantees the following:
 
-- The actions of one call are done in the order of the list, before any other call to the protocol.
-- `SetTimer` with the name of a timer that is already set replaces that timer. A timer set in the
-  past fires after the actions of the current call, never during the call. Its `now` is the time
-  at which it fires.
-- A message that a node sends to itself crosses no link, so it is neither lost nor delayed. It
-  arrives after the call that sent it, never during the call.
-- `now` is in seconds since the start of the run. It never decreases, unless a fault steps the
-  node's clock back. Such a step moves neither rounds nor timers that are already set. With `timing
-  = "sync"` a round has no duration: if a protocol does not define `on_timer`, `now` is the time at
-  which the present round began. So a node can tell what it knew before the round.
-- A message to a group reaches each member at most once, and never its sender.
+- It performs the actions of a call in order, before it calls the protocol again.
+- `SetTimer` replaces any pending timer with the same name. A timer that is set in the past fires
+  after the actions of the current call, and its `now` is the time at which it actually fires.
+- A message that a node sends to itself is never lost or delayed. It arrives after the call that
+  sent it has returned.
+- `now` is the number of seconds since the start of the run. It never decreases, unless a fault
+  steps the node's clock back. Such a step does not move rounds or pending timers.
+- With `timing = "sync"`, a round has no duration. If the protocol does not define `on_timer`, `now`
+  is the start of the current round, so a node can tell what it knew before that round.
+- A message to a group reaches each member at most once, and never reaches its sender.
 
-`Send(group, message)` sends to a group: "all" are all nodes, "subnet:3" are the nodes of
-`View.subnets[3]`.
+To send to a group, use `Send(group, message)`. The group "all" contains every node, and "subnet:3"
+contains the nodes of `View.subnets[3]`.
 """
 
 from __future__ import annotations
@@ -59,19 +58,19 @@ NodeId: TypeAlias = int
 
 
 LAWS = ("uniform", "nested")
-"""How receivers can be drawn, see `Message.DRAWN`."""
+"""The distributions that `Message.DRAWN` can name."""
 MAX_HOP = 0xFFFF  # two bytes on the wire
 CREATED = "created"
 """The key under which a node stores how many multicasts it has sent."""
 STATE = "state"
-"""The kind of `Note` for a checksum of replicated data. A node that keeps such data writes one at
-its start and at each change. Equal checksums mean equal data, 0 means no data, and NaN means that
-the node keeps no replica."""
+"""The kind of `Note` that reports a checksum of replicated data. A replica writes one when it
+starts and after every change. Equal checksums mean equal data, 0 means no data, and NaN means that
+the node has no replica."""
 
 
 class MessageId(NamedTuple):
-    """Names one multicast by its origin, the node that sent it first, and by the origin's own
-    sequence number."""
+    """Identifies a multicast by its origin (the node that first sent it) and the origin's sequence
+    number."""
 
     origin: NodeId
     sequence: int
@@ -79,11 +78,11 @@ class MessageId(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Message:
-    """The base of a protocol's messages. Write a subclass for each kind of message.
+    """The base class of all messages. Define one subclass per kind of message.
 
-    TYPE is the first byte of the datagram, and routers count packets by it. A message gets a free
-    one unless its class names one, which no other message of the protocol may have. The driver
-    encodes all other fields; the protocol encodes the body.
+    TYPE is the first byte of the datagram, and routers count packets by it. It is assigned
+    automatically unless you set it, and must be unique within the protocol. The protocol encodes
+    the body, and the driver encodes all other fields.
     """
 
     TYPE: ClassVar[int]
@@ -91,14 +90,14 @@ class Message:
     """Whether messages of this type carry a payload. Digests, requests, ACKs and so on set it to
     False."""
     DRAWN: ClassVar[str] = ""
-    """How the receivers of these messages are drawn: "uniform" from all other nodes, or "nested" as
-    `topology_aware` does; "" if they are not drawn at random. Tests compare the actual receivers
-    with this law."""
+    """How the receivers are chosen: "uniform" for at random from all other nodes, "nested" for the
+    rule of `topology_aware`, or "" if the choice is not random. The testbed compares the actual
+    receivers with this distribution."""
 
     origin: NodeId
     sequence: int
     hop: int = 0
-    """How often the message was forwarded before this send; 0 if its origin sends it."""
+    """The number of times that the message has already been forwarded; 0 at its origin."""
     round: int = 0
     """The sender's own round number when it sends the message."""
     body: bytes = b""
@@ -109,13 +108,13 @@ class Message:
 
     @property
     def next_hop(self) -> int:
-        """The `hop` for copies that a receiver of this message sends, limited to MAX_HOP."""
+        """The `hop` value to use when forwarding this message, capped at MAX_HOP."""
         return min(self.hop + 1, MAX_HOP)
 
 
 @dataclass(frozen=True, slots=True)
 class View:
-    """What a node knows of the other nodes: the nested groups that it belongs to.
+    """A node's view of the network: the nested groups that it belongs to.
 
     `groups[0]` is the node's own subnet. Each further range contains the range before it, and the
     last range holds all nodes. Ranges have step 1, so a view of 2^32 nodes needs no more memory
@@ -127,12 +126,12 @@ class View:
     subnets: tuple[range, ...] = ()
     """All subnets, in the order of their nodes. Drivers always set it; a test may leave it out."""
     seed: int = 0
-    """The same at all nodes of a run, and another in each run. Nodes can draw from it what they
-    must agree on without a message, such as their first overlay."""
+    """A seed that all nodes of a run share, and that differs between runs. Use it for random
+    choices that nodes must agree on without communicating, such as the initial overlay."""
     neighbours: tuple[NodeId, ...] | None = None
     """The node's neighbours in the edge list of `run.overlay`; None if the run has no such list."""
     round_s: float = 1.0
-    """The length of a round, for timers that must fit it. The testbed may have chosen it."""
+    """The length of a round in seconds, which the testbed may have chosen automatically."""
 
     @property
     def everyone(self) -> range:
@@ -153,14 +152,14 @@ class Send:
     to: NodeId | str
     message: Message
     ttl: int | None = None
-    """How far a multicast goes, 1..255: it may cross `ttl - 1` routers, so 1 keeps it in the
-    sender's subnet. None sets no limit. It has no effect on a datagram to one node."""
+    """The multicast TTL, 1..255. The message can cross `ttl - 1` routers, so 1 keeps it in the
+    sender's subnet. None means no limit. It has no effect on unicast messages."""
 
 
 @dataclass(frozen=True, slots=True)
 class Broadcast:
-    """Sends a message to all other nodes of the sender's subnet at once. In a field of radio nodes
-    only the neighbours hear it."""
+    """Sends a message to all other nodes in the sender's subnet at once. On a wireless topology,
+    only the nodes in range receive it."""
 
     message: Message
 
@@ -189,7 +188,7 @@ class Lost:
 
 @dataclass(frozen=True, slots=True)
 class SetTimer:
-    """Asks for a call of `on_timer(name, ...)` at a time, in seconds since the start of the run."""
+    """Schedules `on_timer(name, ...)` for the time `at`, in seconds since the start of the run."""
 
     name: str
     at: float
@@ -204,7 +203,8 @@ class CancelTimer:
 
 @dataclass(frozen=True, slots=True)
 class Store:
-    """Stores a value that survives a restart of the node. `on_stored` then returns it."""
+    """Stores a value that survives a restart. The restarted node receives it through
+    `on_stored`."""
 
     key: str
     value: bytes
@@ -219,7 +219,7 @@ class Radio:
 
 @dataclass(frozen=True, slots=True)
 class Note:
-    """Writes a number into the trace, for metrics that only this protocol has."""
+    """Records a number in the trace, for protocol-specific metrics."""
 
     kind: str
     value: float
@@ -232,41 +232,44 @@ Actions: TypeAlias = Sequence[Action]
 
 
 class Protocol:
-    """The base of every protocol. A file in `agents/protocols/` defines exactly one subclass.
+    """The base class of all protocols. A protocol's file defines exactly one subclass.
 
-    `Options` is a frozen dataclass whose fields are made with `agents.options.option`. `MESSAGES`
-    lists the message classes that the protocol sends. `FIFO`, `RELIABLE` and `AGREES` are promises,
-    which `testbed check` and the property tests verify. A subclass overrides the methods it needs.
+    `Options` is a frozen dataclass whose fields are declared with `agents.options.option`.
+    `MESSAGES` lists the message classes that the protocol sends. `FIFO`, `RELIABLE` and `AGREES`
+    declare guarantees, which `testbed check` verifies. Override only the methods that you need.
     """
 
     Options: ClassVar[type[Any]]
     MESSAGES: ClassVar[tuple[type[Message], ...]] = ()
     FIFO: ClassVar[bool] = False
-    """Promises that each node delivers the multicasts of one origin in the order of sending."""
+    """Guarantees that each origin's multicasts are delivered in the order in which they were
+    sent."""
     RELIABLE: ClassVar[bool] = False
-    """Promises delivery once losses end: every node that stays up delivers every multicast of an
-    origin that stays up."""
+    """Guarantees that, once packet loss ends, every node that stays up delivers every multicast
+    from an origin that stays up."""
     AGREES: ClassVar[bool] = False
-    """Promises agreement once losses end: all nodes that are up then have the same data, by their
-    latest notes of `STATE`."""
+    """Guarantees that, once packet loss ends, all live nodes converge on the same data, as reported
+    by their latest `STATE` notes."""
     GROUPS: ClassVar[bool] = False
-    """Whether the protocol sends to groups or broadcasts. The driver sets up multicast only then,
-    and refuses such sends of other protocols."""
+    """Whether the protocol sends to groups or broadcasts. If False, the driver does not set up IP
+    multicast, and rejects such messages."""
     ENCODES: ClassVar[bool] = False
-    """Whether the protocol compresses, encrypts or splits its payloads. The driver then cannot find
-    the source's bytes, and asks only that a message with `DATA` has arrived before a delivery."""
+    """Whether the protocol compresses, encrypts or splits its payloads. The driver then cannot
+    recognize the original payload, so it only requires a `DATA` message to arrive before a
+    delivery."""
     OVERLAY: ClassVar[bool] = False
-    """Whether the protocol keeps to `View.neighbours`. `run.overlay` is refused for others."""
+    """Whether the protocol uses `View.neighbours` as its overlay. If False, `run.overlay` is
+    rejected."""
     REPORTS_FAILURES: ClassVar[bool] = False
-    """Whether the protocol writes a note when it takes a node for dead. Runs without any such note
-    then have 0 `false_convictions`; otherwise nothing is known of them."""
+    """Whether the protocol writes a note when it declares a node dead. If True, a run without such
+    notes has 0 `false_convictions`; if False, the metric is missing for that run."""
     FORGETS: ClassVar[bool] = True
-    """Whether a restarted node lacks a multicast until it delivers it again. A class that defines
-    `on_stored` is taken to store its multicasts, unless it sets this itself."""
+    """Whether a restarted node counts as missing a multicast until it delivers it again. A class
+    that defines `on_stored` is assumed to store its multicasts, unless it sets this field."""
     KEPT_ROUNDS: ClassVar[int | None] = None
-    """The most rounds after its delivery in which a node may still send a multicast; None if there
-    is no such limit. It tells when a multicast has died out although nodes keep sending other
-    messages. A subclass must set it again."""
+    """The maximum number of rounds for which a node may send a multicast after delivering it, or
+    None for no limit. It lets the testbed detect that a multicast has died out while other traffic
+    continues. Subclasses do not inherit it."""
 
     def __init_subclass__(cls, **keywords: Any) -> None:
         super().__init_subclass__(**keywords)
@@ -280,53 +283,56 @@ class Protocol:
         """Multicasts that this node has sent so far, those before a restart included."""
 
     def new_id(self) -> tuple[MessageId, Store]:
-        """Names the next multicast of this node.
+        """Allocates the ID of this node's next multicast.
 
-        Return the `Store` with the other actions. It keeps the count, so that no two multicasts get
-        the same name, even after a crash.
+        Return the `Store` along with your other actions. It saves the counter, so that IDs stay
+        unique even after a crash.
         """
         self.created += 1
         return MessageId(self.view.me, self.created), Store(CREATED, b"%d" % self.created)
 
     @classmethod
     def promised(cls, options: Any) -> tuple[bool, bool]:
-        """The values of FIFO and RELIABLE with these options. Override it if some options break a
-        promise."""
+        """Returns the values of FIFO and RELIABLE for these options. Override it if some options
+        remove a guarantee."""
         return cls.FIFO, cls.RELIABLE
 
     @classmethod
     def agrees(cls, options: Any) -> bool:
-        """The value of AGREES with these options. Override it if some options break the promise."""
+        """Returns the value of AGREES for these options. Override it if some options remove the
+        guarantee."""
         return cls.AGREES
 
     @classmethod
     def check(cls, options: Any, nodes: int) -> None:
-        """Raises `OptionError` if the options do not fit a group of `nodes` nodes."""
+        """Raises `OptionError` if the options are invalid for a group of `nodes` nodes."""
 
     @classmethod
     def misfits(cls, options: Any, round_s: float) -> dict[str, str]:
-        """The options that do not fit a round of this length, each with what a node does instead.
-        A user who has set such an option gets a warning."""
+        """Returns the options that are incompatible with this round length, each with a description
+        of what the node does instead. A user who sets such an option gets a warning."""
         return {}
 
     @classmethod
     def warm_up_s(cls, options: Any, nodes: int) -> float:
-        """Seconds that a group of `nodes` nodes runs before the first multicast of a stream.
+        """Returns the warm-up time in seconds before the first multicast of a stream.
 
-        A protocol uses them to learn what a long-lived group knows already, such as the distances
-        between its members. Messages sent in this time count for no multicast.
+        Use it to learn what a long-lived group would already know, such as the delays between
+        members. Messages sent during the warm-up are not attributed to any multicast.
         """
         return 0.0
 
     @classmethod
     def stops_by_itself(cls, options: Any) -> bool:
-        """Whether all nodes stop sending some time after the last multicast.
+        """Whether all nodes eventually stop sending after the last multicast.
 
-        A run then continues until no node `is_gossiping`, no timer is set and no message is under
-        way, so its costs are totals. Otherwise they count until the last host has the multicast.
-        By default, a protocol stops if it defines `is_gossiping`, or has neither rounds nor timers.
-        Unless its own class overrides this method, a short dry run must confirm that: a random
-        walk never stops.
+        If so, a run continues until no node `is_gossiping`, no timer is pending and no message is
+        in flight, and the reported costs are totals. Otherwise, costs are counted until the last
+        host receives the multicast.
+
+        By default, a protocol is assumed to stop if it defines `is_gossiping`, or uses neither
+        rounds nor timers. That is not always true (a random walk never stops), so a short dry run
+        must confirm it unless the protocol's own class overrides this method.
         """
         only_reacts = cls.on_round is Protocol.on_round and cls.on_timer is Protocol.on_timer
         return only_reacts or _hooks.find_owner(cls, "is_gossiping") is not Protocol
@@ -336,64 +342,62 @@ class Protocol:
         return type(self).on_round is not Protocol.on_round
 
     def on_start(self, now: float) -> Actions:
-        """The node starts, or starts again after a crash."""
+        """Called when the node starts, and when it restarts after a crash."""
         return ()
 
     def on_stored(self, key: str, value: bytes) -> None:
-        """Gives a restarted node one of its stored values, before `on_start`.
+        """Called once per stored value when a node restarts, before `on_start`.
 
-        An override passes keys that it does not know to this method.
+        If you override it, pass unknown keys to the base class.
         """
         if key == CREATED:
             self.created = int(value)
 
     def multicast(self, payload: bytes, now: float) -> Actions:
-        """The application of this node multicasts a payload.
+        """Called when this node's application multicasts a payload.
 
-        The driver takes the name of the new multicast from the returned actions: from a `Deliver`,
-        or else from the first message sent.
+        The driver reads the new multicast's ID from the returned `Deliver` action or, if there is
+        none, from the first message sent.
         """
         raise NotImplementedError(
             f"{type(self).__name__} has no multicast(payload, now); define it"
         )
 
     def hold(self, id: MessageId, payload: bytes, now: float) -> Actions:
-        """The node holds a multicast from the start, as if its first copy had just arrived.
+        """Gives the node a multicast at the start of a run, as if its first copy had just arrived.
 
-        Runs in which every node is infected from the start (`sources = "all"`) begin with this.
+        It is called in runs in which every node starts out with the multicast (`sources = "all"`).
         """
         raise NotImplementedError(f"{type(self).__name__} has no hold(id, payload, now); define it")
 
     def flip(self, bit: int) -> None:
-        """A fault flips a bit of the data that the node keeps. The protocol changes the data and
-        does nothing else. `bit` counts from 0; the protocol defines which data it stands for.
-        """
+        """Called by the `flip` fault. Flip one bit of the node's data and do nothing else. `bit`
+        counts from 0, and the protocol defines which data it refers to."""
         raise NotImplementedError(f"{type(self).__name__} has no flip(bit); define it")
 
     def on_leave(self, now: float) -> Actions:
-        """The node is about to leave the group, and may say goodbye.
+        """Called just before the node leaves the group, so that it can notify its peers.
 
-        This is the last call, unless the node is started again.
+        This is the last call, unless the node is restarted.
         """
         return ()
 
     def on_arrival(self, message: Message, sender: NodeId, now: float) -> Actions:
-        """A message with a payload arrived in a run with `check_ms`. It comes to `on_message` after
-        that time. Until then, the protocol may act on the message's name, but not on its payload.
-        """
+        """Called when a data message arrives in a run that sets `check_ms`. `on_message` follows
+        after that delay. Until then, the protocol may use the message's ID but not its payload."""
         return ()
 
     def on_message(self, message: Message, sender: NodeId, now: float) -> Actions:
-        """A message arrived from another node (or from this one)."""
+        """Called when a message arrives, including one that the node sent to itself."""
         return ()
 
     def on_timer(self, name: str, now: float) -> Actions:
-        """A timer that was set with `SetTimer` is due."""
+        """Called when a timer that was set with `SetTimer` fires."""
         return ()
 
     def on_round(self, k: int, now: float) -> Actions:
-        """The node's k-th gossip round begins. Each node counts its own rounds, from 1.
+        """Called at the start of the node's k-th round. Each node counts its own rounds from 1.
 
-        The driver decides when a round begins, see `agents.timing`.
+        The `timing` setting determines when rounds begin.
         """
         return ()

@@ -126,10 +126,10 @@ def option(
     words: str = "",
     honoured_by: Sequence[str] = (),
 ) -> Any:
-    """Makes a field of an Options dataclass. Bounds are inclusive.
+    """Declares a field of an Options dataclass. `low` and `high` are inclusive.
 
-    `words` and `honoured_by` are for the testbed's own settings: their name in plots, and the
-    engines that do what they ask.
+    Only the testbed's own settings use `words` (the label in plots) and `honoured_by` (the engines
+    that support the setting).
     """
     about = {
         "unit": unit,

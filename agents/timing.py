@@ -1,18 +1,20 @@
-"""When a node's gossip rounds begin. `timing` has five modes.
+"""The `timing` setting determines when a node's gossip rounds begin.
 
-Times differ between the modes by a factor of up to 2, so every result names its mode. Early growth
-per period with fan-out b is 1+b for `sync` and `restart`, e^b for `free` and `poisson` (with more
-variance), and limited only by the links for `immediate`.
+- `sync`: all nodes begin their rounds together, starting one period into the run. A round has no
+  duration, so a protocol without timers always sees the time at which the round began.
+- `restart`: a node's first round begins one period after it receives the multicast.
+- `free`: each node's rounds have a uniformly random phase, regardless of when it receives the
+  multicast.
+- `poisson`: the intervals between rounds are exponentially distributed, with a mean of one period.
+- `immediate`: a node's first round begins as soon as it receives the multicast.
 
-- `sync`: at the common multiples of the period, the first one period after the start. A round has
-  no duration: a protocol that has no timers is told the time at which the round began.
-- `restart`: the first one full period after the node's infection, then periodically.
-- `free`: periodically from a uniformly random phase, which infection does not touch.
-- `poisson`: exponential gaps with the period as their mean.
-- `immediate`: at the instant of infection, then periodically.
+Latency differs by up to a factor of 2 between these modes, so every result states its mode. With a
+fan-out of b, the number of infected nodes initially grows by a factor of 1+b per round with `sync`
+and `restart`, and by e^b with `free` and `poisson` (with more variance). With `immediate`, only the
+links limit the growth.
 
-Rounds follow the schedule, even if the driver is late. So a late driver does not drift, and a
-driver that was stopped for ten periods begins ten rounds when it continues.
+Rounds follow a fixed schedule, so they do not drift if the machine runs late. If the testbed is
+suspended for ten periods, it begins ten rounds when it resumes.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Routers in a line, each with one subnet. Delays add up, and a broken link cuts off a whole end.
+"""A line of routers with one subnet each. Delays add up, and a failed link splits the network.
 
 The core r0 is one end. r1 is joined to r0, r2 to r1 and so on. s1 is the subnet of r0. Nodes are
 numbered along the line. A node's groups are its subnet and, for each router above it, all nodes
@@ -25,7 +25,9 @@ from topologies.graph import Domain, Router, Shape, topology
 
 @topology
 def build(
-    subnets: Annotated[int, Domain(2, 32, "routers", "in the line, with a subnet each")] = 8,
+    subnets: Annotated[
+        int, Domain(2, 32, "routers", "number of routers, each with one subnet")
+    ] = 8,
 ) -> Shape:
     """32 hosts by default. Between the two ends there are `subnets` - 1 links."""
     routers = [

@@ -1,4 +1,4 @@
-"""A data centre in three layers, of routers with k ports [Al-Fares et al., SIGCOMM 2008].
+"""A three-tier data centre network of k-port routers [Al-Fares et al., SIGCOMM 2008].
 
 Each of the k pods has k/2 edge routers with a subnet each, and k/2 aggregation routers. edge3_1 is
 the first edge router of pod 3, and is joined to agg3_1, agg3_2 and so on. Each of the (k/2)^2 core
@@ -25,7 +25,7 @@ from topologies.graph import Domain, Edge, GraphError, Mesh, Router, Routing, Si
 
 @topology
 def build(
-    k: Annotated[int, Domain(2, 32, "ports", "of each router; an even number")] = 4,
+    k: Annotated[int, Domain(2, 32, "ports", "ports per router; must be even")] = 4,
     routing: Routing = "hops",
 ) -> Mesh:
     """k^3 / 4 hosts by default: 16 hosts and 20 routers for k = 4."""

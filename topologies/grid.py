@@ -1,4 +1,4 @@
-"""Radio nodes in a square grid: each hears its four neighbours, or fewer at the edges.
+"""Wireless nodes on a square grid, each in range of up to four neighbours.
 
 All nodes are in the subnet s1 below r1. A multicast to the subnet reaches only the neighbours of
 its sender. A datagram to a single node arrives at any distance, as if other nodes passed it on.

@@ -1,4 +1,4 @@
-"""A data centre in two layers: every leaf has one subnet, and a link to every spine.
+"""A two-tier data centre network, in which each leaf has one subnet and a link to every spine.
 
 The routers are called spine1, leaf1 and so on. The spines are the core, and share the traffic
 between the leaves evenly by destination.
@@ -24,8 +24,12 @@ from topologies.graph import Domain, Edge, Mesh, Router, Routing, Site, topology
 
 @topology
 def build(
-    spines: Annotated[int, Domain(1, 64, "routers", "in the core")] = 2,
-    leaves: Annotated[int, Domain(2, 512, "routers", "with a subnet each")] = 4,
+    spines: Annotated[
+        int, Domain(1, 64, "routers", "number of spine routers, which form the core")
+    ] = 2,
+    leaves: Annotated[
+        int, Domain(2, 512, "routers", "number of leaf routers, each with one subnet")
+    ] = 4,
     routing: Routing = "hops",
 ) -> Mesh:
     """16 hosts by default."""

@@ -1,4 +1,4 @@
-"""Radio nodes at random places in a square: each hears the nodes within a certain radius.
+"""Wireless nodes placed at random in a square, each in range of the nodes within a fixed radius.
 
 The same number of nodes always gives the same places, and all nodes are connected. As in `grid`,
 all nodes are in the subnet s1 below r1, and a multicast reaches only the neighbours of its sender.
@@ -24,7 +24,7 @@ from topologies.graph import Domain, RadioShape, Router, scattered, topology
 
 @topology
 def build(
-    neighbours: Annotated[int, Domain(3, 1000, "nodes", "that a node hears, on average")] = 10,
+    neighbours: Annotated[int, Domain(3, 1000, "nodes", "average number of nodes in range")] = 10,
 ) -> RadioShape:
     """4 hosts by default. Nodes near the edges have fewer neighbours."""
     air = Router("r1", level=1, parent="r0")

@@ -1,4 +1,4 @@
-"""Routers in a circle, each with one subnet. One broken link leaves them connected.
+"""A ring of routers with one subnet each. The network stays connected if one link fails.
 
 r0 is joined to r1, r1 to r2, and the last router to r0. All routers are alike, so all are the core.
 """
@@ -25,7 +25,9 @@ MOST = 254
 
 @topology
 def build(
-    subnets: Annotated[int, Domain(3, MOST, "routers", "in the circle, with a subnet each")] = 6,
+    subnets: Annotated[
+        int, Domain(3, MOST, "routers", "number of routers, each with one subnet")
+    ] = 6,
     routing: Routing = "delay",
 ) -> Mesh:
     """24 hosts by default."""

@@ -1,4 +1,4 @@
-"""Equal subnets around one core router. They are the m subnets in the topology-aware bound m*b.
+"""Subnets of equal size around one core router.
 
 Below the core r0 are r1..rm, each with one of the subnets s1..sm, whose sizes differ by at most 1.
 As in `two_subnets`, r1..rm stand for the LANs, so r0 sees only packets between subnets. With
@@ -24,7 +24,7 @@ from topologies.graph import Domain, Router, Shape, topology
 
 
 @topology
-def build(subnets: Annotated[int, Domain(1, 65_536, "subnets", "around the core")] = 4) -> Shape:
+def build(subnets: Annotated[int, Domain(1, 65_536, "subnets", "number of subnets")] = 4) -> Shape:
     """16 hosts by default. A datagram between subnets crosses two links between routers, and then
     the receiver's link."""
     edges = [Router(f"r{place + 1}", level=1, parent="r0") for place in range(subnets)]

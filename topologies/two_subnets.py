@@ -1,4 +1,4 @@
-"""Two subnets and the core router between them: the lecture's picture.
+"""Two subnets joined by a core router, as in the lecture.
 
     sudo python3 topologies/two_subnets.py --hosts 16 --loss-ratio 0.2
 

@@ -52,12 +52,17 @@ class Grid:
 
     protocol: str = option("push", help="name of a protocol, or the path of its file")
     topology: str = option("two_subnets", help="name of a topology")
-    nodes: int = option(64, low=2, help="hosts, one agent on each", words="number of hosts")
+    nodes: int = option(
+        64,
+        low=2,
+        help="number of hosts, each running one protocol instance",
+        words="number of hosts",
+    )
     loss_ratio: float = option(
         0.0,
         low=0,
         high=1,
-        help="loss of every path; with loss = per_link, of every link",
+        help="packet loss on every path, or on every link if loss = per_link",
         words="packet loss",
     )
     timing: str = option("free", choices=MODES, help="when a node's rounds begin")
@@ -65,7 +70,8 @@ class Grid:
         0.0,
         low=0,
         high=1,
-        help="share of the hosts that are dead from the start, rounded down; the source lives",
+        help="fraction of hosts that are dead from the start, rounded down; the source is never "
+        "dead",
         words="dead hosts",
     )
 
@@ -91,12 +97,12 @@ class RunSettings:
     """How a cell is measured. A value may be a list along `nodes`, or a table by protocol."""
 
     kind: str = option(
-        "dissemination", choices=KINDS, help="what is measured", honoured_by=_NETWORKS
+        "dissemination", choices=KINDS, help="the kind of run", honoured_by=_NETWORKS
     )
     sources: str = option(
         "one",
-        help="who multicasts: one, all, or how many random nodes; saturated: all by default, "
-        "if the protocol has the method hold",
+        help="which nodes multicast: one, all, or a number of random nodes. Saturated runs default "
+        "to all if the protocol implements hold",
         honoured_by=_NETWORKS,
     )
     messages: int = option(
@@ -120,7 +126,8 @@ class RunSettings:
         unit="s",
         low=0.01,
         high=3600,
-        help="gossip period; auto: a program's period, or the shortest that agents keep up with",
+        help="length of a round; auto: a program's own period, or the shortest round that the "
+        "machine can sustain",
         words="length of a round",
         honoured_by=_ALL,
     )
@@ -128,48 +135,51 @@ class RunSettings:
         1,
         unit="rounds",
         low=0,
-        help="saturated: rounds before the measurement",
+        help="rounds before the measurement starts in a saturated run",
         honoured_by=_AGENTS,
     )
     rounds: int = option(
         100,
         unit="multicasts x periods",
         low=1,
-        help="saturated: rounds measured, of all runs together; unless the load is known to be "
-        "steady, each run has at least 100 of them and two whole periods of the slowest recurring "
-        "timer, or all if you set fewer. A schedule that counts over 100 rounds is not seen",
+        help="total rounds measured over all saturated runs. Unless the load is known to be "
+        "steady, each run covers at least 100 rounds and two periods of the slowest recurring "
+        "timer, or the whole total if that is less. Behaviour that a protocol schedules by "
+        "counting more than 100 rounds is not detected",
         honoured_by=_AGENTS,
     )
     horizon_rounds: int = option(
         40,
         unit="rounds",
         low=1,
-        help="longest time from the last multicast to the end of a run",
+        help="time limit of a run, counted from its last multicast",
         honoured_by=_ALL,
     )
     linger_rounds: int = option(
         0,
         unit="rounds",
         low=0,
-        help="how long a run continues after all nodes have everything",
+        help="how long a run continues after all deliveries are complete",
         honoured_by=_NETWORKS,
     )
     repeats: int = option(
         20,
         unit="runs",
         low=1,
-        help="runs of each cell; saturated: 10 or more by default, or fewer if they are long",
+        help="runs per configuration; for saturated runs the default is at least 10, or fewer if "
+        "the runs are long",
         honoured_by=_ALL,
     )
     concurrent: int | None = option(
         1,
         unit="runs",
         low=1,
-        help="runs at once; auto: by datagrams_per_s, or 1 if links have state",
+        help="number of concurrent runs; auto: as many as datagrams_per_s allows, or 1 if links "
+        "are stateful",
         honoured_by=_ALL,
     )
     datagrams_per_s: int = option(
-        6000, low=1, help="load that concurrent = auto aims at", honoured_by=_ALL
+        6000, low=1, help="target packet rate for concurrent = auto", honoured_by=_ALL
     )
     payload_bytes: int = option(
         64,
@@ -181,21 +191,21 @@ class RunSettings:
     )
     payloads: str = option(
         "",
-        help="texts that a source multicasts in turn, instead of zeros, separated by semicolons: "
-        "updates of a database",
+        help="semicolon-separated payloads that a source sends in turn instead of zeros, such as "
+        "database updates",
         honoured_by=_AGENTS,
     )
     overlay: str = option(
         "",
-        help="file with the edges of the overlay, two nodes a line, for gossipsub, "
-        "hyparview and plumtree; without it, each run draws a new overlay",
+        help="edge list for gossipsub, hyparview and plumtree, with two nodes per line; by "
+        "default, each run generates a random overlay",
         honoured_by=_AGENTS,
     )
     agents: str = option(
         "crew",
         choices=("shared", "crew", "process"),
-        help="shared, also called crew: one process a processor drives the agents of many hosts; "
-        "process: each host has its own process",
+        help="shared (or crew): one process per CPU runs the protocol for many hosts; process: "
+        "each host has its own process",
         honoured_by=("hosts",),
     )
     check_ms: float = option(
@@ -203,7 +213,7 @@ class RunSettings:
         unit="ms",
         low=0,
         high=60_000,
-        help="time for which a node checks a received payload, before it delivers or forwards it",
+        help="time that a node spends validating a payload before it delivers or forwards it",
         words="time to check a message",
         honoured_by=_AGENTS,
     )
@@ -211,8 +221,8 @@ class RunSettings:
         0,
         unit="rounds",
         low=0,
-        help="the horizon doubles up to this while the multicast still spreads; "
-        f"if left out, {MAX_HORIZON_ROUNDS}, or 0 (no growth) beside a given horizon_rounds",
+        help="limit up to which the horizon doubles while the multicast is still spreading; "
+        f"defaults to {MAX_HORIZON_ROUNDS}, or to 0 (no growth) if you set horizon_rounds",
         honoured_by=_ALL,
     )
     duration_s: float = option(
@@ -220,26 +230,27 @@ class RunSettings:
         unit="s",
         low=0,
         high=86_400,
-        help="length of a stream, up to a whole round; 0: by horizon_rounds and linger_rounds",
+        help="duration of a stream, rounded up to whole rounds; 0: determined by horizon_rounds "
+        "and linger_rounds",
         honoured_by=_NETWORKS,
     )
     transport: str = option(
         "udp",
         choices=("udp", "tcp"),
-        help="how the messages of protocols travel; tcp is a model, and only for the simulator",
+        help="transport for protocol messages; tcp is a model that is available only in simulation",
         honoured_by=("event",),
     )
     congestion_control: str = option(
         "cubic",
-        help="of TCP on the hosts of a program: any that the kernel has, such as bbr or reno; "
-        "the simulator has only cubic",
+        help="TCP congestion control for programs: any algorithm in the kernel, such as bbr or "
+        "reno; the simulator supports only cubic",
         honoured_by=("programs",),
     )
     clock: str = option(
         "real",
         choices=("real", "skip"),
-        help="of the agents on hosts; skip: it jumps from event to event as a simulator's does, "
-        "and the seed decides every loss and delay, on hosts and in the simulator alike",
+        help="the clock used in emulation; skip: virtual time that jumps from event to event, with "
+        "every loss and delay determined by the seed, identically in emulation and simulation",
         words="clock",
         honoured_by=PROTOCOL_ENGINES,
     )

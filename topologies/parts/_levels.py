@@ -25,9 +25,9 @@ class _LevelDomain(Domain, OfAnyLevel):
 OfLevel = Annotated[
     str,
     _LevelDomain(
-        help="more impairments of the links of one level, in both directions: loss_ratio=0.2,"
-        "delay_ms=20. level1 has the links of the core, level2 the next ones, and so on; level0 "
-        "has those within the core"
+        help="additional impairments of one level's links in both directions, such as "
+        "loss_ratio=0.2,delay_ms=20. level1 is the links directly below the core, level2 the next "
+        "level down, and so on; level0 is the links within the core"
     ),
 ]
 

@@ -31,53 +31,52 @@ class Impairment:
     """
 
     loss_ratio: float = declare(0.0, "loses", low=0, high=1, words="loss", amount="{}% loss")
-    """The loss in the long run, with or without bursts."""
+    """The long-run average loss, with or without bursts."""
     burst_packets: float | None = declare(
         None, "correlates", low=1, words="bursts of loss", refines="loss_ratio"
     )
-    """The mean length of bad spells, in packets (Gilbert-Elliott). None: packets are lost
-    independently."""
+    """The mean length of a loss burst in packets (the bad state of the Gilbert-Elliott model). With
+    None, packets are lost independently."""
     bad_loss_ratio: float = declare(1.0, low=0, high=1, refines="loss_ratio")
-    """The loss within a bad spell."""
+    """The loss probability during a burst."""
     good_loss_ratio: float = declare(0.0, low=0, high=1, refines="loss_ratio")
-    """The loss between bad spells."""
+    """The loss probability between bursts."""
     delay_ms: float = declare(0.0, "delays", low=0, words="delay", amount="{} ms delay")
-    """One way."""
+    """The one-way delay."""
     jitter_ms: float = declare(
         0.0, "delays", "reorders", low=0, words="jitter", amount="{} ms jitter"
     )
-    """Half the width of a uniform jitter, the standard deviation of the others."""
+    """The half-width of uniform jitter, or the standard deviation of the other distributions."""
     jitter_distribution: Distribution = declare(  # noqa: RUF009
         "uniform", kind=str, choices=get_args(Distribution), refines="jitter_ms"
     )
-    """`pareto` has the shape 3; `normal` and `pareto` are cut off at 4 standard deviations, which
-    takes 0.023 of them from the mean of `pareto`."""
+    """`uniform`, `normal` or `pareto` (with shape 3). The last two are truncated at 4 standard
+    deviations, which lowers the mean of `pareto` by 0.023 standard deviations."""
     jitter_correlation: float = declare(
         0.0, "correlates", words="correlated jitter", refines="jitter_ms"
     )
-    """The correlation of successive jitters, as normal scores. It does not change the
-    distribution."""
+    """The correlation between the jitter of successive packets, measured on normal scores. It does
+    not change the distribution."""
     reorder_ratio: float = declare(
         0.0, "reorders", low=0, high=1, words="reordering", amount="{}% reordering"
     )
-    """The share of packets that skip delay and jitter, and so overtake others."""
+    """The fraction of packets that bypass the delay and jitter, and so overtake other packets."""
     duplicate_ratio: float = declare(
         0.0, "copies", low=0, high=1, words="duplicates", amount="{}% duplicates"
     )
-    """The share of packets that are sent twice. The second one may be lost or late
-    independently."""
+    """The fraction of packets that are duplicated. Each copy is lost or delayed independently."""
     corrupt_ratio: float = declare(
         0.0, "corrupts", "loses", low=0, high=1, words="corruption", amount="{}% corruption"
     )
-    """Share of the packets in which one bit is flipped."""
+    """The fraction of packets in which one bit is flipped."""
     rate_mbit: float | None = declare(None, "throttles", words="rates", amount="{} Mbit/s")
-    """The rate of Ethernet frames: an IP packet and 14 bytes. None means no limit. A link with a
-    rate keeps the order of its packets, whatever the jitter."""
+    """The link rate, counting each IP packet plus a 14-byte Ethernet header. None means no limit.
+    Jitter does not reorder packets on a rate-limited link."""
     queue_packets: int | None = declare(
         None, "overflows", kind=int, low=1, words="queues", amount="a queue of {} packets"
     )
-    """The most packets that the link holds, with delayed ones. Further packets are dropped. None
-    means no limit."""
+    """The maximum number of packets on the link, including those being delayed. Further packets are
+    dropped. None means no limit."""
 
     def __post_init__(self) -> None:
         for info in _DOMAINS.values():

@@ -76,16 +76,22 @@ Hosts = Annotated[
         2,
         MOST,
         "hosts",
-        "all hosts together, 4 for each subnet by default; experiments set it to `nodes`",
+        "total number of hosts, 4 per subnet by default; experiments set it to `nodes`",
     ),
 ]
 HostsPerSubnet = Annotated[
-    Sizes | None, Domain(1, None, "hosts", "one number for all subnets, or one for each: 3,5")
+    Sizes | None,
+    Domain(1, None, "hosts", "one size for all subnets, or a list of sizes such as 3,5"),
 ]
-ReceiverLoss = Annotated[float, Domain(0, 1, "", "share of datagrams lost; `loss` says where")]
+ReceiverLoss = Annotated[
+    float, Domain(0, 1, "", "fraction of datagrams lost; `loss` selects where")
+]
 WhereLost = Annotated[
     LossKind,
-    Domain(help="end_to_end: loss_ratio once, on the way into the host; per_link: on every link"),
+    Domain(
+        help="end_to_end: apply loss_ratio once, on the link into the receiver; per_link: apply it "
+        "on every link"
+    ),
 ]
 LinkLoss = Annotated[
     float, Domain(0, 1, "", "loss on each link between two routers, per direction")
@@ -99,45 +105,52 @@ DelayOfCore = Annotated[
 OfAccess = Annotated[
     str,
     _ImpairmentDomain(
-        help="more impairments of hosts' links, in both directions: jitter_ms=5,rate_mbit=10"
+        help="additional impairments of host links in both directions, such as "
+        "jitter_ms=5,rate_mbit=10"
     ),
 ]
 OfAccessUp = Annotated[
-    str, _ImpairmentDomain(help="in addition to `access`, from the host to its router only")
+    str,
+    _ImpairmentDomain(help="impairments from the host to its router only, in addition to `access`"),
 ]
 OfCore = Annotated[
     str,
     _ImpairmentDomain(
-        help="the routers that count as the core: r1,r2; and more impairments of all links between "
-        "routers, in both directions: jitter_ms=5,rate_mbit=10"
+        help="the routers that form the core, such as r1,r2, and additional impairments of all "
+        "links between routers in both directions, such as jitter_ms=5,rate_mbit=10"
     ),
 ]
 OfCoreUp = Annotated[
-    str, _ImpairmentDomain(help="in addition to `core`, towards the core router only")
+    str, _ImpairmentDomain(help="impairments towards the core only, in addition to `core`")
 ]
 OfSingleLinks = Annotated[
     str,
     Domain(
-        help="more impairments of single links, in both directions, each named by its host, its "
-        "two routers or the lower one: h3 delay_ms=20; r1-r2 loss_ratio=0.2; r3 jitter_ms=5"
+        help="additional impairments of individual links in both directions. Identify a link by "
+        "its host, its two routers or its lower router: h3 delay_ms=20; r1-r2 loss_ratio=0.2; r3 "
+        "jitter_ms=5"
     ),
 ]
 HostClasses = Annotated[
     str,
     Domain(
-        help="more impairments of shares of the hosts, in both directions, or with up_ only out "
-        "of the host: 80% rate_mbit=50,up_rate_mbit=25; 20% rate_mbit=1000"
+        help="additional impairments for a percentage of the hosts, in both directions or (with "
+        "the prefix up_) on the uplink only: 80% rate_mbit=50,up_rate_mbit=25; 20% rate_mbit=1000"
     ),
 ]
 Routing = Annotated[
     Metric,
     Domain(
-        help="delay: the path with the least delay, then the fewest hops; hops: the fewest hops; "
-        "direct: the link to the target's router if there is one, otherwise by delay"
+        help="delay: lowest delay, then fewest hops; hops: fewest hops; direct: the direct link to "
+        "the destination router if there is one, otherwise lowest delay"
     ),
 ]
 LanKind = Annotated[
-    Lan, Domain(help="routed: the router forwards inside a subnet too; switched: a plain LAN")
+    Lan,
+    Domain(
+        help="routed: traffic within a subnet also passes through its router; switched: an "
+        "ordinary LAN"
+    ),
 ]
 
 

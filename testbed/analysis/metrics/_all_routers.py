@@ -15,7 +15,7 @@ from testbed.records.tables import RunTables
     unit="packets per period and run", of="batch", words="router load", axis_unit="packets a round"
 )
 def router_packets_per_round(tables: RunTables) -> pd.Series[float]:
-    """Packets that the routers forward, added over all routers; `--hue router` draws each.
+    """Packets forwarded, summed over all routers; `--hue router` plots each router separately.
 
     Missing for older runs, and outside `window_rounds`.
     """
@@ -24,7 +24,7 @@ def router_packets_per_round(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="bytes per period and run", of="batch", words="router load", axis_unit="bytes a round")
 def router_bytes_per_round(tables: RunTables) -> pd.Series[float]:
-    """Bytes of the packets in `router_packets_per_round`, with their IP headers."""
+    """Bytes of the packets in `router_packets_per_round`, including IP headers."""
     return _sum_router_loads(tables, "router_bytes_per_round")
 
 
@@ -36,7 +36,7 @@ def router_bytes_per_round(tables: RunTables) -> pd.Series[float]:
     cost=True,
 )
 def router_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
-    """Packets that the routers forward for each multicast, added over all routers.
+    """Packets that the routers forward per multicast, summed over all routers.
 
     Missing for older and for saturated runs.
     """

@@ -41,7 +41,7 @@ def between_groups_packets_per_round(tables: RunTables) -> pd.Series[float]:
     cost=True,
 )
 def between_groups_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
-    """Packets that leave their top-level group for each multicast, in a network without a core.
+    """Packets that leave their top-level group per multicast, in a network without a core.
 
     A program's single multicast is counted without the idle traffic. Missing for saturated runs.
     """
@@ -58,7 +58,7 @@ def between_groups_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
     axis_unit="Mbit/s",
 )
 def between_groups_mbit_per_second(tables: RunTables) -> pd.Series[float]:
-    """The packets of `between_groups_packets_per_round` in Mbit/s, with their IP headers."""
+    """The packets of `between_groups_packets_per_round` in Mbit/s, including IP headers."""
     round_s = tables.batches["cell"].map(tables.runs.groupby("cell")["round_s"].mean())
     return 8e-6 * compute_batch_loads(tables)["bytes_per_round"] / round_s.astype(float)
 
@@ -73,7 +73,7 @@ def between_groups_mbit_per_second(tables: RunTables) -> pd.Series[float]:
     shown_in={"detectors": 81},
 )
 def between_groups_bytes_per_second(tables: RunTables) -> pd.Series[float]:
-    """Bytes that leave their top-level group in a second of a stream, with their IP headers."""
+    """Bytes per second that leave their top-level group in a stream, including IP headers."""
     return (between_groups_mbit_per_second.compute(tables) / 8e-6).where(
         streams.is_stream_batch(tables)
     )

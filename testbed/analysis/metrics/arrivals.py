@@ -95,7 +95,7 @@ def _read_percent_of_hosts(name: str, tables: RunTables) -> Fraction:
     if_missed="infinite",
 )
 def seconds_to_reach(tables: RunTables) -> pd.Series[float]:
-    """Time until a share of the correct nodes has a multicast; `hosts` in `[expect]` gives it.
+    """Time to reach the fraction of correct nodes that `hosts` in `[expect]` specifies.
 
     The number of nodes is rounded up, so 99.9% of 200 are all. Without a bound it is 99.9%.
     """
@@ -112,7 +112,7 @@ def seconds_to_reach(tables: RunTables) -> pd.Series[float]:
     if_missed="infinite",
 )
 def rounds_to_reach(tables: RunTables) -> pd.Series[float]:
-    """The same as `seconds_to_reach` in periods."""
+    """The same as `seconds_to_reach`, in rounds."""
     seconds = _arrivals.compute_seconds_to_reach(
         tables, _read_percent_of_hosts("rounds_to_reach", tables)
     )
@@ -141,7 +141,7 @@ def seconds_to_arrival(tables: RunTables) -> pd.Series[float]:
     cost=True,
 )
 def sent_bytes(tables: RunTables) -> pd.Series[float]:
-    """Bytes that a node sends for a multicast, on average. A send to a group counts once.
+    """Mean bytes that a node sends per multicast; a message to a group counts once.
 
     What still waits at a node's link at the end is left out; it is `backlog_bytes`.
     """
@@ -150,7 +150,7 @@ def sent_bytes(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="bytes per node and multicast", traced=True, needs=_arrivals.has_sources, cost=True)
 def received_bytes(tables: RunTables) -> pd.Series[float]:
-    """Bytes that a node receives for a multicast, on average, in messages that arrive whole.
+    """Mean bytes that a node receives per multicast, counting only complete messages.
 
     Over TCP, all segments and ACKs that reach the node count.
     """
@@ -168,7 +168,7 @@ def received_bytes(tables: RunTables) -> pd.Series[float]:
     shown_in={"detectors": 70},
 )
 def sent_bytes_per_second(tables: RunTables) -> pd.Series[float]:
-    """Bytes that a node sends in a second of a stream while it runs, with IP headers.
+    """Bytes that a node sends per second of uptime in a stream, including IP headers.
 
     Lost packets count, but no backlog. For a program, the host's interface counts all packets.
     """
@@ -212,7 +212,7 @@ def _average_per_node_and_multicast(
     better="less",
 )
 def duplicate_share(tables: RunTables) -> pd.Series[float]:
-    """Share of the copies that arrive at a node which has the multicast already.
+    """Fraction of received copies that are duplicates.
 
     A flood over a mesh of degree D has about (D - 2) / (D - 1).
     """
@@ -229,7 +229,7 @@ def duplicate_share(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="ratio of nodes", traced=True, needs=_arrivals.has_sources)
 def forwarded_at_once(tables: RunTables) -> pd.Series[float]:
-    """Share of the nodes whose first send of data is at the moment of their first delivery.
+    """Fraction of nodes that first send data at the instant of their first delivery.
 
     Nodes that send no data do not count. Above a half, the protocol does not wait for rounds, and
     tables and headlines give its times in milliseconds.

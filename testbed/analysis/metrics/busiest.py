@@ -22,7 +22,7 @@ from testbed.records.tables import RunTables
     axis_unit="packets a round",
 )
 def busiest_router_packets_per_round(tables: RunTables) -> pd.Series[float]:
-    """Packets that the router with the highest mean load forwards, also within its own subnets.
+    """Packets that the router with the highest mean load forwards, including local traffic.
 
     Missing for older runs, and outside `window_rounds`.
     """
@@ -46,7 +46,7 @@ def busiest_link_packets_per_round(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="packets per multicast", of="batch", cost=True)
 def busiest_router_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
-    """Packets that the router with the highest mean load forwards for each multicast.
+    """Packets that the router with the highest mean load forwards per multicast.
 
     Missing for older and for saturated runs.
     """
@@ -61,7 +61,7 @@ def busiest_router_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
     cost=True,
 )
 def busiest_link_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
-    """Packets on the link with the highest mean load for each multicast, in both directions.
+    """Packets per multicast on the link with the highest mean load, in both directions.
 
     Missing for older and for saturated runs.
     """

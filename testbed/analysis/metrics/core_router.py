@@ -62,7 +62,7 @@ def _divide_by_rounds(tables: RunTables, column: str) -> pd.Series[float]:
 
 @metric(unit="bytes per period and multicast", of="batch")
 def core_bytes_per_round(tables: RunTables) -> pd.Series[float]:
-    """Bytes of the packets in `core_packets_per_round`, with their IP headers.
+    """Bytes of the packets in `core_packets_per_round`, including IP headers.
 
     Missing also for older runs.
     """
@@ -81,7 +81,7 @@ def core_bytes_per_round(tables: RunTables) -> pd.Series[float]:
     axis_unit="Mbit/s",
 )
 def core_mbit_per_second(tables: RunTables) -> pd.Series[float]:
-    """The core's mean load in Mbit/s, in all directions together and with IP headers.
+    """Mean core load in Mbit/s, summed over all directions and including IP headers.
 
     This is `core_bytes_per_round` over the length of a round, or in a stream
     `core_bytes_per_second`.
@@ -103,7 +103,7 @@ def core_mbit_per_second(tables: RunTables) -> pd.Series[float]:
     kind="peak",
 )
 def core_peak_mbit_per_second(tables: RunTables) -> pd.Series[float]:
-    """What hosts send towards the core in a run's busiest round, in all directions together.
+    """Load that hosts offer to the core in the run's busiest round, summed over all directions.
 
     This comes from the senders' traces, so packets that are lost before the core count too.
     A run's last round counts as a whole one, so a run of only a round or two can have a higher
@@ -120,7 +120,7 @@ def core_peak_mbit_per_second(tables: RunTables) -> pd.Series[float]:
     kind="cost",
 )
 def idle_core_packets_per_round(tables: RunTables) -> pd.Series[float]:
-    """Packets that the core router forwards while nobody multicasts.
+    """Packets that the core router forwards while no multicast is being sent.
 
     Programs talk to each other all the time. Missing for protocols, which are silent then.
     """
@@ -139,7 +139,7 @@ def idle_core_packets_per_round(tables: RunTables) -> pd.Series[float]:
     cost=True,
 )
 def added_core_packets(tables: RunTables) -> pd.Series[float]:
-    """Packets that a multicast adds to those that the core router forwards anyway.
+    """Core packets that a multicast adds to the background traffic.
 
     A program is counted until its traffic is back at the idle rate. Missing if its load is not
     measurable beside the idle traffic, and for streams and saturated runs.
@@ -166,7 +166,7 @@ def added_core_packets(tables: RunTables) -> pd.Series[float]:
     cost=True,
 )
 def core_packets_per_message(tables: RunTables) -> pd.Series[float]:
-    """Packets that the core router forwards in a stream, for each multicast that was to be sent.
+    """Packets that the core router forwards in a stream, per scheduled multicast.
 
     The sum of `core_data_per_message` and `core_control_per_message`.
     """
@@ -188,7 +188,7 @@ def core_packets_per_message(tables: RunTables) -> pd.Series[float]:
     cost=True,
 )
 def core_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
-    """Packets that the core router forwards in a stream, for each multicast that was sent.
+    """Packets that the core router forwards in a stream, per multicast actually sent.
 
     They are counted from before the first packet until the network is quiet again.
     Programs are never quiet, so their packets count from the start of the stream to its end.
@@ -212,7 +212,7 @@ def core_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
     cost=True,
 )
 def core_bytes_per_message(tables: RunTables) -> pd.Series[float]:
-    """Bytes that cross the core router in a stream, for each multicast that was to be sent.
+    """Bytes that cross the core router in a stream, per scheduled multicast.
 
     With their IP headers. Missing for older runs.
     """
@@ -237,7 +237,7 @@ def core_bytes_per_message(tables: RunTables) -> pd.Series[float]:
     axis_unit="bytes a second and host",
 )
 def core_bytes_per_node(tables: RunTables) -> pd.Series[float]:
-    """Bytes that cross the core router in a second of a stream, for each node of the group.
+    """Bytes per second that cross the core router in a stream, divided by the number of nodes.
 
     All packets count, with their IP headers. So this is the cost of a group that is never quiet.
     Missing for older runs, and for a stream that took no time.
@@ -261,14 +261,14 @@ def core_bytes_per_node(tables: RunTables) -> pd.Series[float]:
     shown_in={"detectors": 80},
 )
 def core_bytes_per_second(tables: RunTables) -> pd.Series[float]:
-    """Bytes that cross the core router in a second of a stream, with their IP headers."""
+    """Bytes per second that cross the core router in a stream, including IP headers."""
     nodes = tables.runs.drop_duplicates("cell").set_index("cell")["nodes"]
     return core_bytes_per_node.compute(tables) * tables.batches["cell"].map(nodes).astype(float)
 
 
 @metric(unit="packets per multicast", of="batch", traced=True, needs=streams.has_streams, cost=True)
 def core_data_per_message(tables: RunTables) -> pd.Series[float]:
-    """Packets with data that the core router forwards for each multicast of a stream.
+    """Data packets that the core router forwards per multicast of a stream.
 
     The counters are read in the silence before and after the stream. Multicasts that a source
     failed to send also count. Missing for a batch that is not a stream.
@@ -280,7 +280,7 @@ def core_data_per_message(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="packets per multicast", of="batch", traced=True, needs=streams.has_streams, cost=True)
 def core_control_per_message(tables: RunTables) -> pd.Series[float]:
-    """Packets without data that the core router forwards for each multicast of a stream.
+    """Control packets that the core router forwards per multicast of a stream.
 
     Counted like `core_data_per_message`.
     """

@@ -39,7 +39,7 @@ HEADERS = 28
     cost=True,
 )
 def traffic(tables: RunTables) -> pd.Series[float]:
-    """Messages of all types that a node sends, on average.
+    """Mean number of messages of all types that a node sends.
 
     Messages sent while a protocol warms up do not count. Missing if no event was recorded.
     """
@@ -74,7 +74,7 @@ def traffic_to_last(tables: RunTables) -> pd.Series[float]:
     cost=True,
 )
 def updates(tables: RunTables) -> pd.Series[float]:
-    """Messages with data that a node sends, on average.
+    """Mean number of data messages that a node sends.
 
     This is m of [Demers et al. 1987, 1.4]. Missing if no event was recorded.
     """
@@ -85,7 +85,7 @@ def updates(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="messages", traced=True, cost=True)
 def most_sends(tables: RunTables) -> pd.Series[float]:
-    """Most messages that any one node sends in a run.
+    """Largest number of messages that any one node sends in a run.
 
     Missing if no event was recorded.
     """
@@ -97,7 +97,7 @@ def most_sends(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="messages", traced=True, kind="peak")
 def most_early_sends(tables: RunTables) -> pd.Series[float]:
-    """Most messages that any one node sends in the first ln(N-1) periods, rounded up.
+    """Largest number of messages that one node sends in the first ceil(ln(N-1)) rounds.
 
     That is the lecture's c ln n with c = 1. Missing if no event was recorded.
     """
@@ -118,7 +118,7 @@ def _count_per_node(tables: RunTables, run: NDArray[Any]) -> pd.Series[float]:
 
 @metric(unit="bytes", traced=True)
 def data_bytes(tables: RunTables) -> pd.Series[float]:
-    """Mean size of a message with data, with the IP and UDP headers of all its packets."""
+    """Mean size of a data message, including the IP and UDP headers of all its packets."""
     run, size, kind = select_event_columns(tables, "send", "run", "bytes", "type")
     data = streams.carry_data(tables, kind)
     total = count_per_run(
@@ -135,7 +135,7 @@ def data_bytes(tables: RunTables) -> pd.Series[float]:
     cost=True,
 )
 def data_per_message(tables: RunTables) -> pd.Series[float]:
-    """Datagrams with data that all nodes together send, repairs included."""
+    """Data datagrams that all nodes send in total, repairs included."""
     return streams.count_per_multicast(tables, "send", data=True)
 
 
@@ -147,7 +147,7 @@ def data_per_message(tables: RunTables) -> pd.Series[float]:
     cost=True,
 )
 def control_per_message(tables: RunTables) -> pd.Series[float]:
-    """Datagrams without data that all nodes together send."""
+    """Control datagrams that all nodes send in total."""
     return streams.count_per_multicast(tables, "send", data=False)
 
 
@@ -160,13 +160,13 @@ def control_per_message(tables: RunTables) -> pd.Series[float]:
     words="data from the source",
 )
 def source_data_per_message(tables: RunTables) -> pd.Series[float]:
-    """Datagrams with data that the sources send."""
+    """Data datagrams that the sources send."""
     return streams.count_per_multicast(tables, "send", data=True, by_sources=True)
 
 
 @metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams, cost=True)
 def source_control_per_message(tables: RunTables) -> pd.Series[float]:
-    """Datagrams without data that the sources send."""
+    """Control datagrams that the sources send."""
     return streams.count_per_multicast(tables, "send", data=False, by_sources=True)
 
 
@@ -179,7 +179,7 @@ def source_control_per_message(tables: RunTables) -> pd.Series[float]:
     words="control datagrams to the source",
 )
 def source_heard_control_per_message(tables: RunTables) -> pd.Series[float]:
-    """Datagrams without data that the sources hear.
+    """Control datagrams that the sources receive.
 
     It grows with the group if every member acknowledges to the sender: ACK implosion.
     """
@@ -188,7 +188,7 @@ def source_heard_control_per_message(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams, cost=True)
 def control_heard_per_member(tables: RunTables) -> pd.Series[float]:
-    """Datagrams without data that a node hears, on average over all nodes but the sources.
+    """Mean number of control datagrams that a node receives, excluding the sources.
 
     A datagram for a group costs its sender one datagram, and every member one as well [Birman et
     al., TOCS 17(2), 1999, of SRM]. Missing also if every node multicasts.
@@ -203,7 +203,7 @@ def control_heard_per_member(tables: RunTables) -> pd.Series[float]:
     cost=True,
 )
 def duplicates_per_message(tables: RunTables) -> pd.Series[float]:
-    """Copies of data that arrive at nodes which already have it.
+    """Copies that arrive at nodes that already have the multicast.
 
     The driver finds them by the multicast that a datagram's envelope names. If a datagram carries
     several multicasts, the protocol notes how many it knew (`agents.parts.buffer`). Missing for a

@@ -33,7 +33,7 @@ def seconds_to_conviction(tables: RunTables) -> pd.Series[float]:
     better="more",
 )
 def noticed(tables: RunTables) -> pd.Series[float]:
-    """Share of the correct nodes that have reported a death, of all that should.
+    """Fraction of the expected failure reports that correct nodes actually made.
 
     A report counts only until the node is back. A later one is among the `false_convictions`.
     """
@@ -62,7 +62,7 @@ def seconds_to_first_notice(tables: RunTables) -> pd.Series[float]:
     shown_in={"members": 30, "detectors": 40},
 )
 def seconds_to_last_notice(tables: RunTables) -> pd.Series[float]:
-    """Time from a node's death until the last node that reported it at all.
+    """Time from a node's death to the last report of it, even if some nodes never report it.
 
     It equals `seconds_to_conviction` if all nodes reported it. This is the mean over the deaths of
     a run.
@@ -77,7 +77,7 @@ def seconds_to_last_notice(tables: RunTables) -> pd.Series[float]:
     shown_in={"detectors": 47},
 )
 def seconds_to_goodbye(tables: RunTables) -> pd.Series[float]:
-    """Time from a node's goodbye until all correct nodes have reported that it has left.
+    """Time from a node's graceful departure until all correct nodes have reported it.
 
     This is the mean over the goodbyes of a run. It is infinite if a node never reports one.
     """
@@ -104,7 +104,7 @@ def seconds_to_return(tables: RunTables) -> pd.Series[float]:
     better="less",
 )
 def false_convictions(tables: RunTables) -> pd.Series[float]:
-    """How often a correct node reports a failure of a node that runs, or that has said goodbye."""
+    """Failure reports by correct nodes about a node that is running or has left gracefully."""
     return membership.count_false_convictions(tables)
 
 
@@ -119,7 +119,7 @@ def false_convictions(tables: RunTables) -> pd.Series[float]:
     better="less",
 )
 def false_conviction_rate(tables: RunTables) -> pd.Series[float]:
-    """The `false_convictions` that a correct node makes in an hour in which it runs.
+    """`false_convictions` per correct node and hour of uptime.
 
     One mistake that spreads to five nodes counts five times. Those before the run do not count.
     A paused node does not run, and it is no mistake to take it for dead.
@@ -135,7 +135,7 @@ def false_conviction_rate(tables: RunTables) -> pd.Series[float]:
     shown_in={"detectors": 52},
 )
 def true_convictions(tables: RunTables) -> pd.Series[float]:
-    """How often a correct node reports a failure of a node that is dead or out of its reach.
+    """Failure reports by correct nodes about a node that is dead or unreachable.
 
     With `pause_convictions` and `false_convictions`, these are all failure reports. It is missing
     if no run of the cell has such a node.
@@ -152,7 +152,7 @@ def true_convictions(tables: RunTables) -> pd.Series[float]:
     shown_in={"detectors": 54},
 )
 def pause_convictions(tables: RunTables) -> pd.Series[float]:
-    """How often a correct node reports a failure of a node that is paused at that moment.
+    """Failure reports by correct nodes about a node that is paused at that moment.
 
     Such a report is neither due nor false. It is missing if no run of the cell has a pause.
     """
@@ -163,7 +163,7 @@ def pause_convictions(tables: RunTables) -> pd.Series[float]:
     unit="ratio of (node, pause) pairs", needs=membership.has_reporters, words="pauses reported"
 )
 def pause_noticed(tables: RunTables) -> pd.Series[float]:
-    """Share of the correct nodes that took a paused node for dead before its pause ended.
+    """Fraction of correct nodes that declared a paused node dead before it resumed.
 
     It is missing under the fault `slow`, whose pauses are short turns.
     """
@@ -178,7 +178,7 @@ def pause_noticed(tables: RunTables) -> pd.Series[float]:
     shown_in={"detectors": 45},
 )
 def seconds_to_pause_notice(tables: RunTables) -> pd.Series[float]:
-    """Time from the start of a pause until the last node that reported it as a failure.
+    """Time from the start of a pause to the last report of it as a failure.
 
     This is the mean over the reported pauses of a run.
     """

@@ -24,7 +24,7 @@ def hosts_reached(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="nodes", better="less")
 def hosts_missed(tables: RunTables) -> pd.Series[float]:
-    """Correct nodes that lack a multicast at the end, and are not cut off."""
+    """Correct nodes that are missing a multicast at the end, although they are not cut off."""
     return outcomes.tabulate_outcomes(tables)["missed"]
 
 
@@ -51,19 +51,19 @@ def hosts_paused(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="nodes")
 def hosts_dropping(tables: RunTables) -> pd.Series[float]:
-    """Nodes among `hosts_dead` that run, but pass no payloads on."""
+    """Nodes in `hosts_dead` that are running but do not forward payloads."""
     return outcomes.tabulate_outcomes(tables)["dropping"]
 
 
 @metric(unit="multicasts")
 def multicasts_sent(tables: RunTables) -> pd.Series[float]:
-    """Multicasts that were really sent. A dead source sends none."""
+    """Multicasts that were actually sent; a dead source sends none."""
     return outcomes.tabulate_outcomes(tables)["multicasts"]
 
 
 @metric(unit="ratio of runs", better="less", kind="run_share")
 def censored(tables: RunTables) -> pd.Series[float]:
-    """1 if the run stopped at its horizon while the multicast might still spread, else 0.
+    """1 if the run hit its time limit while the multicast could still spread, otherwise 0.
 
     Its infinite times then mean more than `run_rounds`.
     """
@@ -72,7 +72,7 @@ def censored(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="ratio of runs", better="less", kind="run_share")
 def died_out(tables: RunTables) -> pd.Series[float]:
-    """1 if nodes were missed and nothing spread any more, else 0."""
+    """1 if the multicast stopped spreading before it reached all nodes, otherwise 0."""
     return outcomes.tabulate_outcomes(tables)["died_out"]
 
 
@@ -84,7 +84,7 @@ def run_rounds(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="periods")
 def window_rounds(tables: RunTables) -> pd.Series[float]:
-    """Time over which rates per round are taken; 0 if there are none.
+    """Length of the window over which per-round rates are measured; 0 if there are no such rates.
 
     There are none if the runs of a cell are shorter than a round on average. A saturated run is
     measured from the end of its warm-up until all nodes fall silent, for over twice as long as in
@@ -102,5 +102,5 @@ def faults_unplayed(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="bytes")
 def backlog_bytes(tables: RunTables) -> pd.Series[float]:
-    """Bytes that all nodes have sent, but their own links have not carried by the end."""
+    """Total bytes still queued on the senders' own links when the run ends."""
     return outcomes.tabulate_outcomes(tables)["backlog_bytes"]

@@ -16,7 +16,7 @@ from testbed.records.tables import RunTables
 
 @metric(unit="MB", needs=notes.has_notes)
 def memory_mb(tables: RunTables) -> pd.Series[float]:
-    """Mean memory of a host's processes.
+    """Mean memory use of a host's processes.
 
     Memory that several processes share is divided among them.
     """
@@ -25,13 +25,13 @@ def memory_mb(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="cores", needs=notes.has_notes)
 def processor(tables: RunTables) -> pd.Series[float]:
-    """Mean processor use of a host's processes; 1 is one core in full use."""
+    """Mean CPU use of a host's processes; 1 is one fully used core."""
     return notes.average_notes(tables, PROCESSOR)
 
 
 @metric(unit="messages per multicast", needs=streams.has_streams, cost=True)
 def exchanged_per_message(tables: RunTables) -> pd.Series[float]:
-    """Messages between nodes, answers included.
+    """Messages between nodes, including replies.
 
     Missing for programs, except for nodes that were written for Maelstrom.
     """

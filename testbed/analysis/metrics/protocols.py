@@ -25,7 +25,8 @@ def requests_per_loss(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="requests", needs=message_types.make_sent_condition(SrmData), better="less")
 def request_peak(tables: RunTables) -> pd.Series[float]:
-    """SRM: most requests for a lost multicast within one network delay, before any node backs off.
+    """SRM: peak number of requests for a lost multicast within one network delay, before any
+    backoff.
 
     The delay is that of the first copies, see `testbed.analysis.queries.srm_losses`.
     """
@@ -48,14 +49,14 @@ def late_requests_per_loss(tables: RunTables) -> pd.Series[float]:
     head="multicasts requested",
 )
 def requested_ratio(tables: RunTables) -> pd.Series[float]:
-    """SRM: share of the multicasts for which some node requested a repair."""
+    """SRM: fraction of the multicasts for which some node requested a repair."""
     shares = srm_losses.tabulate_multicasts(tables).groupby("run")["asked"].mean()
     return shares.reindex(tables.runs["run"]).astype(float)
 
 
 @metric(unit="one-way delays", needs=message_types.make_sent_condition(SrmData), kind="time")
 def request_delay(tables: RunTables) -> pd.Series[float]:
-    """SRM: time from when a node notices a loss until it sends the first request for it."""
+    """SRM: time from detecting a loss to sending the first request."""
     return srm_losses.average_per_run(tables, "delay")
 
 
@@ -88,7 +89,7 @@ def status_per_message(tables: RunTables) -> pd.Series[float]:
     kind="cost",
 )
 def source_status_per_message(tables: RunTables) -> pd.Series[float]:
-    """RMTP: status messages that the source itself hears while it sends.
+    """RMTP: status messages that the source receives while it is sending.
 
     The others go to designated receivers [Paul et al. 1997]. Missing for a single multicast, and
     for several sources.
@@ -98,7 +99,7 @@ def source_status_per_message(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="share", needs=message_types.make_sent_condition(RmtpRepair))
 def designated_repairs(tables: RunTables) -> pd.Series[float]:
-    """RMTP: share of the missing multicasts that the nearest designated receiver sent again.
+    """RMTP: fraction of missing multicasts that the nearest designated receiver retransmitted.
 
     Missing if nothing was repaired.
     """
@@ -117,7 +118,7 @@ def age_at_loss(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="rumors per packet", needs=notes.has_notes, better="less")
 def priority_inversions(tables: RunTables) -> pd.Series[float]:
-    """Buffers: rumors in a packet with a lower priority than a rumor that was left out.
+    """Buffers: rumors that were put in a packet although a higher-priority rumor was left out.
 
     A packet is what a node sends in one of its rounds, to all targets of that round.
     """
@@ -126,5 +127,5 @@ def priority_inversions(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="ratio of time", needs=notes.has_notes, words="time awake", better="less")
 def awake_ratio(tables: RunTables) -> pd.Series[float]:
-    """PBBF: share of the time in which a node is awake, on average."""
+    """PBBF: mean fraction of time that a node is awake."""
     return notes.average_notes(tables, AWAKE)

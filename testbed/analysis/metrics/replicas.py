@@ -17,19 +17,19 @@ from testbed.records.tables import RunTables
 
 @metric(unit="states", needs=notes.has_notes, shown_in={"stream": 40}, better="less")
 def different_states(tables: RunTables) -> pd.Series[float]:
-    """How many different states the replicas end with; 1 if all agree."""
+    """Number of distinct final states among the replicas; 1 if all agree."""
     return replica_agreement.count_final_states(tables)
 
 
 @metric(unit="orders", needs=notes.has_notes, better="less")
 def different_orders(tables: RunTables) -> pd.Series[float]:
-    """How many different sequences of states the replicas go through; 1 if all apply one order."""
+    """Number of distinct state sequences among the replicas; 1 if all apply the same order."""
     return replica_agreement.count_state_sequences(tables)
 
 
 @metric(unit="updates", needs=notes.has_notes, better="less")
 def log_length(tables: RunTables) -> pd.Series[float]:
-    """Updates that a replica keeps in its log at the end, mean over the replicas.
+    """Updates that a replica keeps in its log at the end, averaged over the replicas.
 
     Missing for protocols without such a log.
     """
@@ -38,13 +38,13 @@ def log_length(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="writes", needs=notes.has_notes, better="less")
 def tentative_writes(tables: RunTables) -> pd.Series[float]:
-    """Bayou: writes that are not committed at the end, mean over the servers."""
+    """Bayou: writes that are not committed at the end, averaged over the servers."""
     return replica_agreement.average_last_notes(tables, TENTATIVES)
 
 
 @metric(unit="states")
 def states_while_parted(tables: RunTables) -> pd.Series[float]:
-    """How many different states the replicas have when a partition ends.
+    """Number of distinct states among the replicas when a partition ends.
 
     Missing for runs without a partition.
     """
@@ -59,7 +59,7 @@ def states_while_parted(tables: RunTables) -> pd.Series[float]:
     better="less",
 )
 def outdated(tables: RunTables) -> pd.Series[float]:
-    """Share of the replicas that do not end in the state after the source's last update.
+    """Fraction of the replicas that do not end in the state after the source's last update.
 
     Missing if several nodes wrote.
     """
@@ -68,13 +68,13 @@ def outdated(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="periods", needs=notes.has_notes, shown_as="round{s}")
 def rounds_to_agreement(tables: RunTables) -> pd.Series[float]:
-    """Time from the last update until all replicas agree for good; infinite if they never do."""
+    """Time from the last update until all replicas agree permanently; infinite if they never do."""
     return replica_agreement.compute_rounds_to_agreement(tables)
 
 
 @metric(unit="ratio of nodes", needs=bit_flips.has_flips, words="misled replicas", better="less")
 def misled(tables: RunTables) -> pd.Series[float]:
-    """Share of the nodes that take wrong data after a bit flips at one node.
+    """Fraction of nodes that adopt wrong data after a bit flips at one node.
 
     Missing for runs without a fault `flip`, and if updates still spread when the bit flips.
     """
@@ -87,7 +87,7 @@ def misled(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="datagrams per node and period", needs=bit_flips.has_flips, kind="cost")
 def data_after_flip(tables: RunTables) -> pd.Series[float]:
-    """Datagrams with data that a node sends after a bit flips at one node.
+    """Data datagrams that a node sends after a bit flips at one node.
 
     Missing for runs without a fault `flip`.
     """

@@ -84,7 +84,7 @@ def rounds_to_all(tables: RunTables) -> pd.Series[float]:
     if_missed="infinite",
 )
 def rounds_second_half(tables: RunTables) -> pd.Series[float]:
-    """Time from half of the correct nodes to all of them; infinite if the run missed one."""
+    """Time from reaching half of the correct nodes to reaching all; infinite if one is missed."""
     to_half, to_all = (_read_or_compute(tables, each) for each in (rounds_to_half, rounds_to_all))
     return to_all - to_half.where(np.isfinite(to_all), 0.0)
 
@@ -125,7 +125,7 @@ def seconds_to_all(tables: RunTables) -> pd.Series[float]:
     kind="delivery_share",
 )
 def residue(tables: RunTables) -> pd.Series[float]:
-    """Share of the correct nodes that lack the multicast at the end.
+    """Fraction of correct nodes that lack the multicast at the end.
 
     [Demers et al. 1987, 1.4]. Missing for a stream, which has `delivery_ratio`.
     """
@@ -135,13 +135,13 @@ def residue(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="ratio of nodes", better="more", kind="delivery_share")
 def coverage(tables: RunTables) -> pd.Series[float]:
-    """Share of the correct nodes that have the multicast at the end: 1 - `residue`."""
+    """Fraction of correct nodes that have the multicast at the end: 1 - `residue`."""
     return (1.0 - _read_or_compute(tables, residue)).round(12)
 
 
 @metric(unit="ratio of nodes", words="hosts reached", better="more", kind="delivery_share")
 def reach(tables: RunTables) -> pd.Series[float]:
-    """Share of all nodes that ever had the multicast, including nodes that failed later.
+    """Fraction of all nodes that ever had the multicast, including nodes that failed later.
 
     An epidemic that dies out early has reached almost nobody [Harris 1963]. Under faults this is
     not 1 - `residue`, which looks at correct nodes only. Missing for a stream.
@@ -152,14 +152,14 @@ def reach(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="ratio of runs", words="runs that reached all hosts", better="more", kind="run_share")
 def reached_all(tables: RunTables) -> pd.Series[float]:
-    """1 if all correct nodes have the multicast at the end, else 0."""
+    """1 if all correct nodes have the multicast at the end, otherwise 0."""
     missed = _read_or_compute(tables, residue)
     return (missed == 0).astype(float).where(missed.notna())
 
 
 @metric(unit="ratio of runs", words="runs that died out early", better="less", kind="run_share")
 def died_early(tables: RunTables) -> pd.Series[float]:
-    """1 if the multicast reached fewer than a tenth of the nodes, else 0.
+    """1 if the multicast reached fewer than a tenth of the nodes, otherwise 0.
 
     An epidemic reaches almost nobody or a large part of the group [Harris 1963]. `died_out` also
     counts a multicast that has missed a single node. Missing for a stream.
@@ -177,7 +177,7 @@ def _read_or_compute(tables: RunTables, other: Metric) -> pd.Series[float]:
 
 @metric(unit="periods", words="mean time to a receiver", head="mean rounds to a receiver")
 def t_ave(tables: RunTables) -> pd.Series[float]:
-    """Mean delay until the multicast arrives, over the nodes that it reaches.
+    """Mean delivery latency, over the nodes that the multicast reaches.
 
     [Demers et al. 1987, 1.4]. The source counts with a delay of 0. In a stream, this is the mean
     over all multicasts, and their sources are not counted.
@@ -198,7 +198,7 @@ def t_ave(tables: RunTables) -> pd.Series[float]:
     shown_in={"stream": 20},
 )
 def t_last(tables: RunTables) -> pd.Series[float]:
-    """Delay until the multicast arrives at the last node that it reaches.
+    """Delivery latency of the last node that the multicast reaches.
 
     [Demers et al. 1987, 1.4]. Unlike `rounds_to_all` it is finite if some nodes are never reached.
     In a stream, this is the mean over the multicasts that reached any node.
@@ -212,7 +212,7 @@ def t_last(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="messages", traced=True, needs=spread.has_single_multicast)
 def sends_to_last_infection(tables: RunTables) -> pd.Series[float]:
-    """Messages that all nodes together send until the last correct node is infected.
+    """Messages that all nodes send in total until the last correct node is infected.
 
     If targets are drawn uniformly, this count follows the coupon collector's distribution
     (`theory.coupon_collector`), whatever the timers, phases and fan-out. So it is a simple first

@@ -22,7 +22,7 @@ from testbed.records.tables import RunTables
     kind="delivery_share",
 )
 def delivery_ratio(tables: RunTables) -> pd.Series[float]:
-    """Share of the stream that arrived at the correct nodes.
+    """Fraction of a stream's multicasts that the correct nodes received.
 
     The sender of a multicast is left out. Multicasts that a dead source never sent do not count.
     """
@@ -43,7 +43,7 @@ def delivery_ratio(tables: RunTables) -> pd.Series[float]:
     better="more",
 )
 def delivery_while_up(tables: RunTables) -> pd.Series[float]:
-    """The same as `delivery_ratio` for the nodes that were up when a multicast was sent.
+    """Like `delivery_ratio`, but only for nodes that were up when the multicast was sent.
 
     A node on the other side of a partition does not count as up.
     """
@@ -63,7 +63,7 @@ def delivery_while_up(tables: RunTables) -> pd.Series[float]:
     shown_in={"stream_at_once": 20, "program_stream": 20, "detectors": 20},
 )
 def seconds_to_last(tables: RunTables) -> pd.Series[float]:
-    """Delay until a multicast arrives at the last node that it reaches, on average.
+    """Mean over the multicasts of the time until their last delivery.
 
     Multicasts that reached only their sender do not count.
     """
@@ -80,7 +80,7 @@ def seconds_to_last(tables: RunTables) -> pd.Series[float]:
     shown_in={"maelstrom": 50},
 )
 def median_to_last(tables: RunTables) -> pd.Series[float]:
-    """Delay until the last node that it reaches has a multicast, for half of the multicasts.
+    """Median over the multicasts of the time until their last delivery.
 
     The mean is `seconds_to_last`.
     """
@@ -114,7 +114,7 @@ def _find_delays_to_last(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="ratio of (node, multicast) pairs", needs=streams.has_streams, better="more")
 def final_delivery_ratio(tables: RunTables) -> pd.Series[float]:
-    """The same as `delivery_ratio` for the last quarter of the multicasts.
+    """Like `delivery_ratio`, but only for the last quarter of the multicasts.
 
     By then a protocol has had time to repair what a fault at the start has broken.
     """
@@ -133,7 +133,7 @@ def final_delivery_ratio(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="hops", traced=True, needs=streams.has_streams, words="longest path")
 def last_hop(tables: RunTables) -> pd.Series[float]:
-    """The most hops that a first copy has travelled, as a mean over the multicasts.
+    """Largest hop count of any node's first copy, averaged over the multicasts.
 
     The literature on overlays calls it the last delivery hop.
     """
@@ -146,7 +146,7 @@ def last_hop(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="ratio of multicasts", needs=streams.has_streams, better="more")
 def atomicity(tables: RunTables) -> pd.Series[float]:
-    """Share of the multicasts that all correct nodes delivered, or none but the sender.
+    """Fraction of multicasts that either all correct nodes or only the sender delivered.
 
     An atomic protocol promises all or none, a bimodal one almost all or almost none [Birman et al.,
     Bimodal multicast, ACM TOCS 17(2), 1999].
@@ -209,7 +209,7 @@ def longest_silence(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="hops", traced=True, needs=streams.has_streams)
 def most_hops(tables: RunTables) -> pd.Series[float]:
-    """Longest path of a first copy, of the multicasts sent before any kill.
+    """Largest hop count of any node's first copy, for multicasts sent before any node is killed.
 
     A node that hears the source itself is one hop away. In a tree, this is the depth.
     """
@@ -221,7 +221,8 @@ def most_hops(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="nodes", traced=True, needs=streams.has_streams)
 def most_receivers(tables: RunTables) -> pd.Series[float]:
-    """Most nodes that one node sent the same multicast to, of the multicasts sent before any kill.
+    """Largest number of nodes to which one node sent a multicast, for multicasts sent before any
+    node is killed.
 
     Only messages with data count. Further copies for the same node do not count, and a group is one
     receiver.
@@ -240,7 +241,7 @@ def most_receivers(tables: RunTables) -> pd.Series[float]:
 
 @metric(unit="datagrams per multicast", traced=True, needs=streams.has_streams)
 def busiest_node(tables: RunTables) -> pd.Series[float]:
-    """Datagrams that the busiest node sends and hears for a multicast, until all have it.
+    """Datagrams that the busiest node sends and receives until a multicast has reached all nodes.
 
     Datagrams of a warm-up do not count. Missing for a run that is not a stream.
     """

@@ -32,7 +32,11 @@ from topologies.graph import (
 from topologies.parts.parameters import Parameter, describe
 
 _Weights = Annotated[
-    str, Domain(help="the routers' shares of the hosts, 1 by default: Paris=3,Rome=2 or *=0,eu*=1")
+    str,
+    Domain(
+        help="relative number of hosts at each router (default 1), such as Paris=3,Rome=2 or "
+        "*=0,eu*=1"
+    ),
 ]
 
 

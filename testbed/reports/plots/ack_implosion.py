@@ -1,4 +1,4 @@
-"""C15: what acknowledgements cost the sender, and its time for each copy, as the group grows.
+"""C15: the sender's acknowledgement load and its time per copy, against the group size.
 
 The plots compare a central sender with three kinds of trees: each node acknowledges to the source;
 inner nodes collect the acknowledgements of their subtrees; or nodes only ask for missing multicasts

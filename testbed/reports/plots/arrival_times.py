@@ -1,4 +1,4 @@
-"""The distribution of arrival times: which share of the hosts has a multicast after how long.
+"""The distribution of arrival times: the fraction of hosts that have a multicast, over time.
 
 A line is the mean over the runs of a cell, and its band the interval of that mean. A dot marks
 where the line reaches 95%. Of several sizes, the largest is drawn.

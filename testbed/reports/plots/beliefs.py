@@ -1,4 +1,4 @@
-"""Who takes whom for dead in a run, and when, beside who really was out of reach."""
+"""Which nodes consider which others dead during a run, compared with the actual outages."""
 
 from __future__ import annotations
 

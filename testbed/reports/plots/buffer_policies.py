@@ -1,4 +1,4 @@
-"""Compares buffer policies when packets cannot carry everything.
+"""A comparison of buffer policies when not all rumors fit in a packet.
 
 The load of a stream, rate x period / (B x b), rises above 1. Three figures show how much of the
 stream arrives, how much of its highest priority arrives, and how late. The table also shows the

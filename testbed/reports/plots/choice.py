@@ -1,4 +1,4 @@
-"""Which protocol or variant to choose: its time against the load, and against its costs.
+"""The latency of each protocol or variant against its load and its costs.
 
 The cells are rivals under the same conditions: at the largest size and the middle loss. A cell is
 grey if it is beaten in every panel. The others are the choice.

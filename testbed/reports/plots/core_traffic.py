@@ -1,4 +1,4 @@
-"""Core packets per gossip period while one multicast spreads, against N: programs beside protocols.
+"""Core packets per round during one multicast, against N, for programs and protocols.
 
 A program also sends packets when nobody multicasts. A second panel shows this part. Beside a
 program without a period, the first panel has the packets of a whole multicast.

@@ -1,4 +1,4 @@
-"""The share of the replicas that have a deleted item, over time, if some nodes missed the deletion.
+"""The fraction of replicas that hold a deleted item over time, after some missed the deletion.
 
 One panel for each length of the outage in which these nodes missed the deletion.
 """

@@ -1,4 +1,4 @@
-"""How far multicasts reach when they may die out: one histogram for each condition.
+"""How many nodes a multicast reaches when it can die out, as one histogram per configuration.
 
 A multicast that dies out has reached almost nobody, and one that does not has reached most nodes.
 Because of this gap, "died out" can be defined clearly: fewer than a tenth of the nodes.

@@ -1,4 +1,4 @@
-"""The hosts missed at each fan-out, beside the goal of reaching 99.9%.
+"""Hosts missed at each fan-out, compared with a target of 99.9% coverage.
 
 Every node spreads for one round (infect and die), so only the fan-out matters: an infected node
 sends b messages, and a share of the nodes receives none.

@@ -1,4 +1,4 @@
-"""Time to the last survivor with half of the nodes dead, beside half the group under 50% loss.
+"""Time to reach all survivors when half the nodes fail, compared with N/2 nodes at 50% loss.
 
 The lecture's rule is that a group with half of its nodes dead behaves like n/2 nodes with b/2. So
 runs of n/2 nodes under 50% loss are drawn at n, and should lie on those with half of the nodes

@@ -1,4 +1,4 @@
-"""Time to the last node with and without half of the packets lost, against the group size.
+"""Time to reach all nodes with and without 50% packet loss, against the group size.
 
 The plot also shows twice the time of the runs without loss, which is what the lecture expects of
 50% loss. Runs under loss with twice the fan-out should lie on those without loss ("half the

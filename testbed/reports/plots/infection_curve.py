@@ -1,4 +1,4 @@
-"""The share of infected nodes over time, with the predicted curves over it.
+"""The fraction of infected nodes over time, with the predicted curves.
 
 Runs differ mostly by when they take off, so the middle of them is drawn as a median, and the spread
 as the band that holds 80% of the runs at each time. Over it: the lecture's continuous-time model,

@@ -1,4 +1,4 @@
-"""How much traffic near partners save on a long-distance link, and how much time they cost.
+"""The traffic that preferring nearby peers saves on a long-distance link, and its cost in latency.
 
 Nodes compare their replicas all the time. The prediction is the formula for the calls that cross
 the link. While an update spreads, there are also answers.

@@ -1,4 +1,4 @@
-"""How soon a group knows who has left or died, how often it errs, and its traffic."""
+"""Detection time for departures and failures, false positives, and membership traffic."""
 
 from __future__ import annotations
 

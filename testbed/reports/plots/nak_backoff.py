@@ -1,4 +1,4 @@
-"""C16: requests over time while nobody can repair, with and without exponential backoff.
+"""C16: requests over time while no repair is possible, with and without exponential backoff.
 
 SRM runs in a star where all receivers lose the packet and the repair comes late. Without backoff, a
 new window of requests opens every few delays. With backoff, each window is twice as long as the

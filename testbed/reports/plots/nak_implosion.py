@@ -1,4 +1,4 @@
-"""C15, C16: requests for one lost packet, in all and at the same time, as the group grows.
+"""C15, C16: total and peak requests for one lost packet, against the group size.
 
 SRM runs in a star where all receivers lose the packet: complete, without suppression, and without
 random delays. Theory expects G-1 requests without one of them, and 1 + (G-1)/C2 with both.

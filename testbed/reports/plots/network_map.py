@@ -1,4 +1,4 @@
-"""The network, with each link as thick as its load: a map for each protocol, all on one scale.
+"""A map of the network for each protocol, in which line width shows link load on a common scale.
 
 Each topology gets a figure, at the largest size that the most protocols have.
 """

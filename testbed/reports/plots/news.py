@@ -1,4 +1,4 @@
-"""How soon the other news servers have an article, with and without lost packets."""
+"""The time for an article to reach the other news servers, with and without packet loss."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Time, reach and load against the setting that varies, or the axes that the user names."""
+"""Latency, coverage and load against the varied setting, or on the axes that you specify."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How many nodes Bimodal Multicast delivers a multicast to, beside the exact distribution.
+"""The number of nodes that Bimodal Multicast reaches, compared with the exact distribution.
 
 The counts are bimodal. A multicast reaches almost all nodes, or almost none if its first copies are
 lost near the source. Counts in between are rare, so the axis is logarithmic [Birman et al., ACM

@@ -1,4 +1,4 @@
-"""How much the other members deliver while one member sleeps most of the time.
+"""The throughput of the other members while one member sleeps most of the time.
 
 The runs are streams at a steady rate. One figure shows the mean deliveries per second of the other
 members, against the share of the time in which the one member sleeps. Share 0 is the time before

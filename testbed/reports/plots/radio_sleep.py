@@ -1,4 +1,4 @@
-"""What radio nodes that sleep gain by staying awake longer: nodes reached, time, and its price."""
+"""Coverage, latency and cost as sleeping wireless nodes stay awake for longer."""
 
 from __future__ import annotations
 

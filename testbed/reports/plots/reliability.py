@@ -1,4 +1,4 @@
-"""The share of the nodes that push never reaches if nodes stop after some of their own rounds."""
+"""The fraction of nodes that push misses if nodes stop after a fixed number of rounds."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Who gets the multicasts of a sender that is killed in the middle of its stream, by protocol.
+"""Which nodes receive the multicasts of a sender that is killed in mid-stream, by protocol.
 
 The worst outcome for an application is a multicast that some survivors have and others never get.
 It happens with a tree and with a central sender. It also happens with RMTP, where only the source

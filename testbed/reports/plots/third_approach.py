@@ -1,4 +1,4 @@
-"""Compares all protocols on one network and one stream: what arrives, when, and at what cost.
+"""Delivery ratio, latency and cost of all protocols on the same network and stream.
 
 The lecture's slide says that a central sender and trees put the cost on one node, that SRM and RMTP
 need more control packets as the group grows, and that gossip costs every node a little. Each figure

@@ -1,4 +1,4 @@
-"""Compares runs on hosts with their simulated twins: the distributions side by side.
+"""The distributions of emulated and simulated runs, side by side.
 
 Each protocol and statistic has a panel, with a pair of curves for each size and loss. A curve shows
 the share of the runs that are at or below a value. Where the coloured line covers the black one,

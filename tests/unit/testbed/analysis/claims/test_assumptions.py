@@ -177,7 +177,7 @@ FEW = ("nodes=4,8,16,32,64", "repeats=10", "protocol=push")
         ("C13", "slow_link", ("check_ms=300", "nodes=4,8,32"), "before the shortest timeout"),
         ("C15", "rmtp_status", ("link_loss_ratio=0.3", "messages=3", "nodes=8"), "into their"),
         ("C11", "core_load", ("payload_bytes=2000", "nodes=4", "rounds=5"), "one packet"),
-        ("C1", "latency", (*FEW, "horizon_rounds=2"), "the time to finish"),
+        ("C1", "latency", (*FEW, "horizon_rounds=2"), "enough time to finish"),
         ("C1", "latency", (*FEW, "retention=infect_and_die"), "never stop"),
         (
             "membership",
