@@ -57,7 +57,8 @@ class Part:
     margin: Interval
     """The part holds if the measured value lies between these bounds."""
     reason: str
-    """The measured value that the margin is for, and the reason for the margin."""
+    """The measured value, optionally followed by ". Rationale: " and the reason for the margin.
+    The reference omits the rationale."""
     plot: str = ""
     """The name of the plot that shows it, if there is one."""
     expected: str = SUPPORTED

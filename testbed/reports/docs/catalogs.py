@@ -39,13 +39,15 @@ def _make_experiment_file_page() -> str:
     )
     return f"""{header}
 An experiment is a TOML file; the [tutorial](../tutorial.md#4-write-an-experiment) has an example.
-Every table is optional. A list in `[grid]`, `[protocol]`, `[topology]` or `[[faults]]` is an axis,
-and the experiment has a cell for each combination, up to {loader.MOST_CELLS:,}.
+Every table is optional. To vary a setting in `[grid]`, `[protocol]`, `[topology]` or `[[faults]]`,
+give it a list of values. The experiment runs one configuration (a *cell*) for each combination of
+values, up to a limit of {loader.MOST_CELLS:,}.
 
-`--set KEY=VALUE` changes one value. A key has dots, as in `run.repeats`, `protocol.push.fan_out` or
-`faults.0.share`. Its last word is enough if only one table has it: `--set nodes=16,64`.
-A key can also name [one field of an impairment](topologies.md#levels), as `access.delay_ms` does.
-A ratio of the grid, a network or a fault may be a percentage: `loss_ratio=20%`.
+Use `--set KEY=VALUE` to override a setting. A key is a dotted path, such as `run.repeats`,
+`protocol.push.fan_out` or `faults.0.share`. The last component is enough if it is unambiguous, as
+in `--set nodes=16,64`. A key can also select [one field of an impairment](topologies.md#levels),
+such as `access.delay_ms`. Ratios in the grid, the network and faults can be written as percentages,
+as in `loss_ratio=20%`.
 
 ## `[experiment]`
 
@@ -57,47 +59,57 @@ A ratio of the grid, a network or a fault may be a percentage: `loss_ratio=20%`.
 
 ## `[protocol.NAME]` and `[topology.NAME]`
 
-The options of a [protocol](protocols.md), and the parameters of a [topology](topologies.md). The
-name `default` stands for all that have the option, and `mine` for the file `./mine.py`.
+These tables set the options of a [protocol](protocols.md) and the parameters of a
+[topology](topologies.md). Use the name `default` to set an option wherever it exists. For your own
+file, use its name without the extension, such as `mine` for `./mine.py`.
 
 ## `[run]`
 
-A value can be a list with one value for each of `nodes`, or a table by protocol, in which `default`
-and `program` stand for all others and for all programs. `repeats = 0` leaves a cell out.
+There are three kinds of run:
 
-A horizon that you give is kept. If you give none, or a table of horizons leaves a protocol out, it
-doubles from 40 up to 640 rounds while the multicast still spreads: if a further node got everything
-in the second half of the time so far, if nodes gossip forever under loss or among randomly killed
-hosts, or if a protocol that stops by itself has not stopped yet. `max_horizon_rounds` sets another
-limit. Dead hosts alone let it double until it is 40 / (share of living hosts)² rounds: 160 if half
-are dead. The horizon does not grow under faults that continue past it, such as churn. A run that is
-stopped at its horizon is `censored`.
+| `kind` | What happens in a run |
+| --- | --- |
+| `dissemination` | One multicast spreads until it has reached every host. |
+| `saturated` | Every host starts with the multicast and gossips it, to measure steady-state load. |
+| `stream` | Each source sends `messages` multicasts, until all are delivered or lost. |
 
 {_tabulate_settings(RunSettings)}
-Some settings are not for every engine. If you change one, the others refuse it or warn.
+To vary one of these settings by network size, give a list with one value per entry of `nodes`.
+To vary it by protocol, give a table keyed by protocol name, in which `program` matches all external
+programs and `default` matches everything else. Set `repeats = 0` to skip a configuration.
+
+The *horizon* is a run's time limit, and a run that is cut short by it is marked `censored`.
+If you do not set `horizon_rounds` for a protocol, the horizon starts at 40 rounds. It then doubles,
+up to 640 rounds or `max_horizon_rounds`, as long as one of the following is true:
+
+- Another node completed its deliveries during the second half of the run so far.
+- Nodes gossip forever, and there is packet loss or hosts are killed at random. If dead hosts are
+  the only reason, the doubling stops at 40 / (fraction of live hosts)² rounds, which is 160 rounds
+  if half are dead.
+- The protocol stops by itself, but has not stopped yet.
+
+The horizon does not grow if a fault, such as churn, continues beyond it.
+
+Not every engine supports every setting. Changing an unsupported setting causes an error or a
+warning.
 
 {_tabulate_unsupported_settings()}
-| `kind` | A run is |
-| --- | --- |
-| `dissemination` | one multicast, until it has reached every host |
-| `saturated` | one multicast that every host has from the start and sends on: it measures load |
-| `stream` | `messages` multicasts from each of the `sources`, until all are delivered or lost |
-
 ## `[[faults]]`
 
-What goes wrong in every run: see the [guide](../guides/faults.md), and the
-[fields](../guides/faults.md#kinds-of-faults) there.
+Each entry injects a fault into every run. The guide to faults lists the
+[kinds and their fields](../guides/faults.md#kinds-of-faults).
 
 ## `[expect]`
 
-[Bounds](../guides/experiments.md#claims-and-bounds) for [metrics](metrics.md), such as
-`seconds_to_all = {expectations.EXAMPLE}`.
+This table states [claims](../guides/experiments.md#claims-and-bounds) about [metrics](metrics.md),
+such as `seconds_to_all = {expectations.EXAMPLE}`.
 
 {format_table(("Key", "Meaning"), bound[1:])}
 ## `[quick]`, `[default]` and `[full]`
 
-Changes of single values, with the keys of `--set`. `[quick]` applies with `--quick`, `[default]`
-without it, and `[full]` with `--full`, after `[default]`.
+These tables override individual settings, using the same keys as `--set`. `[quick]` applies if you
+pass `--quick`, and `[default]` applies otherwise. With `--full`, `[full]` is applied on top of
+`[default]`.
 """
 
 
@@ -109,16 +121,16 @@ def _make_experiments_page() -> str:
     programs = (
         (f"`{each['name']}`", each["about"]) for each in plugin_index.list_entries("programs")
     )
-    return f"""{format_header("Shipped experiments", "testbed/experiment/shipped/")}
-`testbed run NAME` runs an experiment on hosts, and `testbed simulate NAME` in virtual time. To
-change one, use `--set`, or copy its file from `testbed/experiment/shipped/`.
+    return f"""{format_header("Built-in experiments", "testbed/experiment/shipped/")}
+Use `testbed run NAME` to emulate an experiment, or `testbed simulate NAME` to simulate it. To
+modify one, use `--set` or copy its file from `testbed/experiment/shipped/`.
 
-{format_table(("Name", "Measures", "Claims"), experiments)}
+{format_table(("Name", "Description", "Claims"), experiments)}
 ## Programs
 
 `--protocol NAME` runs one of these [programs](../guides/programs.md) on every host.
 
-{format_table(("Name", "Program (package)"), programs)}"""
+{format_table(("Name", "Program (what to install)"), programs)}"""
 
 
 def _make_topologies_page() -> str:
@@ -142,23 +154,24 @@ def _make_topologies_page() -> str:
     )
     return f"""{format_header("Topologies", "topologies/")}
 Choose a topology with `--set topology=NAME`, and set a parameter with `--set topology.KEY=VALUE`.
-As a script, `sudo python3 topologies/NAME.py --help` lists the same parameters as flags.
-[Networks](../guides/networks.md) says how to bring your own.
+Each topology is also a script that takes the same parameters as flags; see
+`sudo python3 topologies/NAME.py --help`. To define your own, see [Networks](../guides/networks.md).
 
 {sections}## Networks from files
 
-A [CSV, GML or GraphML file](#formats-of-network-files), or a networkx graph. With
-delays between regions, `routing` is `direct` by default.
+You can load a network from a [CSV, GML or GraphML file](#formats-of-network-files) or a networkx
+graph. If the file gives delays between regions, `routing` defaults to `direct`.
 
 {_tabulate_options(of_files)}
 ## Parameters of all topologies
 
-An experiment sets `hosts` and `loss_ratio` from `nodes` and `loss_ratio` of its grid.
+In an experiment, `hosts` and `loss_ratio` come from `nodes` and `loss_ratio` in `[grid]`.
 
 {_tabulate_options(common)}
 ## Impairments
 
-Texts such as `core = "delay_ms=20,jitter_ms=2"` have these fields. Ratios are 0..1.
+An impairment string, such as `core = "delay_ms=20,jitter_ms=2"`, can contain the following fields.
+Ratios range from 0 to 1.
 
 {format_table(("Field", "Default", "Meaning"), impairments)}"""
 
@@ -173,14 +186,20 @@ def _make_metrics_page() -> str:
         "Metrics and plots", "testbed/analysis/metrics/ and testbed/reports/plots/"
     )
     return f"""{header}
-A metric is one number for each run. The terminal shows the main ones, and `--json` all that the
-runs have. A value that a run cannot give is missing, not 0.
-[Load](#load) says which figure of the load answers which question.
+A metric has one value per run. The terminal shows the main metrics, and `--json` shows all that are
+available. A metric that cannot be computed for a run is reported as missing, never as 0.
+See [Load](#load) for help with choosing a load metric.
+
+A [*correct* node](../guides/faults.md#correct-nodes-and-the-end-of-a-run) is one that is up and
+reachable from the source at the end of the run. A *period* is the length of one round, and a
+*stream* is a run with `kind = "stream"`. *Data* messages carry a payload, and *control* messages do
+not. A *conviction* is one node's report that another has failed.
 
 {format_table(("Metric", "Unit", "Meaning"), metrics)}
 ## Plots
 
-A command draws the plots that fit its runs. `testbed plot` draws them again from the stored tables.
+Each command draws the plots that apply to its runs. Use `testbed plot` to redraw them from stored
+results.
 
 {format_table(("Plot", "Shows"), plots)}"""
 
@@ -195,7 +214,7 @@ def _tabulate_unsupported_settings() -> str:
         (words, ", ".join(f"`{info.name}`" for info in infos if engine not in info.honoured_by))
         for engine, words in ENGINE_DESCRIPTIONS.items()
     )
-    return format_table(("Engine", "Settings that it lacks"), rows)
+    return format_table(("Engine", "Unsupported settings"), rows)
 
 
 def _tabulate_options(options: Iterable[Mapping[str, Any]]) -> str:

@@ -60,8 +60,9 @@ implementation that supplies a prediction.
 **The O(log N) rule.** Logarithmic growth holds if the growth exponent is at most
 {rules.EXPONENT_SUPPORTS:g} and [log N fits the data](../internals/statistics.md#laws-of-growth).
 It is refuted if the exponent exceeds {rules.EXPONENT_REFUTES:g}, or if significantly fewer than 95%
-of the runs finish at some size. On networks other than two equal subnets, C1, C5 and C12
-raise both limits by as much as the reference model's exponent rises.
+of the runs finish at some size. If the reference model predicts a higher exponent for your network
+than for two equal subnets, C1 and C12 raise both limits by the difference. So does C5 on networks
+with additional impairments.
 
 **The target check.** Many claims assume that a node contacts b targets per round, chosen
 independently of other nodes and earlier rounds. The choice is either *uniform* over all other
