@@ -1,4 +1,21 @@
-"""Runs a generated experiment, and finds what is false in its output."""
+"""Runs a generated experiment, and finds what is false in its output.
+
+The output is compared with a recount from the raw tables:
+
+- Each mean and ratio matches to its last digit, with its unit and interval.
+- Counts of reached, dead and disconnected hosts are correct, and add up to N.
+- Welch's test confirms each stated ratio, growth rate, peak and "cheapest", and finds no difference
+  where the output says "unclear". No clear difference along a varied setting is missing.
+- If the output implies that a multicast stopped, 30 to 120 more rounds reach no missed host.
+- Byte and packet counts do not exceed the link's rate.
+- The number of runs that violate a bound is correct. A run stopped before the limit does not count.
+- A cost is marked as partial unless the protocol had stopped, and covers the stated period.
+- A built-in claim is not refuted with two different seeds. With 2 to 20 runs per cell, this detects
+  only gross errors.
+
+Tracebacks, rejected experiments, void runs, failed metrics, malformed numbers, and unrecognized
+sentences or columns are also reported.
+"""
 
 from __future__ import annotations
 

@@ -3,6 +3,11 @@
 A case has a claim, a network, settings and a protocol. The truth of the claim's title follows from
 how the case was built. The case runs as `testbed validate --quick --simulate`, and only its screen
 and exit status are read.
+
+Latency is log N, N^(1/3), sqrt N or log N + N/200, and load is constant, log N or N. Some networks
+are partitioned, have one size, or gain subnets as they grow. Some protocols miss hosts only in
+large networks, or add core load only while the multicast spreads. A true claim may stay open if
+its latency fits log N poorly by chance.
 """
 
 from __future__ import annotations

@@ -12,6 +12,10 @@ If a packet was delayed on its way into a host, the process sends it to the host
 other end of the link. The reason is that the kernel puts a time stamp on a packet before it queues
 it, and agents use that stamp as the time of receipt. Delayed TCP segments are also sent again on
 their way out of a host. ARP is not impaired.
+
+The queue for a host's link is not on the bridge, because kernels without nft_queue cannot queue
+there. The NetfilterQueue library is not used: it needs a compiler, and would save little, because
+most of the time per packet is spent in system calls.
 """
 
 from __future__ import annotations
