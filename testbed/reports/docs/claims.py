@@ -9,7 +9,6 @@ RUN, the page of verdicts stays as it is.
 from __future__ import annotations
 
 import math
-import re
 import sys
 import textwrap
 from collections.abc import Iterable, Iterator, Sequence
@@ -114,8 +113,8 @@ def make_claims_page() -> str:
     by_id = _load_claims()
     families: dict[str, list[str]] = {}
     for claim in by_id:
-        families.setdefault(claim.family, []).append(_format_link(claim))
-    members = ((family, ", ".join(links)) for family, links in families.items())
+        families.setdefault(claim.family, []).append(claim.id)
+    members = ((family, ", ".join(ids)) for family, ids in families.items())
     requirements = (
         (f"*{name}*", "; ".join(each.text for each in group))
         for name, group in _REQUIREMENT_SETS.items()
@@ -137,11 +136,6 @@ def _load_claims() -> list[Claim]:
 def extract_verdicts_section(page: str) -> str:
     """Returns the section "Verdicts" of a page that also has the claims; "" if there is none."""
     return VERDICTS + page.partition(VERDICTS)[2] if VERDICTS in page else ""
-
-
-def _format_link(claim: Claim) -> str:
-    anchor = re.sub(r"[^\w -]", "", f"{claim.id} {claim.title}").lower().replace(" ", "-")
-    return f"[{claim.id}](#{anchor})"
 
 
 def _format_claim_section(claim: Claim) -> str:
