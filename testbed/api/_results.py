@@ -6,9 +6,10 @@ matplotlib are loaded on first use.
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
@@ -16,6 +17,7 @@ from typing import TYPE_CHECKING, Any, cast
 from testbed import _spelling
 from testbed.analysis.summaries import _row
 from testbed.analysis.summaries._row import Row
+from testbed.errors import Notice
 from testbed.records.tables import RunTables, cached_frame
 
 if TYPE_CHECKING:
@@ -116,6 +118,9 @@ class _Stored:
         from testbed.reports import html
 
         with _reword_errors():
+            if isinstance(self, Result | Sweep) and "later_claims" in self._tables()[0].manifest:
+                message = "the report shows the stored claims, and not those given to expect()"
+                warnings.warn(message, Notice, stacklevel=1)
             path = None if file is None else _arguments.check_path("file", file)
             return html.write(self.run_dir, path, _arguments.check_strings("metrics", metrics))
 
@@ -344,27 +349,25 @@ class Result(_Judged):
 
         return loads.tabulate_access_links(self.tables)
 
+    def expect(self, claims: str | Iterable[str], *more: str) -> Result:
+        """Tests new claims, such as `"rounds_to_all <= 1.2 * push"`, on these runs. Returns a
+        result with their verdicts in place of those on your earlier claims. No file changes."""
+        with _reword_errors():
+            return _test_later_claims(self.run_dir, [self], claims, more)[0]
+
     def show(self, *, details: bool = False) -> None:
         """Prints the answer, the table, the verdicts and the paths, as `testbed run` does.
         `details` adds the reason for each verdict, and all about the network."""
         from testbed import _spelling
-        from testbed.analysis.summaries import _long_note, wording
-        from testbed.analysis.verdicts.verdict import BOUND
+        from testbed.analysis.summaries import _long_note
         from testbed.reports import figures
         from testbed.reports.outcome import Outcome
+        from testbed.runner._stored_outcome import adapt_to_script
 
         manifest, health = self.tables.manifest, dict(self.tables.health)
         drawn = {path.stem: path for path in (self.run_dir / "plots").glob("*.png")}
         ranked = figures.sort_plot_names(drawn, self._tables(), self.verdicts) if drawn else []
-        script, verdicts, notes = manifest.get("script"), self.verdicts, [*self.notes]
-        if script and script.get("claims") is None:  # the save chose its claims by itself
-            undecided = wording.undecided_claims(verdicts)
-            decided = [row for row in verdicts if row.claim not in (*undecided, BOUND)]
-            if decided and script.get("shows_open"):
-                notes.append(
-                    f"{wording.summarize_claims(decided)} `testbed report` shows the verdicts."
-                )
-            verdicts = [row for row in verdicts if row.claim == BOUND]
+        script, notes = manifest.get("script"), self.notes
         details = details or bool(script and script.get("claims"))  # it has asked for verdicts
         outcome = Outcome(
             run_dir=self.run_dir,
@@ -372,14 +375,13 @@ class Result(_Judged):
             seed=manifest["seed"],
             health=health | {"reasons": _reword_for_python(health["reasons"])},
             summary=self._rows,
-            verdicts=verdicts,
+            verdicts=self.verdicts,
             plots={name: drawn[name] for name in ranked},
             notes=tuple(_reword_for_python(notes if details else _long_note.shorten_notes(notes))),
             details=details,
-            shows_open=bool(manifest.get("script", {}).get("shows_open")),
         )
         with _spelling.in_python():
-            outcome.show()
+            adapt_to_script(outcome, script).show()
 
     def _collect_remarks(self) -> list[str]:
         from testbed.reports.text_tables import list_health_remarks
@@ -498,6 +500,12 @@ class Sweep(_Stored):
 
         return frames.make_cells_frame([*self._rows()])
 
+    def expect(self, claims: str | Iterable[str], *more: str) -> Sweep:
+        """Tests new claims on all trials, like `Result.expect`."""
+        with _reword_errors():
+            trials = _test_later_claims(self.run_dir, self.trials, claims, more)
+        return replace(self, trials=trials, notes=_add_later_note(self.notes))
+
     def __repr__(self) -> str:
         answer = _shorten_headline(self.headline)
         return f"<Sweep {self.run_dir}: {_format_count(len(self.trials), 'trial')}. {answer}>"
@@ -550,6 +558,32 @@ class Comparison:
         from testbed.reports.html import notebook
 
         return notebook.comparison(self._found)
+
+
+def _test_later_claims(
+    folder: Path, results: Sequence[Result], claims: Any, more: Sequence[str]
+) -> list[Result]:
+    """Returns the results of the run or sweep in `folder`, with verdicts on new claims."""
+    from testbed.analysis.verdicts.verdict import BOUND
+    from testbed.api import _arguments
+    from testbed.runner import _finish, _later_claims
+
+    if not (texts := _arguments.check_strings("claims", [*_arguments.to_list(claims), *more])):
+        raise _arguments.make_argument_error("claims", claims, "give at least one claim")
+    tested = []
+    trials = _later_claims.apply_claims(folder, [each.tables for each in results], texts)
+    for old, tables in zip(results, trials, strict=True):
+        outcome = _finish.summarize_runs(old.run_dir, tables)
+        verdicts = [*(each for each in old.verdicts if each.claim != BOUND), *outcome.verdicts]
+        notes = _add_later_note(old.notes)
+        tested.append(Result(old.run_dir, tables, verdicts, [*map(dict, outcome.summary)], notes))
+    return tested
+
+
+def _add_later_note(notes: Sequence[str]) -> tuple[str, ...]:
+    from testbed.runner._later_claims import NOTE
+
+    return tuple(dict.fromkeys([NOTE, *notes]))
 
 
 def _format_count(number: int, noun: str) -> str:

@@ -1,4 +1,4 @@
-"""Prints the output of `run` and `simulate`: progress, then the summary, then verdicts and
+"""Prints the output of experiments and sweeps: progress, then the summary, then verdicts and
 plots."""
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from testbed.progress import Progress, progress_bar
 
 if TYPE_CHECKING:
     from testbed.reports.outcome import Outcome
+    from testbed.runner.sweep import Sweep
 
 details_option = click.option(
     "--details",
@@ -30,6 +31,27 @@ def is_standard_output(output: Path | None, as_json: bool) -> bool:
     if str(output) == "-" and as_json:
         raise UsageError("--output - and --json both write to standard output; remove one")
     return str(output) == "-"
+
+
+def present_sweep(
+    sweep: Sweep, as_json: bool, details: bool, junit: Path | None = None, *, has_expect: bool
+) -> int:
+    """Prints a sweep, writes the JUnit file if one is wanted, and returns the exit status.
+    `has_expect` says whether the user gave `--expect`."""
+    from testbed.analysis.summaries._expect.user_claims import is_law_or_comparison
+    from testbed.reports.outcome import Outcome
+    from testbed.runner.sweep import text_table
+
+    if as_json:
+        exits.print_json(sweep.document())
+    else:
+        text_table.show(sweep, sweep.keys, details=details)
+    # Without a claim, a sweep searches for the cells that keep its file's bounds.
+    has_claim = has_expect or any(map(is_law_or_comparison, sweep.verdicts))
+    verdicts = sweep.verdicts if has_claim else []
+    health = {"ok": all(row["ok"] for row in sweep.rows), "reasons": []}
+    outcome = Outcome(sweep.folder, sweep.experiment, sweep.seed, health, sweep.rows, verdicts)
+    return exits._conclude_experiment(outcome, junit)
 
 
 @dataclass

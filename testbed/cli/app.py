@@ -18,6 +18,7 @@ import click
 
 from testbed import _sudo_command
 from testbed.cli._help import keep_words_whole
+from testbed.cli.commands._show import show
 from testbed.cli.commands.check import check
 from testbed.cli.commands.compare import compare
 from testbed.cli.commands.doctor import doctor
@@ -39,7 +40,7 @@ from testbed.errors import UsageError, suggest_names
 GROUPS = {
     "Start here": (validate, doctor, setup),
     "Experiments": (list_, check, run, simulate, sweep),
-    "Results": (open_, report, plot, compare),
+    "Results": (show, open_, report, plot, compare),
     "Your own network": (shell, attach),
     "Teaching": (site, assignment, grade),
     "Machines": (remote,),

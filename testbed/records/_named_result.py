@@ -50,9 +50,11 @@ def _find_other_meaning(name: str, results: Path) -> Path | None:
     return run_directory.sweep(name, results)
 
 
-def find_result(name: str, results: Path) -> Path:
-    """Returns the folder of the run or sweep that `name` stands for. Scripts rely on `latest` never
-    being a sweep, so a newer sweep only gets a `Notice`."""
+def find_result(name: str | None, results: Path) -> Path:
+    """Returns the folder of the run or sweep that `name` stands for; for None, the newest of either
+    kind. Scripts rely on `latest` never being a sweep, so a newer sweep only gets a `Notice`."""
+    if name is None:
+        return _find_newest_result(results)
     if sweep := run_directory.sweep(name, results):
         return sweep
     sweeps = results.glob("sweeps/*") if name == run_directory.LATEST else ()
@@ -73,3 +75,13 @@ def find_result(name: str, results: Path) -> Path:
         taken = f"took the run {run_dir.parent.name}/{run_dir.name}"
         warnings.warn(f"{taken}; for the newer sweep, name it: {sweep}", Notice, stacklevel=3)
     return run_dir
+
+
+def _find_newest_result(results: Path) -> Path:
+    folders = {each.parent.name: each.parent for each in run_directory.complete_runs(results)}
+    for sweep in results.glob("sweeps/*"):
+        folders |= {each.parent.name: sweep for each in run_directory.complete_runs(sweep)}
+    folders.pop(run_directory.LATEST, None)  # a copy, whose name does not tell its age
+    if not folders:
+        return run_directory.find(run_directory.LATEST, results)
+    return folders[max(folders)].resolve()

@@ -31,6 +31,7 @@ def plan_manifest(
         **describe_message_types(experiment),
         "programs": _describe_programs(experiment),
         "failure_detectors": _list_failure_detectors(experiment),
+        "has_dry_runs": True,
         "memory": _protocol_traits.describe_memory(experiment.cells),
         **provenance.describe_environment(
             file for source in protocol_sources for file in catalog.list_code_files(source)

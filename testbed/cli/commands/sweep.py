@@ -7,8 +7,8 @@ from typing import Any
 
 import click
 
-from testbed.cli._screen import details_option
-from testbed.cli.exits import INTERRUPTED, in_lab, print_json, say, status_of
+from testbed.cli._screen import details_option, present_sweep
+from testbed.cli.exits import INTERRUPTED, in_lab, say
 from testbed.cli.options import cluster_options, experiment_options, plots_option, seed_option
 
 KEPT = "finished trials are kept; the same command continues the sweep"
@@ -76,21 +76,13 @@ def sweep(
 
     def run_sweep() -> int:
         from testbed import progress
-        from testbed.analysis.summaries._expect.user_claims import is_law_or_comparison
-        from testbed.runner.sweep import text_table
 
         try:
             with progress.progress_bar() as bar:
                 outcome = task.work(bar)
         except KeyboardInterrupt:
             return say(f"interrupted; {KEPT}", INTERRUPTED)
-        if as_json:
-            print_json(outcome.document())
-        else:
-            text_table.show(outcome, outcome.keys, details=details)
-        # Without a claim, a sweep searches for the cells that keep its file's bounds.
-        has_claim = asked.get("expect") or any(map(is_law_or_comparison, outcome.verdicts))
-        return status_of(outcome.rows, outcome.verdicts if has_claim else ())
+        return present_sweep(outcome, as_json, details, has_expect=bool(asked.get("expect")))
 
     with tasks.sweep(
         over=over,

@@ -15,7 +15,7 @@ from __future__ import annotations
 import json
 import sys
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any
 import pandas as pd
 
 from testbed import _spelling, experiment
+from testbed.analysis.queries.cell_conditions import read_conditions
 from testbed.analysis.summaries import _answer, _chosen, _row, cell_summary, headline, network_line
 from testbed.analysis.summaries._expect import user_claims
 from testbed.analysis.summaries._row import Row
@@ -37,7 +38,7 @@ from testbed.progress import Progress
 from testbed.records import atomic_files, run_directory, schema_checks
 from testbed.records.atomic_files import ResultsError
 from testbed.records.fidelity import health
-from testbed.reports import _clock_lines, _table_csv, text_tables
+from testbed.reports import _clock_lines, _table_csv, _trials, text_tables
 from testbed.runner import _claim_checks, emulation, fast_imports, simulation
 from testbed.runner._process_pool import Answer, Pool, Workers
 from testbed.runner._repetition import describe_copies
@@ -81,6 +82,47 @@ class Sweep:
     _rows: Sequence[Row] = field(default=(), repr=False, compare=False)
     """`rows`, with the swept keys apart from the fields."""
     _verdicts: Sequence[Verdict] = field(default=(), repr=False, compare=False)
+
+    @classmethod
+    def from_trials(cls, place: Path, trials: Iterable[_trials.Trial]) -> Sweep:
+        """Summarizes the finished trials of the sweep in `place`, and evaluates its claims."""
+        plan = schema_checks.read_document(place / plans.FILE)
+        indexes = {each["seed"]: each["index"] for each in plan["trials"]}
+        rows, judged, cells, skipping, healths = [], [], [], [], []
+        for point, run_dir, tables in trials:
+            of_trial = {
+                "trial": indexes[tables.manifest["seed"]],
+                "ok": bool(tables.health["ok"]),
+                "seed": tables.manifest["seed"],
+                "run_dir": str(run_dir.relative_to(place)),
+            }
+            summary = cell_summary.summarize_cells(tables)
+            rows += [_row.add_point({**row, **of_trial}, point) for row in summary]
+            judged.append(user_claims.judge_trial(tables, point))
+            cells += tables.manifest["experiment"]["cells"]
+            skipping += [each.skips_idle_time for each in read_conditions(tables).values()]
+            healths.append(tables.health)
+        keys = [*plan["trials"][0]["point"]]
+        verdicts = user_claims.judge_sweep(judged, rows, keys)
+        return cls(
+            folder=place,
+            experiment=plan["experiment"],
+            seed=plan["seed"],
+            evidence=plan["evidence"],
+            trials=len(plan["trials"]),
+            resumed=len(plan["trials"]),
+            rows=[_row.merge(_row.flatten(row)) for row in rows],
+            _rows=rows,
+            _verdicts=verdicts,
+            headline=headline.make_headline(rows, verdicts, swept=keys),
+            keys=keys,
+            networks=[
+                *network_line.describe_cell_networks(cells),
+                *_clock_lines.describe_cells(skipping, healths),
+                *text_tables.list_program_warnings(healths),
+                *describe_copies(plan),
+            ],
+        )
 
     @cached_property
     def _answer(self) -> _answer.Answer:
@@ -170,7 +212,11 @@ def prepare(
     if not simulated:
         _skipping.check_cells(cell for _, each in loaded for cell in each.cells)
     evidence = SIMULATED if simulated else EMULATED
-    return replace(plans.make_plan(loaded, seed=seed, evidence=evidence), random=number is not None)
+    return replace(
+        plans.make_plan(loaded, seed=seed, evidence=evidence),
+        random=number is not None,
+        expect=tuple(expect),
+    )
 
 
 def _nest_lists(point: space.Point, tables: experiment_file.Document) -> space.Point:
@@ -216,10 +262,9 @@ def run(
         try:
             running.run_trials([trial for trial in plan.trials if trial.index not in whole])
             plot = _make_sweep_plot() if plots else None
-            rows, verdicts = _join_trials(plan, place, plot)
-            answer = headline.make_headline(rows, verdicts, swept=[*plan.trials[0].point])
-            run_directory.store_headline(place, answer)
-            _table_csv.store(place, rows, [*plan.trials[0].point])
+            sweep = _join_trials(plan, place, plot)
+            run_directory.store_headline(place, sweep.headline)
+            _table_csv.store(place, sweep._rows, sweep.keys)
             drawn = plot.write(place) if plot else {}
         except ResultsError as error:
             if not run_directory.complete_runs(place):
@@ -227,37 +272,7 @@ def run(
             call = _spelling.command_or_call()
             kept = f"finished trials are kept; the same {call} continues the sweep"
             raise error.keeping(kept) from error
-        return Sweep(
-            folder=place,
-            experiment=plan.name,
-            seed=plan.seed,
-            evidence=plan.evidence,
-            trials=len(plan.trials),
-            resumed=len(whole),
-            rows=_flatten_rows(rows),
-            _rows=rows,
-            _verdicts=verdicts,
-            notes=running.notes,
-            headline=answer,
-            keys=[*plan.trials[0].point],
-            plots=drawn,
-            networks=network_line.describe_cell_networks(
-                cell for trial in plan.trials for cell in trial.experiment.manifest()["cells"]
-            )
-            + _list_health_notes(plan, place)
-            + [*describe_copies(schema_checks.read_document(place / plans.FILE))],
-        )
-
-
-def _list_health_notes(plan: Plan, place: Path) -> list[str]:
-    cells = (cell for trial in plan.trials for cell in trial.experiment.cells)
-    skipping = [_skipping.uses_skip_clock(cell) and plan.evidence == "emulated" for cell in cells]
-    runs = run_directory.complete_runs(place) if plan.evidence == "emulated" else ()
-    health = [schema_checks.read_document(run.parent / "health.json") for run in runs]
-    return [
-        *_clock_lines.describe_cells(skipping, health),
-        *text_tables.list_program_warnings(health),
-    ]
+        return replace(sweep, resumed=len(whole), notes=running.notes, plots=drawn)
 
 
 def _make_sweep_plot() -> SweepPlot:
@@ -396,40 +411,29 @@ def join(plan: Plan, place: Path, plot: SweepPlot | None = None) -> list[Row]:
 
     Each trial is added to `plot`. Raises `TestbedError` if a trial of the plan is missing.
     """
-    return _flatten_rows(_join_trials(plan, place, plot)[0])
+    return _join_trials(plan, place, plot).rows
 
 
-def _flatten_rows(rows: Sequence[Row]) -> list[Row]:
-    return [_row.merge(_row.flatten(row)) for row in rows]
+def _join_trials(plan: Plan, place: Path, plot: SweepPlot | None) -> Sweep:
+    sweep = Sweep.from_trials(place, _load_trials(plan, place, plot))
+    _write_trial_table(
+        place, pd.DataFrame([_spread_into_columns(_row.flatten(row)) for row in sweep._rows])
+    )
+    return sweep
 
 
-def _join_trials(
-    plan: Plan, place: Path, plot: SweepPlot | None
-) -> tuple[list[Row], list[Verdict]]:
+def _load_trials(plan: Plan, place: Path, plot: SweepPlot | None) -> Iterator[_trials.Trial]:
+    """Yields the trials one at a time, to save memory, and adds each to `plot`."""
     whole = plans.find_finished_trials(plan, place)
-    rows: list[Row] = []
-    judged = []
     for trial in sorted(plan.trials, key=lambda trial: trial.index):
         if trial.index not in whole:
             raise TestbedError(f"{place}: trial {trial.index} is missing; run the sweep again")
         tables = _chosen.with_chosen_metrics(
             run_directory.load(whole[trial.index]), trial.experiment.metrics
         )
-        cells = cell_summary.summarize_cells(tables)
-        judged.append(user_claims.judge_trial(tables, trial.point))
         if plot:
-            plot.add(tables, cells)
-        of_trial = {
-            "trial": trial.index,
-            "ok": bool(tables.health["ok"]),
-            "seed": trial.seed,
-            "run_dir": str(whole[trial.index].relative_to(place)),
-        }
-        rows += [_row.add_point({**cell, **of_trial}, trial.point) for cell in cells]
-    _write_trial_table(
-        place, pd.DataFrame([_spread_into_columns(_row.flatten(row)) for row in rows])
-    )
-    return rows, user_claims.judge_sweep(judged, rows, [*plan.trials[0].point])
+            plot.add(tables, cell_summary.summarize_cells(tables))
+        yield _trials.Trial({**trial.point}, whole[trial.index], tables)
 
 
 def _spread_into_columns(row: dict[str, Any]) -> dict[str, Any]:

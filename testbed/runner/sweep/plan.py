@@ -74,6 +74,8 @@ class Plan:
     """Whether the points were drawn at random."""
     result_name: str = ""
     """The name given with `--name`, if any."""
+    expect: Sequence[str] = ()
+    """The claims given with `--expect`."""
 
     def digest(self) -> str:
         """Returns a hash of what the sweep asks for: its seed, evidence, points and experiments. It
@@ -109,6 +111,7 @@ class Plan:
             "evidence": self.evidence,
             "random": self.random,
             "metrics": [*self.trials[0].experiment.metrics],
+            "expect": [*self.expect],
             "commit": described["commit"],
             "modified": described["modified"],
             "command": described["command"],

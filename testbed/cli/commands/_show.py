@@ -1,0 +1,93 @@
+"""`testbed show`: prints a stored result, and tests new claims on it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+
+import click
+
+from testbed.cli import exits
+from testbed.cli._screen import details_option, present_sweep
+from testbed.cli.options import as_json, junit_option, metric_option, results_option, runs
+from testbed.errors import UsageError
+
+
+@click.command()
+@click.argument("run", required=False, shell_complete=runs)
+@metric_option("Show this metric in place of the result's columns")
+@click.option(
+    "--expect",
+    multiple=True,
+    metavar="CLAIM",
+    help='Test a claim, such as "rounds_to_all <= 1.2 * push", in place of the stored claims; '
+    "repeatable.",
+)
+@details_option
+@junit_option
+@results_option
+@as_json
+def show(
+    run: str | None,
+    metrics: Sequence[str],
+    expect: Sequence[str],
+    details: bool,
+    junit: Path | None,
+    results: Path,
+    as_json: bool,
+) -> int:
+    """Prints a stored result, or tests new claims on it.
+
+    RUN is a name given with --name, the folder of a run or sweep, an experiment's name (for its
+    newest result), `validation` or `latest`. The default is the newest result of any kind.
+
+    Nothing is run again, and no stored file changes. The exit status is 3 if a claim is refuted or
+    a bound is broken, and 4 if one is open (inconclusive).
+    """
+    from testbed.experiment._metric_names import parse_names
+    from testbed.records import _named_result, run_directory, schema_checks
+    from testbed.runner import fast_imports
+
+    folder, metrics = _named_result.find_result(run, results), parse_names(metrics)
+    with fast_imports.pause_gc_for_import("pandas"):
+        from testbed.records import _analysis_cache
+        from testbed.reports import redraw
+        from testbed.reports._expect.remedy_commands import shorten_path
+        from testbed.runner import _stored_outcome
+
+    if (short := Path(shorten_path(folder))).parent.name:  # the parents must stay in the path
+        folder = short
+    if (folder / run_directory.SWEEP).is_file():
+        plan = schema_checks.read_document(folder / run_directory.SWEEP)
+        had_expect = plan.get("expect", " --expect" in plan["command"])  # older plans lack the key
+        sweep = _stored_outcome.read_sweep(folder, metrics, expect)
+        return present_sweep(sweep, as_json, details, junit, has_expect=bool(expect or had_expect))
+    if redraw.list_judged_directories(folder) != [folder]:
+        if expect:
+            raise UsageError(
+                f"--expect: {folder} is a validation; name one of its experiments instead "
+                "(see `testbed list results`)"
+            )
+        return _show_validation(folder, metrics, as_json, details, junit)
+    tables = _analysis_cache.load_tables(folder)
+    outcome = replace(_stored_outcome.read_run(folder, tables, metrics, expect), details=details)
+    if not (as_json or details):
+        outcome = _stored_outcome.adapt_to_script(outcome, tables.manifest.get("script"))
+    return exits.present(outcome, as_json, junit)
+
+
+def _show_validation(
+    folder: Path, metrics: Sequence[str], as_json: bool, details: bool, junit: Path | None
+) -> int:
+    """Prints a validation's verdicts. With `metrics`, each experiment's table comes first."""
+    from testbed.records import run_directory, schema_checks
+    from testbed.reports import _table_files
+    from testbed.runner._stored_outcome import read_validation
+
+    if metrics and not as_json:
+        click.echo(_table_files.format_stored(folder, ".txt", metrics))
+    outcome = replace(read_validation(folder, metrics, with_summary=as_json), details=details)
+    named = schema_checks.read_document(folder / run_directory.MANIFEST).get("named", False)
+    status = exits.present(outcome, as_json, junit, registered=False, named=named)
+    return status if outcome.verdicts else exits.say("no claim got a verdict", 4)

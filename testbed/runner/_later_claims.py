@@ -1,0 +1,154 @@
+"""Attaches new claims to stored runs, in memory, without executing any of the user's code.
+
+A claim stated in advance influences the runs in five ways. It selects the metric for the kind of
+run, fixes the round length, and triggers a search for timers; this module accounts for those three.
+It also adds repeats and measurements of a program's load. If these are too few, the usual tests
+leave the claim open.
+"""
+
+from __future__ import annotations
+
+import shlex
+import warnings
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import asdict, fields, replace
+from pathlib import Path
+from typing import Any
+
+from agents import registry
+from agents.options import OptionError
+from testbed import _spelling
+from testbed.analysis.metrics._registry import traits
+from testbed.analysis.queries.cell_conditions import Conditions, read_conditions
+from testbed.analysis.verdicts._expect.cell_obstacles import Change, Obstacle
+from testbed.errors import UsageError
+from testbed.experiment import Cell, Experiment, _protocol_traits
+from testbed.experiment._bound import Bound, read_bounds, to_fields
+from testbed.experiment._expect import claim_parser, fitted_defaults
+from testbed.records import provenance, run_directory, unfinished
+from testbed.records.tables import RunTables
+from testbed.runner._claim_checks import check_claims
+from topologies.formats import manifest_json
+from topologies.graph import GraphError
+
+NOTE = "These claims were stated after the runs; confirm them with a new seed."
+
+_CODE_OF_0_6_0 = "8f45ea60e28ed7f9"
+"""The `testbed_code` of the one release that stored its dry runs' findings without saying so."""
+_UNKNOWN_TIMERS = Obstacle(
+    "an older version stored these runs without checking for timers or early packets that this "
+    "load may omit; run the experiment again"
+)
+_UNFINISHED = Obstacle("the result is unfinished; resume it first")
+
+
+def apply_claims(
+    folder: Path, trials: Sequence[RunTables], texts: Sequence[str]
+) -> list[RunTables]:
+    """Returns the tables of the run or sweep in `folder`, with the claims `texts`, if any, in place
+    of the stored ones. Raises `UsageError` for a claim that would have been rejected in advance."""
+    if texts:
+        bounds = claim_parser.add_typed_bounds((), texts)
+        experiments = [_rebuild_experiment(tables, bounds) for tables in trials]
+        if "script" not in trials[0].manifest:  # a script's claims are not checked in advance
+            _check_cells_exist(folder, experiments, trials[0])
+        trials = [_replace_claims(*each, texts) for each in zip(trials, experiments, strict=True)]
+    is_sweep = (folder / run_directory.SWEEP).is_file()
+    planned = run_directory.read_trials(folder)[0] if is_sweep else 1
+    if len(trials) < planned or unfinished.is_unfinished(folder):
+        return [*map(_leave_claims_open, trials)]
+    return [*trials]
+
+
+def _rebuild_experiment(tables: RunTables, bounds: Sequence[Bound]) -> Experiment:
+    shared = {each.name for each in fields(Cell)} & {each.name for each in fields(Conditions)}
+    cells = tuple(
+        Cell(index=index, **{name: getattr(conditions, name) for name in shared})
+        for index, conditions in read_conditions(tables).items()
+    )
+    stored, bounds = tables.manifest["experiment"], fitted_defaults.fit_metrics(bounds, cells)
+    return Experiment(stored["name"], "", (), (), "", cells, bounds, stored.get("baseline", ""))
+
+
+def _check_cells_exist(folder: Path, experiments: Sequence[Experiment], tables: RunTables) -> None:
+    try:
+        with warnings.catch_warnings(action="ignore"):  # the verdicts give the same reasons
+            check_claims(experiments)
+    except UsageError as error:
+        place = "a new experiment"
+        if _can_extend(tables):
+            verb = "run" if tables.evidence == "emulated" else "simulate"
+            place = _spelling.choose_spelling(
+                f"`testbed {verb} --extend {shlex.quote(str(folder))}`",
+                f"testbed.{verb} with extend=",
+            )
+        raise UsageError(f"{error}; any further runs need {place}") from None
+
+
+def _can_extend(tables: RunTables) -> bool:
+    manifest = tables.manifest
+    return "arguments" in manifest and manifest.get("testbed_code") == provenance.code_hash()
+
+
+def _replace_claims(tables: RunTables, experiment: Experiment, texts: Sequence[str]) -> RunTables:
+    stored = tables.manifest["experiment"]
+    entries, obstacles = {each["index"]: each for each in stored["cells"]}, {}
+    for cell in experiment.cells:
+        conditions = read_conditions(tables)[cell.index]
+        timers = _find_missing_timers(cell, conditions, tables)
+        entries[cell.index] = entries[cell.index] | (timers or {})
+        obstacles[cell.index] = {
+            bound.metric: _UNKNOWN_TIMERS
+            if timers is None and traits(bound.metric).kind in ("rate", "peak", "cost")
+            else _check_round_length(bound, cell, conditions)
+            for bound in experiment.expect
+        }
+    stored = stored | {"cells": [*entries.values()], "expect": [*map(to_fields, experiment.expect)]}
+    changes = {"experiment": stored, "later_claims": [*texts], "obstacles": obstacles}
+    manifest = {**tables.manifest, **changes}
+    if not _can_extend(tables):  # remedies are then given in words, and not as commands
+        manifest.pop("arguments", None)
+    return replace(tables, manifest=manifest)
+
+
+def _find_missing_timers(
+    cell: Cell, conditions: Conditions, tables: RunTables
+) -> dict[str, Any] | None:
+    """Returns the findings of a dry run that the cell's entry in the manifest lacks. Returns None
+    if they cannot be obtained, because only built-in protocols may be executed."""
+    if conditions.engine or conditions.is_program:
+        return {}
+    manifest, is_built_in = tables.manifest, cell.protocol_source in registry.names()
+    has_dry_runs = manifest.get("has_dry_runs") or manifest.get("testbed_code") == _CODE_OF_0_6_0
+    if has_dry_runs and (cell.timers or cell.run.kind == "saturated" or not is_built_in):
+        return {}
+    if is_built_in:
+        with suppress(OptionError, GraphError):  # this version may reject older settings
+            cell = _protocol_traits.attach_timers(_with_stored_network(cell, conditions))
+            return {"timers": [*map(asdict, cell.timers)], "early_loads": [*cell.early_loads]}
+    return None
+
+
+def _check_round_length(bound: Bound, cell: Cell, conditions: Conditions) -> Obstacle | None:
+    """Returns an obstacle if stating the claim in advance would have changed the round length."""
+    round_s = cell.run.planned_round_s
+    if cell.run.round_s or {*conditions.rounds_s} <= {round_s}:
+        return None
+    [fitted] = fitted_defaults.resolve_auto_round([_with_stored_network(cell, conditions)], [bound])
+    if not fitted.run.round_s:
+        return None
+    reason = f"{bound.metric} depends on the round length, which was chosen to suit this machine"
+    return Obstacle(reason, Change("Fix the round length", {"round_s": round_s}))
+
+
+def _with_stored_network(cell: Cell, conditions: Conditions) -> Cell:
+    """Returns the cell with its network as it was built by the version that stored it."""
+    return replace(cell, network=manifest_json.to_text(conditions.graph))
+
+
+def _leave_claims_open(tables: RunTables) -> RunTables:
+    """Returns tables on which no claim is decided, because a missing cell might refute it."""
+    by_metric = {bound.metric: _UNFINISHED for bound in read_bounds(tables.manifest)}
+    obstacles = dict.fromkeys(read_conditions(tables), by_metric)
+    return replace(tables, manifest={**tables.manifest, "obstacles": obstacles})
