@@ -22,7 +22,7 @@ QUOTED_VALUE = r"""= ?(?:'[^']*'|"[^"]*")"""
 """The pattern of a quoted value in `Bound.cells`, which may contain commas and parentheses."""
 _ALPHA = 0.05
 """The error rate of a verdict."""
-_LATER_FIELDS = ("grows", "strict", "cells", "baseline")
+_LATER_FIELDS = ("grows", "strict", "cells", "baseline", "mean")
 """They are stored only if they are set, so that a bound equals that of an older manifest."""
 _RELATIONS = {"at least": ">=", "over": ">", "at most": "<=", "under": "<"}
 
@@ -52,11 +52,13 @@ class Bound:
     baseline: str = ""
     """The cells to compare with, such as "push" or "loss_ratio=0". `least` and `most` are then
     factors of their means."""
+    mean: bool = False
+    """If true, `least` and `most` limit the mean of the runs instead of single runs."""
 
     @property
     def of_mean(self) -> bool:
         """Whether the bound applies to the mean of all runs, and so has no `share`."""
-        return self.metric in OF_MEAN or bool(self.grows or self.baseline)
+        return self.mean or self.metric in OF_MEAN or bool(self.grows or self.baseline)
 
     def keeps(self, value: float) -> bool:
         """Returns whether a run's value is within the bounds; False for NaN. A value that differs
@@ -127,7 +129,8 @@ def read_bounds(manifest: Mapping[str, Any]) -> list[Bound]:
 
 def _format_subject(bound: Bound) -> str:
     cells = f"({bound.cells})" if bound.cells else ""
-    return bound.metric + cells + (f" {100 * bound.hosts:.10g}%" if bound.hosts else "")
+    name = f"mean {bound.metric}" if bound.mean else bound.metric
+    return name + cells + (f" {100 * bound.hosts:.10g}%" if bound.hosts else "")
 
 
 def _format_baseline(bound: Bound) -> str:

@@ -25,7 +25,8 @@ ONLY_UPPER = (
 )
 
 _N = r"(n|\(n\))"
-_LOG = rf"(log(_?2|_?10|₂)?|ln|lg){_N}"
+_LOG_NAME = "(log(_?2|_?10|₂)?|ln|lg)"
+_LOG = _LOG_NAME + _N
 _SPELLINGS = (
     "1|const(ant)?",
     f"{_LOG}|logarithmic",
@@ -55,15 +56,25 @@ def read(text: str, place: str) -> str:
     other = re.fullmatch(r"(?:θ|ω|o|theta|omega)\((.*)\)", plain)
     if other and (law := parse(other[1])):
         raise UsageError(f"{place}: {ONLY_UPPER}; write {law}")
-    if re.search(r"(log|ln|lg)\(?(log|ln|lg)", plain):
+    if law := _round_up_log_log(other[1] if other else plain):
+        hint = ". `testbed validate C10` tests it for pull" if law == LOG else ""
         raise UsageError(
             f"{place}: log log N rises by only a half from 16 to 256 hosts, so no sizes here can "
-            f"tell it from other laws; claim {LOG}. `testbed validate C10` judges it for pull"
+            f"tell it from other laws; claim {law}{hint}"
         )
     raise UsageError(
         f"{place}: {text!r} is no known law; choose one of {', '.join(LAWS)}, or bound a number "
         "or compare with <= or >="
     )
+
+
+def _round_up_log_log(plain: str) -> str:
+    """Returns the slowest known law that bounds a formula with log log N; "" if there is none."""
+    term = re.search(rf"([*·×/+]?){_LOG_NAME}({_LOG}|\({_LOG}\))[*·×]?", plain)
+    if not (term and (rest := parse(plain.replace(term[0], "", 1) or "1"))):
+        return ""
+    is_faster = rest == CONSTANT or term[1] not in ("/", "+")
+    return next(iter(LAWS[LAWS.index(rest) + is_faster :]), "")
 
 
 def drop_close_sizes(sizes: Collection[int]) -> list[int]:

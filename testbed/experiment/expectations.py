@@ -4,7 +4,8 @@
     seconds_to_all = { most = 10 }                       # in at least 95% of the runs
     seconds_to_reach = { hosts = 0.999, most = 1 }       # 99.9% of the hosts within 1 s
     false_convictions = { most = 0, share = 0.99 }
-    busiest_link_packets_per_round = { most = 20 }       # the mean of the runs
+    t_last = { most = 5, mean = true }                   # the mean of the runs
+    busiest_link_packets_per_round = { most = 20 }       # a load is always a mean
     rounds_to_all = { grows = "O(log N)" }               # the mean, over the sizes
     traffic = { most = 0.7, baseline = "push" }          # the mean, against that of push
 
@@ -32,7 +33,7 @@ _HOSTS_EXAMPLE = "{ hosts = 0.999, most = 1 }"
 _TYPES: dict[str, tuple[tuple[type, ...], str]] = {
     **dict.fromkeys(("least", "most", "share", "hosts"), ((int, float), "a number")),
     "grows": ((str, int), 'a law, such as "O(log N)"'),
-    "strict": ((bool,), "true or false"),
+    **dict.fromkeys(("strict", "mean"), ((bool,), "true or false")),
     **dict.fromkeys(("cells", "baseline"), ((str,), 'cells, such as "push" or "loss_ratio=0"')),
 }
 """The types that each key takes, and their description."""
@@ -60,6 +61,10 @@ def _read_entry(place: str, metric: str, fields: Any) -> Iterator[Bound]:
     }
     law = _growth_laws.read(str(values.pop("grows")), place) if "grows" in values else ""
     bound = Bound(metric, **values)
+    if replace(bound, mean=False).of_mean:
+        if values.get("mean") is False:
+            raise UsageError(f"{place}: this claim is always about the mean; leave mean out")
+        bound = replace(bound, mean=False)
     has_number = bool(values.keys() & {"least", "most"})
     _check_limits(place, bound, has_number=has_number, has_share="share" in values)
     if law and bound.baseline:
@@ -67,8 +72,10 @@ def _read_entry(place: str, metric: str, fields: Any) -> Iterator[Bound]:
     is_run_share = _metric_names.read_traits(metric).kind == "run_share" and "share" not in values
     if bound.baseline:
         yield from _split_limits(bound)
-    elif is_run_share and (
-        bound.strict or any(0 < (x or 0) < 1 for x in (bound.least, bound.most))
+    elif (
+        is_run_share
+        and not bound.mean
+        and (bound.strict or any(0 < (x or 0) < 1 for x in (bound.least, bound.most)))
     ):
         yield from (_limit_share_of_runs(place, each) for each in _split_limits(bound))
     elif has_number:
@@ -98,7 +105,10 @@ def _check_limits(place: str, bound: Bound, *, has_number: bool, has_share: bool
     metric = bound.metric
     is_load = _metric_names.read_declarations()[metric]["of"] != "run"
     if has_number and is_load and not bound.of_mean:
-        raise UsageError(f"{place}: this load takes no bound; choose one of {', '.join(OF_MEAN)}")
+        raise UsageError(
+            f"{place}: this load takes no bound on single runs; bound its mean, "
+            f"or choose one of {', '.join(OF_MEAN)}"
+        )
     if bound.least is not None and bound.most is not None and bound.least > bound.most:
         raise UsageError(f"{place}: least is above most; exchange them")
     if bound.baseline and not all(0 < factor < math.inf for _, factor in list_limits(bound)):

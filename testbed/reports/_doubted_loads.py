@@ -12,7 +12,8 @@ from typing import Any
 
 from testbed.analysis import claims
 from testbed.analysis.queries import _fault_draws
-from testbed.analysis.verdicts import _load_samples, bounds
+from testbed.analysis.summaries._expect.user_claims import judge_trial
+from testbed.analysis.verdicts import _load_samples
 from testbed.analysis.verdicts.verdict import BOUND, REFUTED, Verdict
 from testbed.records import provenance, run_directory, schema_checks
 from testbed.records.schema_checks import RunError
@@ -44,7 +45,7 @@ def reopen_doubted(run_dir: Path, stored: list[Verdict]) -> list[Verdict]:
 def _rejudge_bounds_with_shared_faults(tables: RunTables, stored: list[Verdict]) -> list[Verdict]:
     """Judges bounds again if runs shared their random faults, because older versions counted each
     of these runs."""
-    judged = bounds.judge(tables) if _fault_draws.are_shared(tables) else []
+    judged = judge_trial(tables, {}).on_numbers if _fault_draws.are_shared(tables) else []
     return [next((new for new in judged if _has_same_runs(new, row)), row) for row in stored]
 
 
@@ -66,7 +67,7 @@ def _judge_again(
         stand_in = manifest.get("stand_in")
         return claims.decide_claims([f for n in names for f in claims.on_runs(n, tables, stand_in)])
     findings = [each for name in names for each in claims.on_experiment(name, tables[0])]
-    return [*claims.decide_claims(findings), *bounds.judge(tables[0])]
+    return [*claims.decide_claims(findings), *judge_trial(tables[0], {}).on_numbers]
 
 
 def _should_replace(new: Verdict, old: Verdict) -> bool:

@@ -34,7 +34,9 @@ def describe_open_bounds(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
     """Yields a line that counts the open bounds which have a measured value but no remedy. It gives
     their reason if they all share one."""
     all_open = [row for row in select_numeric_bounds(verdicts) if row.verdict == INCONCLUSIVE]
-    undecided = [row for row in all_open if not (row.blocked or row.remedy)]
+    undecided = [
+        row for row in all_open if not (row.blocked or row.remedy or {*row.reasons} & {*row.notes})
+    ]
     if undecided:
         remedies = {reason for row in undecided for reason in row.reasons[-1:]}
         why = remedies.pop() if len(remedies) == 1 else _point_to_details()

@@ -34,9 +34,10 @@ _HOLDING = {"pause", "slow", "weather"}
 
 def _is_requested(tables: RunTables) -> bool:
     """Returns whether Maelstrom's metrics are wanted: there are streams, and either a Maelstrom
-    node or a bound on one of these metrics."""
+    node, or a claim or column that names one of these metrics."""
     bounds = tables.manifest.get("experiment", {}).get("expect", ())
-    named = any(bound["metric"] in _NAMES for bound in bounds)
+    wanted = [*(bound["metric"] for bound in bounds), *tables.manifest.get("metrics", ())]
+    named = any(name in _NAMES for name in wanted)
     return streams.has_streams(tables) and (named or bool(program_runs.list_maelstrom_runs(tables)))
 
 
@@ -57,7 +58,8 @@ def median_stable_latency(tables: RunTables) -> pd.Series[float]:
     """Maelstrom's median stable latency, of the multicasts that reached all correct nodes.
 
     It is below `median_to_last`, because a random read seldom hits the last node at the last
-    moment. Missing unless the experiment has a Maelstrom node or a bound on Maelstrom's figures.
+    moment. Missing unless the experiment has a Maelstrom node, or a claim or `--metric` names one
+    of Maelstrom's figures.
     """
     return _compute_stable_latency(tables, _tabulate_stale_times(tables), np.mean)
 

@@ -42,10 +42,12 @@ class LinkUse:
     """The time that the links of the slowest path need for the bytes of the largest message."""
 
 
-def measure_link_use(tables: RunTables, cell: int, graph: Graph) -> LinkUse | None:
+def measure_link_use(
+    tables: RunTables, cell: int, graph: Graph, period_s: float = 0
+) -> LinkUse | None:
     """Returns how close a cell's runs came to the limits of its links; None if the cell has no
-    recorded sends, or no rounds."""
-    round_s = float(tables.runs.loc[tables.runs["cell"] == cell, "round_s"].min())
+    recorded sends, or no rounds. `period_s` replaces the round as the measurement window."""
+    round_s = period_s or float(tables.runs.loc[tables.runs["cell"] == cell, "round_s"].min())
     if not round_s > 0 or tables.events.empty:
         return None
     sends = pd.DataFrame(

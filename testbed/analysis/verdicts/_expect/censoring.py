@@ -25,15 +25,25 @@ _REPORTS = {
     "seconds_to_return": JOINED,
 }
 _NOTICES = ("noticed", "seconds_to_last_notice")
+SENDS_TO_ALL = "sends_to_last_infection"
 
 
-def mark_missing_reports(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
-    """Returns the rows. If the bound is on the time to the first or last notice of a failure, that
-    time becomes infinite in the runs that lack the notice.
+def count_unfinished_without_value(metric: str, rows: pd.DataFrame) -> int:
+    """Returns how many runs lack a metric because they missed a host. It is 0 if a complete run
+    lacks the metric too, because the cause is then a different one."""
+    missed = rows["hosts_missed"][rows.reindex(columns=[metric])[metric].isna()]
+    return len(missed) if (missed > 0).all() and len(missed) < len(rows) else 0
+
+
+def mark_unfinished_runs(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
+    """Returns the rows, with an infinite value in each run that lacks the event at which the
+    bound's metric ends: the first or last notice of a failure, or the last infection.
 
     A run that ends with its multicasts keeps the time of the last report that it has.
     """
-    if bound.metric == "seconds_to_first_notice":
+    if bound.metric == SENDS_TO_ALL and SENDS_TO_ALL in rows:
+        missing = (rows["hosts_missed"] > 0) & rows["traffic"].notna()
+    elif bound.metric == "seconds_to_first_notice":
         missing = rows["noticed"] == 0
     elif bound.metric == "seconds_to_last_notice":
         timed = [
@@ -49,12 +59,12 @@ def mark_missing_reports(bound: Bound, rows: pd.DataFrame, tables: RunTables) ->
 def flag_undecided_runs(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[bool]:
     """Returns for each row of `metrics.per_run` whether the run ended too early to tell if it keeps
     the bound."""
-    least = _find_lower_limits(bound, rows, tables)
+    least = find_lower_limits(bound, rows, tables)
     spared = (rows["faults_unplayed"] > 0) & rows[bound.metric].map(bound.keeps)
     return spared | (least < (bound.least or 0) if bound.most is None else least <= bound.most)
 
 
-def _find_lower_limits(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[float]:
+def find_lower_limits(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[float]:
     """Returns a lower limit for each value of the bound's metric that could still have grown; NaN
     for the final values."""
     values, run = rows[bound.metric], rows["run"]
@@ -69,6 +79,8 @@ def _find_lower_limits(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> p
     watched = run.map(outcomes.count_watched_rounds(tables))
     if metrics.load(bound.metric).UNIT == "seconds":
         watched = watched * rows["round_s"]
+    elif bound.metric == SENDS_TO_ALL:
+        watched = rows["traffic_to_last"] * rows["nodes"]
     grows = (rows["censored"] > 0) & (bound.metric in (*outcomes.ARRIVAL_TIMES, "traffic_to_last"))
     grows |= _costs.is_cut_short(rows) & display(bound.metric).cost
     unfinished = (values == math.inf) & (rows["died_out"] == 0)

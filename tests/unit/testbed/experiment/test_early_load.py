@@ -57,7 +57,7 @@ def write(folder: Path, first_copy: str = "", targets: str = "[near, *gateway]")
     [
         ({}, "", ()),
         ({"first_copy": "Send(far, message)"}, "nodes=4", EVERYWHERE),
-        ({"first_copy": "Send(sender, message)"}, "", ()),
+        pytest.param({"first_copy": "Send(sender, message)"}, "", (), marks=pytest.mark.short),
         ({"first_copy": "Send(me ^ 1, message)"}, "", ("router",)),
         ({"first_copy": "Send(me ^ 1, message)"}, "lan=switched", ()),
         ({"first_copy": "Send(me ^ 2, message)"}, EIGHT_SUBNETS, ("link", "router")),
@@ -127,7 +127,8 @@ def test_first_copies_cast_doubt_only_on_the_load_that_they_add_to(tmp_path: Pat
 def test_a_load_of_zero_keeps_no_bound_and_reopens_an_older_broken_one(tmp_path: Path) -> None:
     protocol = write(tmp_path, targets="[near]")
     with pytest.MonkeyPatch.context() as older:
-        older.setattr(_load_samples, "misses_spread", lambda _: False)
+        without_direction = _load_samples._OMISSIONS["no_packets"]._replace(needs_spread=False)
+        older.setitem(_load_samples._OMISSIONS, "no_packets", without_direction)
         older.setattr(provenance, "code_hash", lambda *_: "older")
         (word, reason), (of_lower, _) = judge(tmp_path, protocol, f"{LOAD} <= 9", f"{LOAD} >= 1")
     assert word == "inconclusive" and "no packet crossed" in reason

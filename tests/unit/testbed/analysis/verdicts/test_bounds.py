@@ -2,21 +2,26 @@
 
 from __future__ import annotations
 
+import json
 import math
 from dataclasses import asdict
 
 import pytest
 
 import testbed
-from testbed import experiment
+from testbed import cli, experiment
 from testbed.analysis.stats.estimates import Proportion
-from testbed.analysis.summaries import wording
+from testbed.analysis.summaries import cell_summary, wording
+from testbed.analysis.summaries._expect.claim_text import describe_claim
 from testbed.analysis.verdicts import bounds
 from testbed.errors import UsageError
 from testbed.experiment import expectations
+from testbed.experiment._expect import claim_parser
 from testbed.experiment.expectations import Bound
 from testbed.reports import text_tables
 from tests import synthetic
+
+QUIET = {"seed": 1, "plots": False, "progress": False}
 
 
 def verdicts(repeats: int, **expected: object) -> dict[str, object]:
@@ -171,7 +176,10 @@ def test_an_experiment_carries_its_bounds(tmp_path) -> None:
     ("table", "said"),
     [
         ({"residu": {"most": 0}}, "no such metric; did you mean residue?"),
-        ({"core_bytes_per_node": {"most": 1}}, "this load takes no bound; choose one of busiest"),
+        (
+            {"core_bytes_per_node": {"most": 1}},
+            "this load takes no bound on single runs; bound its mean, or choose one of busiest",
+        ),
         ({"seconds_to_p999": {"most": 1}}, "write seconds_to_reach = { hosts = 0.999, most = 1 }"),
         ({"rounds_to_all": {"most": 1, "hosts": 0.9}}, "write rounds_to_reach = { hosts"),
         ({"seconds_to_reach": {"most": 1}}, "the share of the hosts is missing"),
@@ -188,3 +196,62 @@ def test_a_slip_in_a_bound_is_named(table, said) -> None:
     with pytest.raises(UsageError) as raised:
         expectations.read("mine.toml", table)
     assert said in str(raised.value)
+
+
+def judge_mean(claim: str, values: list[float]):
+    [bound] = claim_parser.parse(claim)
+    tables = synthetic.latency((4,), len(values), protocols={"push": synthetic.push})
+    tables.runs[bound.metric] = values
+    tables.manifest["experiment"] = {"cells": [], "expect": [asdict(bound)]}
+    [verdict] = bounds.judge(tables, cell_summary.summarize_cells(tables))
+    return verdict
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("claim", "values", "word"),
+    [
+        # By hand, the interval is 5 +- 2.262 / 3, which is 4.246 to 5.754.
+        ("mean traffic <= 5.76", [4.0, 6.0] * 5, "holds"),
+        ("mean traffic <= 5.75", [4.0, 6.0] * 5, "open"),
+        ("mean traffic <= 4.25", [4.0, 6.0] * 5, "open"),
+        ("mean traffic <= 4.24", [4.0, 6.0] * 5, "refuted"),
+        ("mean traffic > 4.24", [4.0, 6.0] * 5, "holds"),
+        ("mean traffic > 5.76", [4.0, 6.0] * 5, "refuted"),
+        ("mean traffic <= 5", [5.0] * 5, "holds"),
+        ("mean traffic < 5", [5.0] * 5, "refuted"),
+        ("mean traffic <= 5", [5.0] * 4, "open"),
+        ("mean traffic <= 9", [5.0], "open"),
+        # The binomial interval of 10 in 10 begins at 0.025^0.1 = 0.692.
+        ("mean reached_all >= 69%", [1.0] * 10, "holds"),
+        ("mean reached_all >= 70%", [1.0] * 10, "open"),
+    ],
+)
+def test_a_bound_on_a_mean_is_decided_by_the_interval_in_the_table(claim, values, word) -> None:
+    assert wording.word(judge_mean(claim, values)) == word
+
+
+@pytest.mark.long
+def test_a_verdict_counts_the_partitioned_hosts_that_it_excludes(tmp_path) -> None:
+    path = tmp_path / "split.toml"
+    path.write_text("[grid]\nnodes = 8\n[[faults]]\nkind = 'partition'\nsets = ['s1']\nat_s = 0\n")
+    claims = ["median coverage >= 90%", "mean t_last <= 50", "median reach >= 90%"]
+    result = testbed.simulate(path, repeats=5, expect=claims, results=tmp_path, **QUIET)
+    texts = map(describe_claim, result.verdicts)
+    assert ["excluding 4 partitioned hosts" in text for text in texts] == [True, True, False]
+
+
+@pytest.mark.long
+def test_a_sweep_has_the_verdicts_and_warnings_of_its_trials(tmp_path, capfd) -> None:
+    command = "sweep latency --simulate --no-plots --protocol push --set nodes=8 --repeats 3"
+    words = [*command.split(), "--over", "round_s=0.4,0.5", "--results", str(tmp_path)]
+    words += ["--expect", "traffic <= 0.1", "--expect", "coverage >= 90"]
+    assert cli.main([*words, "--json"]) == 3
+    document = json.loads(capfd.readouterr().out)
+    found = [(each["conditions"]["round_s"], each["verdict"]) for each in document["verdicts"]]
+    assert found == [(0.4, "refuted")] * 2 + [(0.5, "refuted")] * 2
+    sweep = testbed.load(document["sweep_dir"])
+    assert [each.row() for each in sweep.verdicts] == document["verdicts"]
+    assert cli.main(words) == 3
+    for text in capfd.readouterr().out, sweep.report(tmp_path / "table.md").read_text():
+        assert "if you meant percent" in " ".join(text.split())

@@ -9,7 +9,9 @@ import pytest
 from matplotlib.figure import Figure
 
 import testbed
+from testbed.experiment._bound import Bound
 from testbed.reports.plots import _numbers, _style
+from testbed.reports.plots._general import verdicts
 from testbed.reports.plots._general.cells import cells_of
 from tests.unit.testbed.reports.plots import legibility
 
@@ -44,6 +46,10 @@ def test_the_last_mean_lies_on_a_true_law_and_above_a_false_one(tmp_path: Path) 
     assert [*last[["metric", "mean", "O(log N)"]]] == ["most_sends", 63, log[1]]
     (axes,) = result.plot(x="protocol", y="most_sends").axes
     assert "claimed" not in [line.get_gid() for line in axes.lines]
+
+
+def test_the_line_of_a_bound_is_in_the_unit_of_the_axis() -> None:
+    assert verdicts._list_limits(Bound("seconds_to_all", least=0.5, most=20)) == (500, 20_000)
 
 
 @pytest.fixture(scope="module")
