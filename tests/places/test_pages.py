@@ -86,12 +86,14 @@ net.stop()
 
 
 def test_make_validate_judges_on_hosts(debian: Debian) -> None:
-    assert "hold on N emulated hosts" in debian.output("make validate")
+    assert "claims below hold.\nEmulated" in debian.output("make validate")
 
 
 @pytest.mark.parametrize("debian", ["debian12"], indirect=True)
 def test_hosts_judge_without_the_bridge_family(debian: Debian) -> None:
-    assert "hold on N emulated hosts" in debian.output("TESTBED_NFT_FAMILY=netdev make validate")
+    assert "claims below hold.\nEmulated" in debian.output(
+        "TESTBED_NFT_FAMILY=netdev make validate"
+    )
 
 
 @pytest.mark.quiet

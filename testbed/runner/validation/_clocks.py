@@ -166,8 +166,8 @@ def _describe_unchecked_skipping(tables: Sequence[RunTables]) -> list[str]:
     cross-check; otherwise an empty list."""
     clock = _host_clock.name_run_clocks(each for each in tables if not is_twins_skip(each))
     if clock == "skip":
-        return ["Hosts skipped their idle time (clock = skip), so times are computed."]
-    line = "Claims about counts skipped idle time (clock = skip). Times are from real time."
+        return ["The hosts ran in virtual time (clock = skip)."]
+    line = "Counts were measured in virtual time (clock = skip), and times in real time."
     return [line] if "skip" in clock else []
 
 
@@ -184,35 +184,37 @@ def summarize_clock(tables: Sequence[RunTables], obstacle: str) -> list[str]:
     left_out = _clock_lines.describe_omitted_limits(each.health for each in tables)
     if not (comparisons := _real_time.compare(tables)):
         return list_clock_notes(tables, obstacle) if obstacle else left_out
+    if problem := _describe_check_problem(tables, comparisons):
+        return [f"{problem}.", *left_out]
+    sizes = " or ".join(f"{n:,}" for n in sorted({each.nodes for each in comparisons}))
+    gaps = (abs(each.real / each.skipped - 1) for each in comparisons if each.skipped)
+    percent = max(1, math.ceil(100 * max(gaps, default=0)))
+    agreement = f"Real-time runs with {sizes} hosts agree with virtual time within {percent}%."
+    return [agreement, *left_out]
+
+
+def _describe_check_problem(
+    tables: Sequence[RunTables], comparisons: Sequence[_real_time.Comparison]
+) -> str:
+    """Returns why the cross-check does not confirm virtual time; "" if it does."""
     if any(each.disagrees for each in comparisons):
-        result = "Real-time runs disagree with virtual time."
-    elif not all(map(counts_for_health, tables)):
-        result = "The machine was too busy to complete the cross-check in real time."
-    elif any(math.isnan(each.real) for each in comparisons):
-        result = "The cross-check in real time has too few measurements."
-    else:
-        sizes = " or ".join(f"{n:,}" for n in sorted({each.nodes for each in comparisons}))
-        gaps = (abs(each.real / each.skipped - 1) for each in comparisons if each.skipped)
-        percent = max(1, math.ceil(100 * max(gaps, default=0)))
-        result = f"Real-time runs with {sizes} hosts agree with virtual time within {percent}%."
-    return [result, *left_out]
+        return "Real time disagrees with virtual time"
+    if not all(map(counts_for_health, tables)):
+        return "The machine was too busy to complete the cross-check in real time"
+    if any(math.isnan(each.real) for each in comparisons):
+        return "The cross-check in real time lacks measurements"
+    return ""
 
 
 def _describe_clock(tables: Sequence[RunTables], obstacle: str) -> list[str]:
     if not (comparisons := _real_time.compare(tables)):
-        line = f"Hosts did not skip their idle time, because {obstacle} needs real time."
+        line = f"The hosts did not use virtual time, because {obstacle} needs real time."
         return [line] if obstacle else _describe_unchecked_skipping(tables)
-    result = "Real time agrees"
-    if any(each.disagrees for each in comparisons):
-        result = "Real time disagrees"
-    elif not all(map(counts_for_health, tables)):
-        result = "The machine was too busy for a whole check in real time"
-    elif any(math.isnan(each.real) for each in comparisons):
-        result = "The check in real time lacks measurements"
+    result = _describe_check_problem(tables, comparisons) or "Real time agrees"
     by_cell: dict[str, list[str]] = {}
     for each in comparisons:
         by_cell.setdefault(f"{each.protocol}, N = {each.nodes}", []).append(str(each))
     return [
-        f"Hosts skipped their idle time (clock = skip), so times are computed. {result}:",
+        f"The hosts ran in virtual time (clock = skip). {result}:",
         *(f"  {name}: {', '.join(figures)}" for name, figures in by_cell.items()),
     ]

@@ -40,7 +40,7 @@ class EarlyVerdicts:
             printed = self._printed.get(claim)
             if not printed and sentence in decided:
                 names_clock = self.clock == "skip" and not self._printed
-                progress.say(f"{sentence} (idle time skipped)" if names_clock else sentence)
+                progress.say(f"{sentence} (virtual time)" if names_clock else sentence)
                 self._printed[claim] = [now]
             elif printed and printed[-1] != now:
                 progress.say(_format_correction(printed[-1], now))

@@ -18,6 +18,7 @@ from testbed.experiment import Experiment
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.reports import redraw
+from testbed.reports._run_verdicts import read_verdicts
 from testbed.reports.outcome import Outcome
 from testbed.runner import emulation, simulation
 from testbed.runner import sweep as sweeps
@@ -80,8 +81,11 @@ def test_a_validation_is_plotted_and_judged_from_any_folder(
     written = json.loads((validation / "verdicts.json").read_text())["verdicts"]
     parts = {row["part"] for row in written}  # a claim may have got more of them since
     judged = [row.row() for row in claims.judge(["C1", "C11"], tables) if row.part in parts]
-    for key in ("claim", "part", "runs", "verdict"):
+    for key in ("claim", "part", "verdict"):
         assert [row[key] for row in judged] == [row[key] for row in written]
+    opened = read_verdicts(validation)  # the stored counts of C11 are rounds
+    assert [row.runs for row in opened] == [row["runs"] for row in judged]
+    assert {row.runs for row in opened if row.claim == "C11"} == {len(tables[1].runs)}
 
 
 @pytest.mark.usefixtures("no_plots")

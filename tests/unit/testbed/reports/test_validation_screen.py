@@ -1,4 +1,4 @@
-"""A validation on one screen, and sentences that agree with their verdict."""
+"""The list of a validation's claims, and sentences that agree with their verdict."""
 
 from __future__ import annotations
 
@@ -44,31 +44,25 @@ def everything(**values: object) -> list[Verdict]:
 @pytest.fixture
 def screen(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch):
     monkeypatch.setenv("COLUMNS", "80")
+    monkeypatch.setattr(Outcome, "_show_verdict_tables", lambda *_: None)  # see test_outcome.py
 
     def show(rows: list[Verdict], *notes: str) -> str:
         health = {"ok": True, "reasons": []}
-        Outcome(Path("results"), "validation", 1, health, [], rows, brief=True, notes=notes).show()
+        outcome = Outcome(Path("results"), "validation", 1, health, [], rows, brief=True)
+        replace(outcome, notes=notes, details=True).show()
         return capsys.readouterr().out
 
     return show
 
 
-def test_all_claims_fit_with_a_line_each(screen) -> None:
+def test_details_list_every_claim(screen) -> None:
     lines = screen(everything()).splitlines()
     assert lines[0] == "Of 23 claims about gossip, 23 hold, and none is refuted."
-    assert len(lines) <= 40 - 3 and max(map(len, lines)) <= 80  # the page's path takes three
+    assert max(map(len, lines)) <= 80
     assert not [line for line in lines if line.startswith("     ")]
     assert {f"C{n}" for n in range(1, 24)} <= {line.split()[0] for line in lines if line}
     (push,) = [line for line in lines if line.startswith("  C1 ")]
     assert push.split()[-3:] == ["2.2", "4.5", "5.9"]
-
-
-def test_long_notes_take_the_room_of_blank_lines_and_of_no_claim(screen) -> None:
-    rows = everything()
-    plain = screen(rows).splitlines()
-    texts = [line for line in plain if line]
-    notes = ["A note."] * (40 - 3 - len(texts))
-    assert "" in plain and screen(rows, *notes).splitlines() == [*texts, *notes]
 
 
 def test_the_counts_of_the_first_sentence_are_those_of_the_groups(screen) -> None:
@@ -84,9 +78,9 @@ def test_the_counts_of_the_first_sentence_are_those_of_the_groups(screen) -> Non
         assert len({*re.findall(r"^  (C\d+) ", group, re.MULTILINE)}) == int(group.split()[0])
 
 
-def test_computed_times_are_named_before_the_first_one(screen) -> None:
-    assert "computed times" in screen(everything(clock="skip")).partition("  C1 ")[0]
-    assert "computed" not in screen(everything(clock="real"))
+def test_virtual_time_is_named_before_the_first_figure(screen) -> None:
+    assert "virtual time" in screen(everything(clock="skip")).partition("  C1 ")[0]
+    assert "virtual" not in screen(everything(clock="real"))
 
 
 def test_a_rule_stands_beside_a_verdict_only_if_it_decided() -> None:
@@ -194,7 +188,7 @@ def test_a_refuted_part_does_not_get_the_sentence_of_one_that_holds() -> None:
 
 
 @pytest.mark.parametrize("failing", [1, 2, 5, 12, 23])
-def test_claims_that_do_not_hold_fit_the_screen_too(screen, failing) -> None:
+def test_details_give_the_reason_of_every_refuted_claim(screen, failing) -> None:
     rows = [
         replace(row, verdict=REFUTED, reasons=(f"the reason of {row.claim} {row.part} " * 3,))
         if int(row.claim[1:]) <= failing
@@ -202,9 +196,9 @@ def test_claims_that_do_not_hold_fit_the_screen_too(screen, failing) -> None:
         for row in everything()
     ]
     text = screen(rows, "a note")
-    assert len(text.splitlines()) <= 40 - 3
     assert set(re.findall(r"C\d+", text)) == {f"C{n}" for n in range(1, 24)}
-    assert "the reason of C1 " in text and "compare the plot" in text
+    assert all(f"the reason of C{n + 1} " in text for n in range(failing))
+    assert "compare the plot" in text
 
 
 def test_a_name_that_is_too_wide_for_its_column_stays_whole(capsys, monkeypatch) -> None:

@@ -34,7 +34,7 @@ def test_simulations_judge_and_one_line_names_the_remedy(
     assert cli.main(["validate", "C18", "--quick", "--seed", "1", *at]) == 0
     said = capfd.readouterr()
     assert said.out.startswith("C18 holds in simulation.")
-    page = Path(said.out.splitlines()[-1].strip())
+    page = Path(said.out.splitlines()[-1].removeprefix("Report:").strip())
     assert page.name == "report.html" and "C18 holds in simulation" in page.read_text()
     assert said.err.splitlines()[0].endswith(f"so simulations judge the claims: {REFUSED}")
 

@@ -139,6 +139,8 @@ def test_claims_on_hosts_are_open_if_the_clocks_disagree(runs, slower, heavier, 
     tables = [*runs[:2], real]
     assert [each.quantity for each in _real_time.compare(tables) if each.disagrees] == disagree
     assert ("Real time agrees" in _clocks.list_clock_notes(tables, "")[0]) == (not disagree)
+    (sentence,) = _clocks.summarize_clock(tables, "")
+    assert (" agree with virtual time within " in sentence) == (not disagree)
     claim = claims.load("C1").CLAIM
     part = next(iter(claim.parts))
     findings = [

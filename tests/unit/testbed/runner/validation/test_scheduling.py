@@ -96,7 +96,7 @@ def test_the_first_verdict_and_its_plot_wait_for_no_other_experiment_and_survive
     hosts.before["core_load"] = lambda: (signal.alarm(PATIENCE_S), signal.pause())
     with pytest.raises(KeyboardInterrupt) as stop:
         judged(tmp_path, progress=Impatient(), settings=settings)
-    assert said[0].startswith("C1 holds") and said[0].endswith("(idle time skipped)")
+    assert said[0].startswith("C1 holds") and said[0].endswith("(virtual time)")
     assert Path(said[1].removeprefix("  Plot: ")).read_bytes().startswith(b"\x89PNG")
     assert "latency" in stop.value.args and "core_load" not in stop.value.args
     hosts.before = {}

@@ -1,0 +1,174 @@
+"""The summary of a validation leads with the answer, and fits a terminal of 80 by 24."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from testbed.analysis import claims
+from testbed.analysis.verdicts.verdict import INCONCLUSIVE, NOT_RUN, REFUTED, VERIFIED, Verdict
+from testbed.records import run_directory
+from testbed.reports import _summary_screen, html
+from testbed.reports.outcome import Outcome
+from tests.unit.testbed.reports.test_validation_screen import everything, verdict
+
+HEALTH = {"ok": True, "reasons": [], "unexplained": []}
+CONDITIONS = {"topology": "two_subnets", "fan_out": 2, "loss_ratio": 0.0}
+
+
+@pytest.fixture
+def summary(capsys, monkeypatch, tmp_path: Path):
+    monkeypatch.setenv("COLUMNS", "80")
+    monkeypatch.setattr("shutil.which", lambda name: name)
+    monkeypatch.chdir(tmp_path)
+
+    def show(rows: list[Verdict], **manifest: object) -> str:
+        with run_directory.new_run(Path("results"), "validation", 1) as directory:
+            manifest |= {"format": run_directory.FORMAT, "runs": []}
+            directory.write_json("manifest.json", manifest)
+            directory.write_json("verdicts.json", {"verdicts": [row.row() for row in rows]})
+            directory.write_json("health.json", HEALTH)
+            path = directory.finish()
+        Outcome(path, "validation", 1, HEALTH, [], rows, brief=True).show()
+        return capsys.readouterr().out + _summary_screen.format_report_line(path)
+
+    return show
+
+
+def change(rows: list[Verdict], *ids: str, part: str = "", **values: object) -> list[Verdict]:
+    return [replace(r, **values) if r.claim in ids and part in ("", r.part) else r for r in rows]
+
+
+def fits(text: str) -> bool:
+    """The shell's prompt takes the last line."""
+    return len(text.splitlines()) < 24 and max(map(len, text.splitlines())) <= 80
+
+
+def test_a_quick_validation_states_the_result_the_method_and_what_was_not_tested(summary) -> None:
+    rows = everything(clock="skip", conditions=CONDITIONS)
+    rows = change(rows, "C4", "C8", "C9", "C15", "C16", "C17", evidence="simulated", clock="")
+    rows = change(rows, "C4", "C15", "C16", "C17", from_model=True)
+    rows = change(rows, "C13", "C23", verdict=NOT_RUN, runs=0)
+    left_out = [name for n in (13, 15, 16, 17, 23) for name in claims.experiments()[f"C{n}"]]
+    text = summary(rows, variant="quick", left_out=left_out, summary_notes=["The clocks agree."])
+    assert fits(text)
+    assert text == QUICK
+
+
+QUICK = """\
+The latency, core load and fault tolerance claims below hold.
+Emulated: N hosts send real packets through Linux routers, in virtual time.
+The figures are means, with topology two_subnets and fan-out 2.
+
+                                        N = 8     64    256   claim     verdict
+Rounds to reach every host
+  C1   push                               2.2    4.5    5.9   O(log N)  holds
+  C12  topology-aware                     2.2    4.5    5.9   O(log N)  holds
+Core router packets per round
+  C11  push                               2.2    4.5    5.9   O(N)      holds
+  C12  topology-aware (theory: 2)         2.2    4.5    5.9   O(1)      holds
+Rounds needed, compared with no failures
+  C5   push, 50% packet loss              2.0 times as many   about 2   holds
+  C6   push, 50% of hosts down            2.0 times as many   about 2   holds
+
+The clocks agree.
+
+Of 23 claims, 18 hold (15 emulated, 2 simulated, 1 in a model) and none is
+refuted. Partly tested: C15 to C17. Skipped: C13, C23.
+A validation without --quick runs the missing experiments for them.
+
+Every claim:  testbed show validation --details
+Report:       results/validation/latest/report.html"""
+
+
+def test_a_default_validation_names_each_clock_and_shows_the_emulated_sizes(summary) -> None:
+    def means(*sizes: int) -> tuple[dict, ...]:
+        return tuple({"nodes": n, "mean": n + 1.0} for n in sizes)
+
+    load = {"clock": "skip", "details": means(16, 32, 64, 256, 1024)}
+    rows = everything(clock="real", details=means(*(2**k for k in range(3, 11))))
+    rows = change(change(rows, "C11", **load), "C12", part="load: form", **load)
+    text = summary([*rows, verdict("C1", "form", evidence="simulated", details=means(16, 4096))])
+    assert "every host (emulated, real time)" in text
+    assert "per round (emulated, virtual time)" in text
+    assert re.search(r"N = 16 +64 +1,024 ", text) and re.search(r"C1 +push +17 +65 +1,025 ", text)
+    assert fits(text) and "--quick" not in text and "imulated" not in text
+
+
+@pytest.mark.parametrize(
+    ("word", "headline", "remedy"),
+    [
+        (REFUTED, "C10 is refuted.", "compare the plot"),
+        (INCONCLUSIVE, "C10 is open (inconclusive).", "--set repeats=80"),
+    ],
+)
+def test_a_failure_outside_the_table_opens_the_summary_and_the_report(
+    summary, word, headline, remedy
+) -> None:
+    rows = change(everything(), "C10", verdict=word, reasons=("too <slow>",), needs={"repeats": 80})
+    text = summary(rows)
+    assert fits(text) and text.startswith(headline)
+    assert text.index("too <slow>") < text.index(remedy) < text.index("Rounds to reach")
+    assert ("none is refuted" in text) == (word != REFUTED)
+    page = html.text(Path("results/validation/latest").resolve())
+    assert f"<h1>{headline}</h1>" in page
+    assert page.index("too &lt;slow&gt;") < page.index("Rounds to reach") < page.index("Claim by")
+
+
+def test_no_row_of_a_refuted_claim_says_that_it_holds(summary) -> None:
+    text = summary(change(everything(), "C12", part="time: form", verdict=REFUTED))
+    assert re.findall(r"^  C12 .*  (\w.*)$", text, re.M) == ["refuted", "in part"]
+
+
+@pytest.mark.parametrize("count", [1, 2, 5, 12, 23])
+def test_many_failures_fit_with_the_refuted_claim_first(summary, count) -> None:
+    rows = everything()
+    for n in range(1, count + 1):
+        word = REFUTED if n == count else INCONCLUSIVE
+        rows = change(rows, f"C{n}", verdict=word, reasons=(f"the reason of C{n} " * 5,))
+    text = summary(rows, summary_notes=["A note."])
+    assert fits(text) and text.startswith(f"C{count} is refuted")
+    assert re.findall(r"the reason of C(\d+)", text)[0] == str(count) and "compare the plot" in text
+    assert count < 5 or f"C1 to C{count - 1} are open" in text
+
+
+def test_a_busy_machine_is_named_once_and_its_figures_are_not_shown(summary) -> None:
+    blocked = {"verdict": INCONCLUSIVE, "reasons": ("too late",), "blocked": True, "voided": 9}
+    text = summary(change(everything(), "C1", "C12", **blocked))
+    assert text.count("too late") == text.count("idle") == 1
+    assert "Rounds to reach" not in text and "  C11  push" in text
+
+
+def test_a_machine_that_can_only_simulate_claims_no_emulation(summary) -> None:
+    text = summary(everything(evidence="simulated", verdict=VERIFIED))
+    assert text.splitlines()[0].endswith("claims below hold in simulation.")
+    assert fits(text) and "(23 simulated)" in text and "emulated" not in text.lower()
+
+
+def test_the_figures_of_a_model_are_not_in_the_table(summary) -> None:
+    text = summary(change(everything(), "C5", "C6", evidence="simulated", from_model=True))
+    assert text.startswith("The latency and core load claims below hold.")
+    assert "times as many" not in text and "Partly tested: C5, C6." in " ".join(text.split())
+
+
+@pytest.mark.parametrize("numbers", [[10], [2, 3, 4, 9, 10], range(1, 24)])
+def test_selected_claims_are_always_listed(summary, numbers) -> None:
+    ids = [f"C{n}" for n in numbers]
+    text = summary([row for row in everything() if row.claim in ids], named=True)
+    assert re.findall(r"^(C\d+) holds: ", text, re.M) == ids
+
+
+def test_rows_name_the_users_protocol_and_their_conditions(summary) -> None:
+    rows = [verdict("C1", "form", own="mine", conditions={"fan_out": b}) for b in (1, 3)]
+    labels = re.findall(r"^  C1   (.*?)  ", summary(rows), re.M)
+    assert labels == ["mine (fan_out = 1)", "mine (fan_out = 3)"]
+
+
+def test_the_footer_of_an_earlier_validation_names_its_directory(summary) -> None:
+    summary(everything())
+    first = Path("results/validation/latest").resolve()
+    summary(everything())
+    assert _summary_screen.format_details_line(first).endswith(f"show {first} --details")
