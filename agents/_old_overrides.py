@@ -34,12 +34,12 @@ def _is_built_in(cls: type) -> bool:
 
 def _connect_class(cls: type) -> Iterator[str]:
     renames = [
-        (base, *pair.split(":"))
+        (base, pair.split(":"))
         for base in filter(_is_built_in, cls.__mro__)
         for pair in RENAMED.get(f"{base.__module__.partition('.')[2]}.{base.__name__}", "").split()
     ]
     attributes = [*_list_attribute_uses(cls)] if renames else []
-    for base, old, new in renames:
+    for base, (old, new) in renames:
         uses = [each for each in attributes if each.attr == old]
         if any(isinstance(each.ctx, ast.Store) for each in uses):  # it is the user's variable
             continue
