@@ -49,7 +49,7 @@ def name_cores(graphs: Iterable[Graph]) -> str:
 
 
 def _list_cores(graph: Graph) -> str:
-    names = [router.name for router in graph.routers if router.name in graph.cores]
+    names = [router.title for router in graph.routers if router.name in graph.cores]
     more = f" and {len(names) - LISTED} more" if len(names) > LISTED else ""
     return ", ".join(names[:LISTED]) + more
 
