@@ -34,7 +34,7 @@ def test_the_testbed_finds_no_obstacle_where_the_machine_has_namespaces() -> Non
     assert abilities.obstacle() is None
 
 
-@pytest.mark.parametrize("clock", ["real", pytest.param("skip", marks=pytest.mark.seeds)])
+@pytest.mark.parametrize("clock", ["skip", pytest.param("real", marks=pytest.mark.long)])
 def test_latency_and_load_hold_on_a_hierarchy_with_loss(tmp_path: Path, clock: str) -> None:
     network = {"topology": "hierarchy", "loss_ratio": 0.2, "nodes": SIZES}
     validation = validate(["C1", "C11", "C12"], tmp_path, clock=clock, **network)
