@@ -24,17 +24,20 @@ README = (ROOT / "README.md").read_text(encoding="utf-8")
 TUTORIAL = (ROOT / "docs" / "tutorial.md").read_text(encoding="utf-8")
 
 
-def test_the_protocol_of_the_tutorial_floods(tmp_path: Path) -> None:
-    file = tmp_path / "flood.py"
+def test_the_protocol_of_the_tutorial_delivers_once_and_gossips_every_round(tmp_path: Path) -> None:
+    file = tmp_path / "chatter.py"
     file.write_text(re.findall(r"```python\n(.*?)```", TUTORIAL, re.DOTALL)[0])
-    flood = registry.load(str(file)).protocol
-    view = View(0, (range(4),))
-    source = flood(view, flood.Options(), Random(1))
-    _, delivered, *sends = source.multicast(b"x", 0.0)
+    chatter = registry.load(str(file)).protocol
+    options = chatter.Options(fan_out=3)
+    source, peer = (chatter(View(node, (range(4),)), options, Random(1)) for node in (0, 1))
+    assert list(source.on_round(1, 0.0)) == []
+    _, delivered = source.multicast(b"x", 0.1)
     assert isinstance(delivered, Deliver)
-    copies = [send for send in sends if isinstance(send, Send)]
-    assert [copy.to for copy in copies] == [1, 2, 3]
-    assert list(source.on_message(copies[0].message, 1, 0.1)) == []
+    for k in (2, 3):
+        copies = [send for send in source.on_round(k, k / 2) if isinstance(send, Send)]
+        assert sorted(copy.to for copy in copies) == [1, 2, 3]
+    assert list(peer.on_message(copies[0].message, 0, 1.6)) == [delivered]
+    assert list(peer.on_message(copies[0].message, 0, 1.7)) == []
     assert report.check(str(file), 20, 1, Progress()).ok
 
 

@@ -47,12 +47,12 @@ def test_a_run_survives_its_connection_and_the_command_that_asked_for_it(
     sshd: Path, tmp_path: Path
 ) -> None:
     machine = added(sshd, tmp_path)
-    mine = machine.here / "flood.py"
+    mine = machine.here / "chatter.py"
     mine.write_text(re.findall(r"```python\n(.*?)```", TUTORIAL, re.DOTALL)[0])
     settings = ("--set", "nodes=8", "--set", "round_s=0.5", "--repeats", "4", "--seed", "5")
-    command = machine.start("run", "lab1", "latency", "--protocol", "./flood.py", *settings)
+    command = machine.start("run", "lab1", "latency", "--protocol", "./chatter.py", *settings)
     jobs = machine.there / HOME / "jobs"
-    while not any(b"flood, 8 nodes" in log.read_bytes() for log in jobs.glob("*/log")):
+    while not any(b"chatter, 8 nodes" in log.read_bytes() for log in jobs.glob("*/log")):
         assert command.poll() is None, command.stderr.read()
         time.sleep(0.05)
     assert machine.cut() == 1

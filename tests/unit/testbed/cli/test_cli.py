@@ -275,7 +275,7 @@ HEAVY = ("matplotlib", "mininet", "numba", "numpy", "pandas", "rich", "scipy")
         ("import testbed; print('imported')", "imported", []),
         ("command('--help')", "validate", []),
         ("command('list', 'metrics')", "residue", []),
-        ("command('check', 'flood.py', '--schedules', '1')", "passed all checks", []),
+        ("command('check', 'chatter.py', '--schedules', '1')", "passed all checks", []),
         # Push says how it draws its targets, which is a question for statistics.
         ("command('check', 'push', '--schedules', '1')", "passed all checks", ["numpy", "scipy"]),
         # The reference of a small group needs no compiler.
@@ -297,7 +297,7 @@ def test_a_command_loads_only_the_libraries_that_it_needs(
 ) -> None:
     root = Path(__file__).parents[4]
     tutorial = (root / "docs" / "tutorial.md").read_text(encoding="utf-8")
-    (tmp_path / "flood.py").write_text(tutorial.split("```python\n")[1].split("```")[0])
+    (tmp_path / "chatter.py").write_text(tutorial.split("```python\n")[1].split("```")[0])
     code = (
         "import sys\n"
         "def command(*arguments):\n"
