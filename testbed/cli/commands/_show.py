@@ -82,7 +82,7 @@ def _show_validation(
 ) -> int:
     """Prints a validation's verdicts. With `metrics`, each experiment's table comes first."""
     from testbed.records import run_directory, schema_checks
-    from testbed.reports import _table_files
+    from testbed.reports import _summary_screen, _table_files
     from testbed.runner._stored_outcome import read_validation
 
     if metrics and not as_json:
@@ -90,4 +90,6 @@ def _show_validation(
     outcome = replace(read_validation(folder, metrics, with_summary=as_json), details=details)
     named = schema_checks.read_document(folder / run_directory.MANIFEST).get("named", False)
     status = exits.present(outcome, as_json, junit, registered=False, named=named)
+    if not as_json and (folder / "report.html").is_file():
+        click.echo(_summary_screen.format_report_line(folder))
     return status if outcome.verdicts else exits.say("no claim got a verdict", 4)

@@ -60,7 +60,7 @@ CLAIMS = {
     ),
     "timers": (
         "latency",
-        {"nodes": 8, "repeats": 5, "protocols": ["push", "srm"]},
+        {"nodes": 8, "repeats": 5, "protocols": ["push", "tree"]},
         ["added_core_packets <= 100 * push", "added_core_packets <= 1000"],
     ),
 }
@@ -99,7 +99,9 @@ def edit_cells(run_dir: Path, edit) -> None:
 
 
 @pytest.mark.parametrize("case", CLAIMS)
-def test_a_later_claim_gets_the_same_verdict_as_one_stated_in_advance(case: str) -> None:
+def test_a_later_claim_gets_the_same_verdict_as_one_stated_in_advance(case, monkeypatch) -> None:
+    # Built-in claims take most of the time, and do not affect the user's claims.
+    monkeypatch.setattr("testbed.runner._finish.judge_claims", lambda _: [])
     experiment, settings, claims = CLAIMS[case]
     stated = testbed.simulate(experiment, expect=claims, **settings, **QUIET)
     plain = testbed.simulate(experiment, **settings, **QUIET)
@@ -117,7 +119,7 @@ def test_a_later_claim_gets_the_same_verdict_as_one_stated_in_advance(case: str)
         f"simulate {SMALL} --expect 'rounds_to_all < 0.01' --metric most_sends",
         f"sweep {SMALL} --simulate --over fan_out=1,2 --expect 'rounds_to_all < 0.01'",
         f"simulate {SMALL} --details",
-        "validate C2 --simulate --quick --seed 1 --set nodes=4,8 --set repeats=3 --details",
+        "validate C1 --simulate --quick --seed 1 --set nodes=4,8 --set repeats=5 --details",
     ],
 )
 def test_show_repeats_the_output_and_status_of_the_command(line: str, command) -> None:
@@ -160,7 +162,7 @@ def test_a_claim_in_seconds_is_open_if_the_machine_chose_the_round_length(releas
 
 
 def test_a_load_is_open_if_an_older_version_did_not_look_for_timers(released, command) -> None:
-    line = f"show {OLD_SIMULATION} --expect 'core_packets_per_round <= 1000'"
+    line = f"show {OLD_SIMULATION} --expect 'core_crossings_per_round <= 1000 in 10% of the runs'"
     assert command(line)[0] == 0
     edit_cells(released / OLD_SIMULATION, lambda cell: cell.update(protocol_source="/a/push.py"))
     status, text, _ = command(line)
