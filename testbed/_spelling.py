@@ -64,13 +64,15 @@ def format_options(arguments: Mapping[str, object]) -> list[str]:
     words = []
     for key, value in arguments.items():
         text = ",".join(map(str, value)) if isinstance(value, list) else str(value)
-        is_option = key in ("extend", "repeats", "results", "engine")
+        is_option = key in ("extend", "repeats", "results", "engine", "seed")
         words += [f"--{key}", text] if is_option else ["--set", f"{key}={text}"]
     return words
 
 
 def format_keywords(arguments: Mapping[str, object]) -> str:
     """Returns the arguments of a call, such as `repeats=5, nodes=[8, 16]`."""
+    if dotted := {key: value for key, value in arguments.items() if "." in key}:
+        arguments = {k: v for k, v in arguments.items() if k not in dotted} | {"settings": dotted}
     return ", ".join(f"{key}={value!r}" for key, value in arguments.items())
 
 

@@ -1,7 +1,7 @@
 """Chooses the one baseline against which the table of an answer states its factors.
 
 It is a protocol. If only one ran, it is the first value of a setting without an order, or the first
-point of a random search.
+point of a random search. A user's comparison names its baseline, and is paired by the same rule.
 """
 
 from __future__ import annotations
@@ -38,7 +38,44 @@ def find_pairs(
         variants.sort(key=lambda own: own[0].settings.get(axis, 0))
     bases = {cell.values(shared): cell for cell in reversed(variants[0])}
     pairs = ([bases.get(cell.values(shared), cell), cell] for cell in cells)
-    return [[base, cell] for base, cell in pairs if base is not cell]
+    return [
+        [base, cell]
+        for base, cell in pairs
+        if base is not cell
+        if base.row["protocol"] == cell.row["protocol"]
+        or find_baselines(grid, cell, [RIVALS], [base])
+    ]
+
+
+def find_baselines(
+    grid: Grid, cell: TableCell, named: Sequence[str], candidates: Sequence[TableCell]
+) -> list[TableCell]:
+    """Returns the candidates that ran under the same conditions as `cell`, except for the `named`
+    settings. Another protocol may have other options, unless the candidates vary them too."""
+    if RIVALS not in named:
+        candidates = [each for each in candidates if each.row["protocol"] == cell.row["protocol"]]
+    options = {*cell.row.get("options", ()), *_settings.COMMON_OPTIONS}
+    keys = {key.rpartition(".")[2] if key.startswith("protocol.") else key for key in named}
+    # A size, network, fault or label implies other settings, and the table may name it differently.
+    compound = keys - {RIVALS, "loss_ratio", *options}
+    loss = set() if "label" in keys else {"loss_ratio"}
+    conditions = {*grid.axes, *loss}
+    if not compound:
+        conditions |= cell.settings.keys() - {"label", *_settings.OF_RUN}
+    conditions = {c for c in conditions if c.removeprefix("protocol.") not in keys - compound}
+    fixed = {*_settings.list_differing([each.settings for each in candidates]), *loss}
+    fixed = {name for name in fixed if name.replace(" ", ".") not in keys}
+    partners = []
+    for other in candidates:
+        unequal = conditions & {*_settings.list_differing([cell.settings, other.settings])}
+        further = {
+            name
+            for name in unequal
+            if RIVALS not in named or name.removeprefix("protocol.") not in options
+        }
+        if not unequal & fixed and len(further) <= len(compound):
+            partners.append(other)
+    return partners
 
 
 def _is_claimed_baseline(cell: TableCell) -> bool:

@@ -7,7 +7,8 @@ give 0.74 to 0.99. Any other interval is cut at the ends of the range.
 A share of deliveries near 0 or 1 is widened to the binomial interval in which each delivery is a
 trial. That assumes independent misses. After a fault, or one lost packet to a relay, many hosts
 miss a multicast together. So runs without a miss count as one trial each, unless their targets are
-uniform and they have no faults. Runs that shared their random faults count as one run.
+uniform and they have no faults. With faults or loss on a shared link, a few stray misses do not
+narrow that interval. Runs that shared their random faults count as one run.
 """
 
 from __future__ import annotations
@@ -58,6 +59,12 @@ def fit_interval(
             binomial = Proportion(round(mean * deliveries), deliveries).interval(level)
             if binomial.low < low or binomial.high > high:
                 low, high, trials = min(low, binomial.low), max(high, binomial.high), deliveries
+            has_common_cause = row.get("fault_kinds") or row.get("has_shared_loss")
+            if has_common_cause and not _has_independent_misses(row):
+                unseen = Proportion(0, draws or len(samples)).interval(level).high
+                wider = (low, max(high, unseen)) if mean < 0.5 else (min(low, 1 - unseen), high)
+                if wider != (low, high):
+                    (low, high), trials = wider, draws or len(samples)
     if (low, high) == student:
         return entry
     half_width = (student[1] - student[0]) / 2

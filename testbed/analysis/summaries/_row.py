@@ -124,6 +124,8 @@ class Row(_FirstFields, total=False):
 
     _point: Mapping[str, Any]
     """In a sweep, the value of each swept key."""
+    has_shared_loss: bool
+    """Whether packets are lost before the last link to a host. It is only present if true."""
     slow_timer: dict[str, Any]
     laws: list[dict[str, Any]]
     comparisons: list[dict[str, Any]]

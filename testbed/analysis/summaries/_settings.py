@@ -36,10 +36,10 @@ fails."""
 _CHOSEN_FOR_PROGRAMS = ("round_s", "horizon_rounds", "concurrent")
 """The testbed gives a program its own values of these. The notes on times and on stopped runs state
 them where they matter."""
-_COMMON_OPTIONS = ("fan_out", "replacement", "retention")
+COMMON_OPTIONS = ("fan_out", "replacement", "retention")
 _GRAPHS = ("network", "overlay")
 """Their values are digests, which change with the size, the loss and the topology's parameters."""
-_OF_RUN = {each.name for each in fields(RunSettings)}
+OF_RUN = {each.name for each in fields(RunSettings)}
 _PARTIAL_LOSSES = ("added loss", "loss per link")
 SELF_EXPLAINING = ("topology", "timing", "faults")
 _NUMERIC_FIELD = re.compile(r"(\w+)=(\d+(?:\.\d+)?)(?=[ ,;]|$)")
@@ -76,14 +76,19 @@ def describe_fixed_settings(rows: Sequence[Row], swept: Sequence[str] = ()) -> d
     return stated
 
 
+def get_retention(options: Settings) -> str:
+    """Returns the stopping rule of a protocol that has all `RumourOptions`, and otherwise "". A
+    user's own `retention` or `c` may mean anything."""
+    has_all = all(each.name in options for each in fields(RumourOptions))
+    return str(options["retention"]) if has_all else ""
+
+
 def _describe_round_limit(rows: Sequence[Row]) -> dict[str, str]:
-    """Returns words for the limit that the option `c` sets under the retention `rounds`. That holds
-    only for a protocol with all `RumourOptions`; a user's own `c` may mean anything."""
-    needed = {each.name for each in fields(RumourOptions)}
+    """Returns words for the limit that the option `c` sets under the retention `rounds`."""
     limits = sorted(
         round_limit(own["c"], own["nodes"])
         for own in map(_collect_settings, rows)
-        if needed <= own.keys() and own["retention"] == "rounds"
+        if get_retention(own) == "rounds"
     )
     if not limits:
         return {}
@@ -108,7 +113,7 @@ def _find_fixed(
 ) -> dict[str, str]:
     """Returns the settings that only follow from the protocol or the topology, each mapped to
     "protocol" or "topology"."""
-    options = {*_OF_RUN, *_COMMON_OPTIONS, *(n for row in rows for n in row.get("options") or ())}
+    options = {*OF_RUN, *COMMON_OPTIONS, *(n for row in rows for n in row.get("options") or ())}
     parameters = {"grouping", *(name for row in rows for name in row.get("parameters", ()))}
     asked = {*IN_COLUMNS, *(key.rpartition(".")[2] for key in swept)}
     return {
@@ -332,7 +337,7 @@ def _has_lossy_links(row: Row) -> bool:
 def is_choice(name: str, value: Any) -> bool:
     """Returns whether a value is a word that can stand without its setting's name."""
     is_word = isinstance(value, str) and value.isidentifier() and " " not in name
-    return is_word and name not in _OF_RUN and name not in UNIMPAIRED
+    return is_word and name not in OF_RUN and name not in UNIMPAIRED
 
 
 def _collect_settings(row: Row) -> dict[str, Any]:
@@ -359,7 +364,7 @@ def _qualify_parameters(rows: Sequence[Row], settings: Sequence[dict[str, Any]])
     """Prefixes `topology.` to each topology parameter that has the name of a protocol's option in
     any row, such as `fan_out`."""
     options = {name for row in rows for name in row.get("options") or ()}
-    options |= {name for name in _COMMON_OPTIONS if any(row.get(name) for row in rows)}
+    options |= {name for name in COMMON_OPTIONS if any(row.get(name) for row in rows)}
     for row, own in zip(rows, settings, strict=True):
         for name in options & row.get("parameters", {}).keys() & own.keys():
             if f"topology.{name}" not in own:
