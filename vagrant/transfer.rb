@@ -46,7 +46,8 @@ module Transfer
   # Packs what is new below results/. `.fetched` has a record "VERSION NAME" for each file that has
   # arrived, so nothing depends on the machine's clock. The archive begins with the errors of the
   # search and the new records. A manifest makes its run whole, so it follows the other files. All
-  # links come last, because the copy for an old link may need the new files.
+  # links come last, because the copy for an old link may need the new files. The README and the
+  # published validation belong to the repository, so they are never copied back.
   PACK = <<~SH.freeze
     mkdir $work
     cd $work
@@ -54,6 +55,7 @@ module Transfer
     [ -d $results ] || { results=$work/none; mkdir none; }
     echo 'files that the search has missed' >errors
     (cd $results && sudo find . -mindepth 1 -ignore_readdir_race -name '.partial-*' -prune -o -path ./README.md \\
+      -o -type f -regex './published/[^/]*' \\
       -o -type d -printf 'd %p\\0' -o -type f,l -printf '%y,%s,%C@ %p\\0') >found 2>>errors &&
       : >errors # sudo also warns of a host name that it cannot resolve
     sort -z found >all

@@ -2,7 +2,7 @@
 
     python -m testbed.cli._manual [RUN ...]
 
-RUN is the directory of a validation whose verdicts are to be published.
+RUN is the directory of a validation to publish in `results/published/`, the README and the manual.
 """
 
 from __future__ import annotations
@@ -11,10 +11,12 @@ import inspect
 import sys
 from collections.abc import Iterator, Sequence
 from importlib import import_module
+from pathlib import Path
 
 import click
 
 from testbed.cli import app
+from testbed.errors import TestbedError
 from testbed.reports.docs import catalogs, claims, interfaces, protocols
 from testbed.reports.docs.markdown import REFERENCE, format_header, format_table
 
@@ -138,7 +140,15 @@ def main(arguments: Sequence[str]) -> int:
     """Writes all pages. Returns 2 if an argument is no directory with verdicts."""
     for name, text in render_pages().items():
         (REFERENCE / name).write_text(text, encoding="utf-8")
-    return claims.main(arguments)
+    if arguments:
+        from testbed.reports.docs import _published
+
+        try:
+            _published.publish([*map(Path, arguments)], REFERENCE.parents[1])
+        except TestbedError as error:
+            print(f"testbed: {error}", file=sys.stderr)
+            return 2
+    return claims.main([])
 
 
 if __name__ == "__main__":

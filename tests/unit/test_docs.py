@@ -46,8 +46,8 @@ def test_the_claim_of_the_readme_loads_with_its_protocol(tmp_path: Path) -> None
     file.write_text(re.findall(r"```python\n(.*?)```", README, re.DOTALL)[0])
     claims = re.findall(r'[ `]"(\w+\S* [<>=]+ .*?)"', README)
     loaded = experiment.load("latency", protocols=[str(file)], settings=["nodes=9"], expect=claims)
-    assert [each.grows for each in loaded.expect if each.grows] == ["O(log N)", "O(1)"]
-    assert [each.baseline for each in loaded.expect if each.baseline] == ["push", "fan_out=4"]
+    assert [each.grows for each in loaded.expect if each.grows] == ["O(log N)"]
+    assert [each.baseline for each in loaded.expect if each.baseline] == ["push"]
     torus = registry.load(str(file)).protocol
     assert {*torus(View(4, (range(9),)), torus.Options(), Random(1)).draw()} <= {1, 3, 5, 7}
 
@@ -87,6 +87,8 @@ def test_every_link_leads_somewhere(page: Path) -> None:
     for link in (link for link in links if not link.startswith("http")):
         file, _, anchor = link.partition("#")
         target = page.parent / file if file else page
+        if target.parent == ROOT / "results/published" and not (ROOT / ".git").exists():
+            continue  # Vagrant and Docker copy the project without any results
         assert target.exists(), link
         assert not anchor or anchor in anchors(target), link
 

@@ -82,6 +82,17 @@ def test_files_arrive_as_they_are_both_ways(pair: Pair, locale: str, monkeypatch
     assert not [name for name in NAMES if (pair.here / "results" / name).exists()]
 
 
+def test_the_published_validation_travels_in_neither_direction(pair: Pair) -> None:
+    name, users_run = "results/published/verdicts.csv", "results/published/1/manifest.json"
+    put(pair.here / name, "committed")
+    pair.do(UPLOAD)
+    assert not (pair.there / name).exists()
+    for path in (name, users_run):
+        put(pair.there / path, "from the machine")
+    pair.do(FETCH)
+    assert (pair.here / name).read_text() == "committed" and (pair.here / users_run).exists()
+
+
 def test_an_edit_of_the_same_size_and_time_removes_the_compiled_copy(pair: Pair) -> None:
     names = ("my own/edited.py", "my own/same.py")
     for name in names:

@@ -49,8 +49,7 @@ ROUNDS_BY_SIZE = "rounds until all hosts have the multicast"
 CORE_BY_SIZE = "packets a round through the core router"
 """For `Part.by_size`. Parts with the same heading share a table."""
 SAYS_LOG_GROWTH = (
-    "at such sizes, log N has a slope of about 0.3 in a log-log plot and sqrt N has 0.5; the time "
-    "has {}"
+    "on log-log axes, the time has a slope of {} (log N has about 0.3 here, and sqrt N has 0.5)"
 )
 """For `Part.says`. A bare "N^0.28" would read like a refutation of O(log N)."""
 

@@ -13,6 +13,7 @@ from typing import Any
 
 import numpy as np
 from matplotlib.axes import Axes
+from matplotlib.colors import to_rgb
 from matplotlib.figure import Figure
 from numpy.typing import NDArray
 
@@ -127,6 +128,8 @@ def _draw_arm(
     """Draws one arm's runs, means and fitted line. Returns the entries of the legend."""
     rng = np.random.default_rng(1)
     aside = 1.04 if arm.protocol == "topology_aware" else 1 / 1.04
+    # Hundreds of dots in the full colour would hide the mean, however transparent they are.
+    pale = tuple(0.6 + 0.4 * part for part in to_rgb(series_style.colour))
     for nodes in arm.sizes:
         times = _select_finite_times(arm, nodes)
         jitter = nodes * aside**2 * np.exp(rng.uniform(-0.03, 0.03, len(times)))
@@ -135,7 +138,9 @@ def _draw_arm(
             times,
             series_style.marker,
             color=series_style.colour,
-            alpha=0.25,
+            mfc=pale,
+            mec=pale,
+            alpha=0.5,
             ms=2,
             zorder=1,
             label=f"{name}, runs",

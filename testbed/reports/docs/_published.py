@@ -1,0 +1,141 @@
+"""Publishes a validation in the repository: `results/published/`, and the pages that show it.
+
+The directory has no manifest and no subdirectories, so no command mistakes it for a user's result.
+"""
+
+from __future__ import annotations
+
+import json
+import shutil
+import tempfile
+from collections.abc import Mapping, Sequence
+from functools import partial
+from pathlib import Path
+
+from testbed.analysis import claims
+from testbed.analysis.verdicts.verdict import Verdict
+from testbed.errors import UsageError
+from testbed.experiment.files import spreadsheet
+from testbed.records import atomic_files, run_directory, schema_checks
+from testbed.reports import frames, plots, redraw
+from testbed.reports._validation_summary import Summary, make_summary
+from testbed.reports.docs import _verdicts_page, markdown
+from testbed.reports.plots import _style
+
+FOLDER = Path("results", "published")
+BEGIN = "<!-- `make docs RUN=...` writes the following results. -->"
+END = "<!-- End of the generated results. -->"
+PLOTS = {
+    "dissemination_time": "Latency",
+    "core_load": "Core load",
+    "half_the_packets_die": "Packet loss",
+    "half_the_nodes_die": "Host failures",
+}
+"""The published plots, with their headings. The README shows the first two."""
+_IMAGES = Path("docs", "images")
+_PROVENANCE = ("command", "variant", "seed", "commit", "modified", "machine", "kernel", "python")
+
+
+def publish(runs: Sequence[Path], root: Path) -> None:
+    """Publishes validations in the repository at `root`. If several tested a claim, the last one
+    counts. No file changes until all are prepared. Raises `UsageError` or `RunError` if a directory
+    is not a complete validation."""
+    with tempfile.TemporaryDirectory() as name:
+        staged = Path(name)
+        _write_files([run.resolve() for run in runs], root, staged)
+        for file in filter(Path.is_file, staged.rglob("*")):
+            target = root / file.relative_to(staged)
+            target.parent.mkdir(parents=True, exist_ok=True)
+            atomic_files.write_atomically_by(target, partial(shutil.copyfile, file))
+        for plot in PLOTS:
+            for path in (FOLDER / f"{plot}.png", FOLDER / f"{plot}.csv", _IMAGES / f"{plot}.png"):
+                if not (staged / path).exists():  # it belongs to an earlier validation
+                    (root / path).unlink(missing_ok=True)
+
+
+def _write_files(runs: Sequence[Path], root: Path, staged: Path) -> None:
+    by_claim = _verdicts_page.read_verdicts_by_claim(runs)
+    verdicts = [Verdict.of_row(row) for _, rows in by_claim.values() for row in rows]
+    manifests = [schema_checks.read_document(run / run_directory.MANIFEST) for run in runs]
+    for folder in (FOLDER, _IMAGES, "docs/reference"):
+        (staged / folder).mkdir(parents=True)
+    captions = {name: text for run in runs for name, text in _draw_plots(run, staged).items()}
+    spreadsheet.write(frames.make_verdicts_frame(verdicts), staged / FOLDER / "verdicts.csv")
+    summary = make_summary(verdicts, manifests[-1])
+    provenance = [{key: manifest.get(key) for key in _PROVENANCE} for manifest in manifests]
+    variants = " and ".join(dict.fromkeys(each.get("variant", "default") for each in manifests))
+    readme = [
+        *_format_table(summary),
+        _format_plots([name for name in [*PLOTS][:2] if name in captions], str(_IMAGES)),
+        f"These results come from the [published {variants} validation](results/README.md).\n"
+        + "\n".join([*summary.notes, *summary.scope]),
+    ]
+    results = [
+        *(f"It was run as {_verdicts_page.describe_validation(run)}." for run in runs),
+        *_format_table(summary),
+        "\n".join([*summary.notes, *summary.scope]),
+        *(f"![{plots.load(name).TITLE}](published/{name}.png)" for name in captions),
+    ]
+    texts = {
+        f"{FOLDER}/provenance.json": json.dumps({"validations": provenance}, indent=2) + "\n",
+        "README.md": _replace_results(root / "README.md", readme),
+        "results/README.md": _replace_results(root / "results/README.md", results),
+        "docs/reference/verdicts.md": _verdicts_page.make_verdicts_page(by_claim)
+        + _format_plot_section(captions),
+    }
+    for path, text in texts.items():
+        (staged / path).write_text(text, encoding="utf-8")
+
+
+def _draw_plots(run: Path, staged: Path) -> dict[str, str]:
+    """Draws a validation's main plots at full size with their data, and at column width for the
+    manual. Returns their captions by name."""
+    if not (names := [name for name in PLOTS if (run / "plots" / f"{name}.png").exists()]):
+        return {}
+    tables = redraw.tables_of(run)
+    draw = partial(plots.draw, tables, chosen=names, of=claims.experiments(tables), formats=["png"])
+    draw(staged / FOLDER)
+    captions = {}
+    with tempfile.TemporaryDirectory() as folder, _style.use_size("column"):
+        for name, path in draw(Path(folder)).items():
+            shutil.copyfile(path, staged / _IMAGES / f"{name}.png")
+            captions[name] = path.with_suffix(".txt").read_text(encoding="utf-8").strip()
+    return captions
+
+
+def _format_table(summary: Summary) -> list[str]:
+    """Returns the Markdown paragraphs with the headline and the main results."""
+    table = summary.table
+    paragraphs = ["\n".join([f"**{summary.headline}**", *table.method])]
+    for section in table.sections:
+        columns = [f"N = {n:,}" for n in table.sizes] if section.topic.by_size else ["Measured"]
+        rows = (
+            (f"{row.verdict.claim}: {row.label}", *row.figures, row.prediction, row.status)
+            for row in section.rows
+        )
+        paragraphs.append(
+            markdown.format_table((section.heading, *columns, "Claim", "Verdict"), rows)
+        )
+    return paragraphs
+
+
+def _format_plots(names: Sequence[str], folder: str, *captions: Sequence[str]) -> str:
+    """Returns a Markdown table with the plots side by side, and a row for their captions."""
+    images = [f"![{plots.load(name).TITLE}]({folder}/{name}.png)" for name in names]
+    headings = [PLOTS[name] for name in names]
+    return markdown.format_table(headings, [images, *captions]) if names else ""
+
+
+def _format_plot_section(captions: Mapping[str, str]) -> str:
+    pairs = ([*captions][first : first + 2] for first in range(0, len(captions), 2))
+    tables = [_format_plots(pair, "../images", [captions[n] for n in pair]) for pair in pairs]
+    return "\n".join(["\n## Plots\n", *tables]) if tables else ""
+
+
+def _replace_results(page: Path, paragraphs: Sequence[str]) -> str:
+    """Returns the text of a page with new paragraphs between its two markers."""
+    before, _, rest = page.read_text(encoding="utf-8").partition(BEGIN)
+    _, found, after = rest.partition(END)
+    if not found:
+        raise UsageError(f"{page}: no place for the results; add the lines {BEGIN} and {END}")
+    return "\n\n".join([before + BEGIN, *filter(None, map(str.strip, paragraphs)), END + after])

@@ -1,0 +1,96 @@
+"""The published validation: how it is written, that the README quotes it, and what ignores it."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+from testbed import errors
+from testbed.records import _listing, run_directory
+from testbed.reports.docs import _published
+from tests.pages import ROOT
+
+PUBLISHED = ROOT / _published.FOLDER
+in_clone = pytest.mark.skipif(not (ROOT / ".git").exists(), reason="only a clone has the results")
+
+
+@pytest.fixture
+def root(tmp_path: Path) -> Path:
+    """A repository with a stored validation of C1 and C11, and a plot of an earlier one."""
+    shutil.copytree(ROOT / "tests/data/format2", tmp_path / "results", symlinks=True)
+    for page in ("README.md", "results/README.md"):
+        (tmp_path / page).write_text(f"above\n{_published.BEGIN}\nstale\n{_published.END}\nbelow")
+    (tmp_path / _published.FOLDER).mkdir()
+    (tmp_path / _published.FOLDER / "half_the_nodes_die.png").touch()
+    plots = run_directory.find("validation", tmp_path / "results") / "plots"
+    plots.mkdir(exist_ok=True)
+    (plots / "core_load.png").touch()
+    return tmp_path
+
+
+@pytest.mark.long
+def test_publishing_replaces_the_files_and_only_the_marked_text(root: Path) -> None:
+    run, folder = run_directory.find("validation", root / "results"), root / _published.FOLDER
+    _published.publish([run], root)
+    names = {"core_load.png", "core_load.csv", "verdicts.csv", "provenance.json"}
+    assert {file.name for file in folder.iterdir()} == names
+    assert len(pd.read_csv(folder / "verdicts.csv")) == len(run_directory.read_verdicts(run))
+    assert "with seed 7, at commit 8815552, on 2 cores" in (root / "results/README.md").read_text()
+    readme = (root / "README.md").read_text()
+    assert readme.startswith("above") and readme.endswith("below") and "stale" not in readme
+    assert "published quick validation" in readme and "(docs/images/core_load.png)" in readme
+    assert (root / "docs/images/core_load.png").stat().st_size
+
+
+def test_nothing_changes_if_an_experiment_was_deleted(root: Path) -> None:
+    shutil.rmtree(root / "results/core_load")
+    with pytest.raises(errors.TestbedError, match="core_load"):
+        _published.publish([run_directory.find("validation", root / "results")], root)
+    assert "stale" in (root / "README.md").read_text()
+    assert [file.stem for file in (root / _published.FOLDER).iterdir()] == ["half_the_nodes_die"]
+
+
+@in_clone
+def test_the_pages_quote_the_published_validation() -> None:
+    readme, results, verdicts = (
+        (ROOT / page).read_text(encoding="utf-8")
+        for page in ("README.md", "results/README.md", "docs/reference/verdicts.md")
+    )
+    rows = re.findall(r"^\| C\d+: .*", readme, re.M)
+    assert len(rows) == 6 and all(row in results for row in rows)
+    table = pd.read_csv(PUBLISHED / "verdicts.csv")
+    assert re.findall(r"^\| (C\d+): ", verdicts, re.M) == [f"C{n}" for n in range(1, 24)]
+    factors = table.query("part == 'same reliability' and evidence == 'emulated'")["measured"]
+    assert re.findall(r"([\d.]+) times as many", readme) == [f"{each:.1f}" for each in factors]
+    for each in json.loads((PUBLISHED / "provenance.json").read_text())["validations"]:
+        assert all(f"seed {each['seed']}," in page for page in (results, verdicts))
+
+
+@in_clone
+def test_the_published_files_are_small_and_are_not_a_users_result(tmp_path: Path) -> None:
+    assert sum(file.stat().st_size for file in PUBLISHED.iterdir()) < 2_000_000
+    shutil.copytree(PUBLISHED, tmp_path / "published")
+    assert _listing.list_stored_results(tmp_path) == []
+    with pytest.raises(errors.UsageError):
+        run_directory.find("latest", tmp_path)
+
+
+@in_clone
+@pytest.mark.skipif(not shutil.which("git"), reason="git is missing")
+def test_git_ignores_a_users_runs_but_not_the_published_files(tmp_path: Path) -> None:
+    runs = [
+        f"results/{experiment}/{file}"
+        for experiment in ("validation", "published")
+        for file in ("latest", "2027-1/table.csv")
+    ]
+    published = [str(file.relative_to(ROOT)) for file in PUBLISHED.glob("*.*")]
+    shutil.copy(ROOT / ".gitignore", tmp_path)
+    subprocess.run(["git", "init", "-q"], cwd=tmp_path, check=True)
+    command = ["git", "check-ignore", *runs, *published]
+    assert subprocess.check_output(command, cwd=tmp_path, text=True).split() == runs
