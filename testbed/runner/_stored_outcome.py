@@ -7,10 +7,12 @@ unless they are empty.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from testbed import _spelling
 from testbed.analysis import claims
 from testbed.analysis.summaries import _chosen, wording
 from testbed.analysis.verdicts._real_time import is_real_time_copy
@@ -33,7 +35,8 @@ def read_run(
     """Returns the outcome of an experiment or a script, whose tables are `stored`."""
     [tables] = _later_claims.apply_claims(run_dir, [stored], expect)
     tables = _chosen.with_chosen_metrics(tables, metrics) if metrics else tables
-    outcome = _finish.summarize_runs(run_dir, tables, tables.manifest.get("engine", ""))
+    with _spelling.in_python() if "script" in tables.manifest else nullcontext():  # for remedies
+        outcome = _finish.summarize_runs(run_dir, tables, tables.manifest.get("engine", ""))
     verdicts = read_verdicts(run_dir)
     if expect or unfinished.is_unfinished(run_dir):
         verdicts = [*(each for each in verdicts if each.claim != BOUND), *outcome.verdicts]

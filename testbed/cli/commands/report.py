@@ -82,7 +82,7 @@ def plot(
 ) -> int:
     """Draws any metric against any setting, or all plots of a result.
 
-    RUN is the folder of a result or a sweep, the name of an experiment (for its newest result), or
+    RUN is the name or folder of a result, the name of an experiment (for its newest result), or
     `latest` (the newest result that is no sweep). PLOT is a name of `testbed list plots`.
 
     With --x, --y, --hue or --col, it draws one plot, and chooses the roles that you leave out.

@@ -19,6 +19,7 @@ from agents.protocols.push import Push
 from testbed._interactive import pending_result, session
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.summaries import wording
+from testbed.cli import main
 from testbed.emulator import Topo
 from testbed.errors import Notice
 from testbed.records.checkpoints import Checkpoints
@@ -409,6 +410,15 @@ def test_a_claim_of_one_save_is_judged_by_later_ones(start_network) -> None:
     [verdict] = save(gossip).verdicts
     assert (verdict.part, wording.word(verdict), verdict.runs) == ("most_sends = O(N)", "open", 2)
     assert verdict.voided or verdict.remedy == "Add sizes: also run with 8, 16, 32 and 64 hosts"
+
+
+@pytest.mark.long
+def test_show_tests_a_later_claim_on_a_saved_result(start_network) -> None:
+    gossip = start_network("two_subnets", nodes=4).start_gossip("centralized", round_s=1.0)
+    gossip.measure_spread(3)
+    run_dir = str(save(gossip).run_dir)
+    assert main(["show", run_dir, "--expect", "most_sends >= 3 in 10% of the runs"]) == 0
+    assert main(["show", run_dir, "--expect", "most_sends < 3"]) == 3
 
 
 def test_a_label_names_the_runs_since_the_last_save(start_network) -> None:

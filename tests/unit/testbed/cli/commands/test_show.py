@@ -169,6 +169,19 @@ def test_a_load_is_open_if_an_older_version_did_not_look_for_timers(released, co
     assert status == 4 and "older version" in text
 
 
+def test_the_claims_of_an_interrupted_run_stay_open(command, monkeypatch) -> None:
+    def interrupt(*_) -> None:
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr("testbed.runner._saving._complete_sources", interrupt)
+    claim = "rounds_to_all <= 9 * push"
+    with pytest.raises(KeyboardInterrupt):
+        testbed.simulate("latency", nodes=4, repeats=5, expect=claim, name="cut", **QUIET)
+    for line in ("show cut", "show cut --expect 'rounds_to_all <= 50 in 10% of the runs'"):
+        status, text, _ = command(line)
+        assert status == 4 and "the result is unfinished" in " ".join(text.split())
+
+
 def test_a_sweep_decides_claims_only_if_it_is_finished(released, command) -> None:
     claim = "rounds_to_all <= 50 in 10% of the runs"
     sweep = testbed.load(OLD_SWEEP).expect(claim)
