@@ -425,8 +425,6 @@ def test_a_label_names_the_runs_since_the_last_save(start_network) -> None:
     gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=ROUND_S)
     for label in None, "idle", "busy", "idle":
         gossip.multicast().wait(30)
-        with pytest.raises(testbed.UsageError):
-            gossip.save("mine", label="refused", claims=["C999"])
         result = gossip.save("mine", label=label, plots=False)
     assert [*result.runs["label"]] == ["unlabelled", "idle", "busy", "idle"]
     assert [*result.cells["runs"]] == [1, 2, 1]
@@ -434,3 +432,20 @@ def test_a_label_names_the_runs_since_the_last_save(start_network) -> None:
     with pytest.warns(Notice, match="label='other' is left out"):
         copy = gossip.save("copy", label="other", plots=False)
     assert [*copy.runs["label"]] == [*result.runs["label"]]
+
+
+@pytest.mark.long
+def test_an_invalid_claim_or_label_loses_no_runs_and_can_be_corrected(start_network) -> None:
+    gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=ROUND_S)
+    labels = [None, "udp (5 Mbit)", "wifi, busy"]
+    mistakes = [{"label": "x" * 41}, {"label": "other", "claims": "C999"}, {"expect": "traffic <"}]
+    for count, (label, mistake) in enumerate(zip(labels, mistakes, strict=True), 1):
+        gossip.multicast().wait(30)
+        with pytest.raises(testbed.UsageError, match="The runs are saved in"):
+            gossip.save("mine", **mistake)
+        assert len(testbed.load("mine").runs) == count
+        gossip.save("mine", label=label, plots=False)
+    claim = "rounds_to_all(label='udp (5 Mbit)') <= 9 * rounds_to_all(label='wifi, busy')"
+    result = gossip.save("mine", expect=claim, plots=False)
+    assert [*result.runs["label"]] == ["unlabelled", *labels[1:]]
+    assert {each["cell"] for each in result.verdicts[0].details} == {1, 2}
