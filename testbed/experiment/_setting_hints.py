@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import json
 import re
-from collections.abc import Collection
+import shlex
+from collections.abc import Collection, Sequence
 from difflib import get_close_matches
 
 from agents.options import OptionInfo
+from testbed._spelling import choose_spelling
 from testbed.errors import suggest_names
 from topologies.parts._setting_names import NamedSetting
 from topologies.parts.impairments import FIELDS
@@ -37,10 +40,30 @@ _TOPICS = (
 """Guesses whose spelling is far from the setting's, each as a pattern with its hint."""
 
 
+def find_unknown_key(error: Exception) -> str | None:
+    """Returns the unknown key that caused an error of the loader; None if it has another cause."""
+    return error.__cause__.args[0] if isinstance(error.__cause__, KeyError) else None
+
+
+def suggest_link_setting(key: str, values: Sequence[object], present: object = "") -> str:
+    """Returns the setting that gives these values to a field of single links or host classes, for
+    a key as plots name it: `links.r4.loss_ratio`. Returns "" for other keys. The entries of the
+    `present` value are kept."""
+    match = re.fullmatch(r"(?:topology\.)?(links|host_classes|impaired_links)\.(.+)\.(\w+)", key)
+    if not match or match[3] not in FIELDS:
+        return ""
+    name, places, field = match.groups()
+    kept = [present] if present and isinstance(present, str) else []
+    texts = json.dumps(
+        ["; ".join([*kept, *(f"{p} {field}={v}" for p in places.split(","))]) for v in values]
+    )
+    return "write " + choose_spelling(f"--set {shlex.quote(f'{name}={texts}')}", f"{name}={texts}")
+
+
 def suggest_setting(key: str, known: Collection[str]) -> str:
     """Returns a hint for an unknown key: the `known` key that was probably meant, or the
     documentation pages that list all settings."""
-    if hint := suggest_impairment_key(key, known):
+    if hint := suggest_link_setting(key, ["A", "B"]) or suggest_impairment_key(key, known):
         return hint
     name = key.rpartition(".")[2].casefold()
     guess, _, _ = suggest_names(key, known).rpartition("there are")

@@ -198,6 +198,9 @@ class Document:
     def assign_user_setting(self, key: str, value: Any) -> None:
         """Assigns a value that the user typed."""
         key = self._resolve_topo_key(key, value)
+        links = self.topology.get(DEFAULT, {}).get("links") if "links" in key.split(".") else ""
+        if hint := _setting_hints.suggest_link_setting(key, as_list(value), links):
+            raise UsageError(f"{self.source}: unknown key {key}; {hint}")
         table, _, rest = self._resolve_key(key).partition(".")
         option = self._split_owner(table, rest)[1]
         self.chosen.add(key if (table, option) == ("faults", "nodes") else option)  # not the sizes
@@ -369,7 +372,7 @@ class Document:
         remedy = self._suggest_other_owners(key) or _setting_hints.suggest_setting(
             key, keys if "." in key and key.partition(".")[0] in TABLES else [*bare, *dotted]
         )
-        raise UsageError(f"{self.source}: unknown key {key}; {remedy}")
+        raise UsageError(f"{self.source}: unknown key {key}; {remedy}") from KeyError(key)
 
     def _suggest_other_owners(self, key: str) -> str:
         """Returns a hint that names the shipped topologies or protocols with this key; "" if none

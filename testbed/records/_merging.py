@@ -23,6 +23,9 @@ Document = dict[str, Any]
 
 _EARLIER = "logs/earlier"
 """The folder for the stored run's logs and captures, whose names may occur again."""
+_MAPPINGS = ("message_types", "drawn_types", "programs", "memory", "variables")
+_LISTS = ("data_types", "failure_detectors", "environments")
+"""The entries of a manifest to which a new protocol adds."""
 
 
 def merge_stored_run(
@@ -106,14 +109,15 @@ def _merge_manifests(
         {**cell, "checked": checked.get(cell["index"], cell["checked"])}
         for cell in extends["cells"]
     ]
-    # The entries on protocols and message types are those of the stored run, which has them all.
     return {
         **old,
         **{name: new[name] for name in ("arguments", "repeat", "machine", "tools", "sysctls")},
+        **{key: new[key] | old[key] for key in _MAPPINGS},
+        **{key: sorted({*old[key], *new[key]}) for key in _LISTS},
         "metrics": new["metrics"],
         "experiment": {**new["experiment"], "cells": cells},
         **_merge_file_entries(old, new),
-        "extends": {name: extends[name] for name in ("run", "renumberings")},
+        "extends": {name: extends[name] for name in extends.keys() - {"cells", "indices"}},
         "boots": [*old["boots"], *boots],
         "timelines": timelines,
     }

@@ -1,8 +1,9 @@
-"""Plans `--extend`: the runs that a stored result lacks for more repeats or another size.
+"""Plans `--extend`: the runs that a stored result lacks for more repeats, values or protocols.
 
 The stored run's own arguments come first, with its files or their copies. The typed arguments may
-raise the repeats or the rounds, and add sizes. Any other change is refused, because the old and the
-new runs are judged together. `testbed.records._merging` joins their tables.
+raise the repeats or the rounds, and add anything that one experiment can vary. Changed code and
+changed settings of `[run]` are rejected, because the old and the new runs are analysed together.
+`testbed.records._merging` joins their tables.
 """
 
 from __future__ import annotations
@@ -10,7 +11,9 @@ from __future__ import annotations
 import json
 import math
 import platform
+import shlex
 import warnings
+from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import chdir
 from dataclasses import asdict, replace
@@ -22,19 +25,21 @@ from testbed.analysis.queries.cell_conditions import parse_conditions
 from testbed.analysis.queries.networks import UNIMPAIRED
 from testbed.errors import UsageError
 from testbed.experiment import Cell, Experiment, _saturation, load
+from testbed.experiment._setting_hints import find_unknown_key
 from testbed.experiment._sources import PLACEHOLDER, hash_file
+from testbed.experiment.experiment_file import RUN
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.settings import AUTO_ROUND_S
 from testbed.records import provenance, run_directory, schema_checks, unfinished
 from testbed.runner import _claim_checks, _message_types
-from testbed.runner._repetition import Arguments, with_arguments
-from testbed.runner._stored_result import StoredResult
+from testbed.runner._repetition import Arguments, format_arguments, with_arguments
+from testbed.runner._stored_result import StoredResult, advise_comparison
 
 StoredCell = Mapping[str, Any]
 """A cell as the manifest has it."""
 
 _REPEATS_PER_NUMBERING = 10**7
-"""A run's seed comes from the numbers of its cell and repeat, and a new size renumbers the cells.
+"""A run's seed comes from the numbers of its cell and repeat, and a new cell renumbers the others.
 Each numbering therefore has a range of repeats of its own, so that no two runs share a seed."""
 
 
@@ -54,6 +59,7 @@ class Extension:
 
     def __init__(self, name: str, results: Path, *, evidence: str, engine: str = "") -> None:
         self._run_dir = run_directory.find(name, results)
+        self._name = name if results == Path("results") else str(self._run_dir)
         self._option = _spelling.spell_option("extend", name)
         if unfinished.is_unfinished(self._run_dir):
             resume = _spelling.spell_option("resume", True)
@@ -62,6 +68,7 @@ class Extension:
         self._check_origin(evidence, engine)
         self.stored = StoredResult(self._run_dir, self._manifest, self._option)
         self.stored.choose_files(results)
+        self._extends: Mapping[str, Any] = self._manifest.get("extends", {})
         cells = self._manifest["experiment"]["cells"]
         self._cells: dict[str, StoredCell] = {_make_cell_key(cell): cell for cell in cells}
         if len(self._cells) < len(cells):
@@ -79,23 +86,26 @@ class Extension:
 
     def plan_missing_runs(self, typed: Arguments) -> Experiment:
         """Returns an experiment with only the runs that the stored one lacks."""
-        steps = [*map(self.stored.locate, self._manifest["arguments"])]
-        wanted = load(**_merge_arguments([*steps, typed]))
-        self.stored.check_loaded(wanted.sources, wanted.cells)
-        with chdir(self.stored.working_directory or "."):
-            earlier = _load_stored_commands(steps, typed)
-        for each in earlier:
+        *history, combined = _combine_commands(
+            [*map(self.stored.locate, self._manifest["arguments"]), typed]
+        )
+        *others, wanted = _load_commands(combined, typed["settings"])
+        with chdir(self.stored.working_directory or "."), warnings.catch_warnings(action="ignore"):
+            earlier = _load_commands([each for commands in history for each in commands])
+        for each in (wanted, *others, *earlier):
             self.stored.check_loaded(each.sources, each.cells)
         self._check_protocols(earlier, wanted)
-        self.stored.warn_of_variables(wanted.sources)
-        cells = [cell for each in (*earlier, wanted) for cell in self._select_runnable_cells(each)]
-        if not any(_sets_any_of(each, "round_s") for each in typed["settings"]):
-            cells = [*map(self._keep_auto_round, cells)]
-        # An original and its copy may have other files beside them, so all cells use the same one.
-        code = {cell.protocol: cell.protocol_source for cell in cells}
-        cells = [replace(cell, protocol_source=code[cell.protocol]) for cell in cells]
-        grid = self._arrange_cells(cells, _list_size_settings(wanted, typed))
-        renumberings = self._manifest.get("extends", {}).get("renumberings", 0)
+        grid, has_new_series = self._arrange_cells(earlier, [wanted], typed)
+        # If only sizes were ever added, a command extends the protocols that were named last.
+        if has_new_series := has_new_series or self._extends.get("has_new_series", False):
+            grid, _ = self._arrange_cells(earlier, [*others, wanted], typed)
+        if {cell.protocol for cell in wanted.cells} <= {c.protocol for c in earlier[0].cells}:
+            self.stored.warn_of_variables(wanted.sources)
+        for each in others:
+            if each.sources.experiment == wanted.sources.experiment:
+                wanted.sources.merge(each.sources)
+        wanted.sources.has_modules |= any(each.sources.has_modules for each in earlier)
+        renumberings = self._extends.get("renumberings", 0)
         renumberings += len(grid) > len(self._cells)
         missing, whole, indices = [], [], []
         for index, cell in enumerate(grid):
@@ -105,6 +115,8 @@ class Extension:
             entry = stored or _to_stored_cell(asdict(cell))
             if cell.timers:  # those of a shipped protocol are only found once there is a bound
                 entry = {**entry, "timers": [*map(asdict, cell.timers)]}
+            if any(each.dead_ratio is not None for each in grid):
+                entry = {"dead_ratio": 0.0, **entry}
             whole.append({**entry, "index": index, "run": {**entry["run"], **total}})
             indices += [[stored["index"], index]] if stored else []
             if more:
@@ -114,19 +126,33 @@ class Extension:
                 missing.append(
                     self.stored.with_stored_auto_values(new, stored["index"]) if stored else new
                 )
-        added = replace(wanted, name=self._manifest["experiment"]["name"], cells=tuple(missing))
-        self._check_addition(added, replace(added, cells=tuple(grid)))
+        kept = {key: self._manifest["experiment"][key] for key in ("name", "baseline")}
+        added = replace(wanted, cells=tuple(missing), **kept)
+        self._check_addition(added, complete := replace(added, cells=tuple(grid)), typed)
         self._keep_both_experiment_files(added)
-        extends = {"run": str(self._run_dir), "renumberings": renumberings}
-        extends |= {"cells": whole, "indices": indices}
+        numbered = self._extends.get("type_numbers", ())
+        order = [name for name, _ in numbered] or sorted(self._list_stored_protocols())
+        numbers = _message_types.assign_numbers(complete, order)
+        extends = {
+            "run": str(self._run_dir),
+            "renumberings": renumberings,
+            "has_new_series": has_new_series,
+            "type_numbers": [[name, [*own.items()]] for name, own in numbers.items()],
+            "cells": whole,
+            "indices": indices,
+        }
         return with_arguments(added, typed, self._manifest["arguments"], extends=extends)
+
+    def _list_stored_protocols(self) -> set[str]:
+        return {cell["protocol"] for cell in self._cells.values()}
 
     def _keep_auto_round(self, cell: Cell) -> Cell:
         """Returns the cell with its round set back to "auto" if the stored runs had that. A new
         claim may fix the round, but new runs must equal the stored ones."""
         stored = [each for each in self._cells.values() if each["protocol"] == cell.protocol]
-        was_auto = stored and all(each["run"]["round_s"] is None for each in stored)
-        is_fixed = was_auto and cell.run.round_s == AUTO_ROUND_S
+        was_auto = all(each["run"]["round_s"] is None for each in stored or self._cells.values())
+        is_fixed = was_auto and not (programs.find(cell.protocol_source) and not stored)
+        is_fixed &= cell.run.round_s == AUTO_ROUND_S
         return replace(cell, run=replace(cell.run, round_s=None)) if is_fixed else cell
 
     def _plan_saturated_runs(self, cell: Cell, stored: StoredCell | None) -> _Addition:
@@ -157,19 +183,20 @@ class Extension:
         total["rounds"] = max(stored["run"]["rounds"], cell.run.rounds)
         return _Addition(rounds + runs, {"repeats": more_runs, "rounds": new.run.rounds}, total)
 
-    def _check_addition(self, added: Experiment, whole: Experiment) -> None:
+    def _check_addition(self, added: Experiment, whole: Experiment, typed: Arguments) -> None:
         if not added.cells:
-            more = _spelling.choose_spelling(
-                "--repeats, --set rounds= or --set nodes=", "repeats, rounds or nodes"
-            )
-            reason = "it has all these runs already"
-            if len(added.expect) > len(self._manifest["experiment"].get("expect", ())):
-                reason += ", and a new claim is judged only with further runs"
-            self._refuse(reason, f"ask for more with {more}")
+            more = _spelling.choose_spelling("--repeats, --set or --protocol", "repeats or values")
+            remedy = f"ask for more with {more}"
+            if asked := {key: [*typed[key]] for key in ("expect", "metrics") if typed.get(key)}:
+                words = format_arguments(
+                    {"name": self._name, "variant": "default", "repeats": None, **asked}
+                )
+                call = f"expect({asked['expect']})" if "expect" in asked else "cells"
+                remedy = "to analyse them again, use: " + _spelling.choose_spelling(
+                    f"testbed show {shlex.join(words)}", f"testbed.load({self._name!r}).{call}"
+                )
+            self._refuse("it has all these runs already", remedy)
         _claim_checks.check_claims([whole])
-        numbers = _message_types.assign_numbers(whole)
-        if any(numbers[name] != own for name, own in _message_types.assign_numbers(added).items()):
-            self._refuse("its protocols share message types", "ask for more runs of all of them")
 
     def _refuse(self, reason: str, remedy: str = "") -> NoReturn:
         anew = f"start a new run without {_spelling.spell_option('extend')}"
@@ -207,39 +234,76 @@ class Extension:
         }
         for name, (words, identity) in _identify_protocols(wanted).items():
             if name in stored and stored[name][1] != identity:
-                self._refuse(f"the code of {name} was {stored[name][0]} and is {words}")
+                reason = f"the code of {name} was {stored[name][0]} and is {words}"
+                self._refuse(reason, advise_comparison())
 
-    def _select_runnable_cells(self, experiment: Experiment) -> list[Cell]:
+    def _select_runnable_cells(self, experiment: Experiment, is_named: bool) -> list[Cell]:
         """Returns an experiment's cells without the cells that the stored run has left out, such as
-        programs in a simulation."""
-        ran = {cell["protocol"] for cell in self._cells.values()}
-        typed = self._manifest["arguments"][0]["protocols"]
+        programs in a simulation. `is_named` says that the new command names its protocols."""
+        ran = self._list_stored_protocols()
         simulated = self._manifest["evidence"] == "simulated"
 
         def was_left_out(cell: Cell) -> bool:
+            if cell.protocol == experiment.baseline and cell.protocol not in ran:
+                return True  # the stored protocols are the baselines of a new program
             if programs.find(cell.protocol_source):
-                return cell.protocol not in ran and (simulated or not typed)
+                return cell.protocol not in ran and not is_named
             return not simulated and cell.run.transport == "tcp"
 
         return [cell for cell in experiment.cells if not was_left_out(cell)]
 
-    def _arrange_cells(self, cells: Sequence[Cell], by_size: Collection[str]) -> list[Cell]:
-        """Returns the stored cells in their order, with each cell of a new group size inserted
-        among the cells that differ from it only in the settings `by_size`. Of two equal cells, the
-        later one counts."""
+    def _arrange_cells(
+        self, earlier: Sequence[Experiment], wanted: Sequence[Experiment], typed: Arguments
+    ) -> tuple[list[Cell], bool]:
+        """Returns the stored cells in their order with the `wanted` cells among them, and whether
+        these add more than sizes. A new size joins its series of sizes, and a new series follows
+        the other cells of its protocol. Of two equal cells, the later one counts."""
+        cells = []
+        for each in (*earlier, *wanted):
+            own = self._select_runnable_cells(each, _names_protocols(typed))
+            if not any(_sets_any_of(setting, "round_s") for setting in typed["settings"]):
+                own = [*map(self._keep_auto_round, own)]
+            is_wanted = any(each is other for other in wanted)
+            cells += [c for c in own if is_wanted or _make_cell_key(asdict(c)) in self._cells]
+        # An original and its copy may have other files beside them, so all cells use the same one.
+        code = {cell.protocol: cell.protocol_source for cell in cells}
+        cells = [replace(cell, protocol_source=code[cell.protocol]) for cell in cells]
         latest = {_make_cell_key(asdict(cell)): cell for cell in cells}
         if lost := [cell for key, cell in self._cells.items() if key not in latest]:
             self._refuse(f"its files give another cell {lost[0]['index']} today")
         grid = [latest.pop(key) for key in self._cells]
+        by_size, has_new_series = _list_size_settings(wanted[-1], typed), False
+        settings = {id(cell): _list_settings(cell) for cell in (*grid, *latest.values())}
         for cell in latest.values():
-            changes = [_describe_changes(other, cell, by_size) for other in grid]
-            series = [place for place, changed in enumerate(changes) if not changed]
-            if not series:
-                fewest = min(changes, key=len)
-                self._refuse(f"the conditions have changed: {', '.join(fewest)}")
-            smaller = [place for place in series if grid[place].nodes < cell.nodes]
-            grid.insert(smaller[-1] + 1 if smaller else series[0], cell)
-        return grid
+            own = [at for at, other in enumerate(grid) if other.protocol == cell.protocol]
+            changes = {
+                at: _describe_changes(settings[id(grid[at])], settings[id(cell)], by_size)
+                for at in own or range(len(grid))
+            }
+            series = [at for at in own if not changes[at]]
+            twins = [at for at in own if grid[at].nodes == cell.nodes and {*changes[at]} <= by_size]
+            if series and not twins:
+                smaller = [at for at in series if grid[at].nodes < cell.nodes]
+                grid.insert(smaller[-1] + 1 if smaller else series[0], cell)
+            else:
+                fewest = min((changes[at] for at in twins or changes), key=len)
+                self._check_new_series(fewest, wanted[-1].name, typed)
+                grid.insert(max(changes) + 1, cell)
+                has_new_series = True
+        return grid, has_new_series
+
+    def _check_new_series(self, changes: Mapping[str, str], name: str, typed: Arguments) -> None:
+        """Raises `UsageError` unless one experiment could vary the `changes` between a new cell and
+        the most similar other cell. `name` is the new cell's experiment."""
+        if name != (stored := self._manifest["experiment"]["name"]):
+            self._refuse(f"the experiment was {stored} and is {name}")
+        fixed = [key for key in changes if key in (*RUN, "network")]
+        if len(fixed) < len(changes):  # defaults, such as the horizon, follow the other changes
+            fixed = [k for k in fixed if any(_sets_any_of(each, k) for each in typed["settings"])]
+        if fixed:
+            clauses = ", ".join(changes[key] for key in fixed)
+            sweep = _spelling.spell_subcommand("sweep")
+            self._refuse(f"{clauses}, which only {sweep} can vary", advise_comparison())
 
     def _keep_both_experiment_files(self, added: Experiment) -> None:
         """Renames the copy of the experiment file if it was edited since the stored run, so that
@@ -257,18 +321,46 @@ def _plan_runs(cell: Cell, stored: StoredCell | None) -> _Addition:
     return _Addition(done, {"repeats": asked - done}, {"repeats": asked})
 
 
-def _load_stored_commands(steps: Sequence[Arguments], typed: Arguments) -> list[Experiment]:
-    """Loads the experiment of each command that made the stored result. The new command (`typed`)
-    overrides their repeats or rounds, if it gives a single number."""
-    lengths = [each for each in typed["settings"] if _sets_any_of(each, "repeats", "rounds")]
-    longer = {
-        "settings": [each for each in lengths if each.rpartition("=")[2].isdecimal()],
-        "repeats": typed["repeats"],
-    }
-    with warnings.catch_warnings(action="ignore"):  # the stored run has given them
-        return [
-            load(**_merge_arguments([*steps[:count], longer])) for count in range(1, len(steps) + 1)
-        ]
+def _combine_commands(steps: Sequence[Arguments]) -> list[list[dict[str, Any]]]:
+    """Returns, for each command of a result, its arguments merged with each distinct combination of
+    the earlier commands. So a new protocol also gets the sizes that earlier commands added. The
+    combination of all commands is last. A single number of repeats or rounds applies to all."""
+    by_step = [[_merge_arguments(steps[:1])]]
+    for step in steps[1:]:
+        lengths = [each for each in step["settings"] if _sets_any_of(each, "repeats", "rounds")]
+        numbers = [each for each in lengths if each.rpartition("=")[2].isdecimal()]
+        longer = {"settings": numbers, "repeats": step["repeats"]}
+        by_step = [[_merge_arguments([each, longer]) for each in own] for own in by_step]
+        analysis = {key: by_step[-1][-1].get(key, ()) for key in ("expect", "metrics")}
+        distinct: dict[str, dict[str, Any]] = {}
+        for earlier in (each for own in by_step for each in own):
+            merged = _merge_arguments([earlier | analysis, step])
+            values = dict(setting.partition("=")[::2] for setting in merged["settings"])
+            distinct.pop(key := json.dumps(merged | {"settings": values}, sort_keys=True), None)
+            distinct[key] = merged
+        by_step.append([*distinct.values()])
+    return by_step
+
+
+def _load_commands(commands: Sequence[Arguments], typed: Sequence[str] = ()) -> list[Experiment]:
+    """Loads the experiment of each command, without the settings that belong to other protocols or
+    topologies. Raises `UsageError` if a `typed` setting belongs to none of the commands."""
+    experiments, unused = [], Counter[str]()
+    for command in commands:
+        settings = command["settings"]
+        while True:
+            try:
+                experiments.append(load(**{**command, "settings": settings}))
+                break
+            except UsageError as error:
+                foreign = {
+                    s for s in settings if s.partition("=")[0].strip() == find_unknown_key(error)
+                }
+                unused.update(foreign.intersection(typed))
+                if not foreign or len(commands) in unused.values():
+                    raise
+                settings = [each for each in settings if each not in foreign]
+    return experiments
 
 
 def _identify_protocols(experiment: Experiment) -> dict[str, tuple[str, str]]:
@@ -293,18 +385,29 @@ def _list_size_settings(wanted: Experiment, typed: Arguments) -> set[str]:
     return names
 
 
-def _describe_changes(old: Cell, new: Cell, by_size: Collection[str]) -> list[str]:
-    """Returns a clause for each setting in which two cells differ, apart from their size and their
-    number of runs. If the protocol or the topology differs, other settings are left out."""
-    both = [parse_conditions(_to_stored_cell(asdict(cell))) for cell in (old, new)]
-    was, now = asdict(old.run) | {**both[0].settings}, asdict(new.run) | {**both[1].settings}
-    free = {*_list_length_settings(new.run.kind), *(by_size if old.nodes != new.nodes else ())}
-    free |= {"warmup_rounds"} if all(each.has_default_warm_up for each in both) else set()
-    changed = [name for name in was | now if name not in free and was.get(name) != now.get(name)]
-    # Another protocol has other options, and any change of the links gives another network.
-    causes = [name for name in changed if name in ("protocol", "topology")]
-    causes = causes or [name for name in changed if name != "network"] or changed
-    return [f"{name} was {was.get(name)} and is {now.get(name)}" for name in causes]
+def _list_settings(cell: Cell) -> dict[str, Any]:
+    """Returns a cell's settings, apart from its number of runs."""
+    conditions = parse_conditions(_to_stored_cell(asdict(cell)))
+    settings = asdict(cell.run) | {**conditions.settings}
+    if conditions.has_default_warm_up:
+        settings["warmup_rounds"] = "the default"
+    return settings | dict.fromkeys(_list_length_settings(cell.run.kind))
+
+
+def _describe_changes(
+    old: Mapping[str, Any], new: Mapping[str, Any], by_size: Collection[str]
+) -> dict[str, str]:
+    """Returns a clause for each setting in which two cells differ, apart from their size."""
+    free = by_size if old["nodes"] != new["nodes"] else ()
+    changed = (
+        name for name in {**old, **new} if name not in free and old.get(name) != new.get(name)
+    )
+    return {name: f"{name} was {old.get(name)} and is {new.get(name)}" for name in changed}
+
+
+def _names_protocols(arguments: Arguments) -> bool:
+    settings = arguments["settings"]
+    return bool(arguments.get("protocols")) or any(_sets_any_of(s, "protocol") for s in settings)
 
 
 def _merge_arguments(steps: Sequence[Arguments]) -> dict[str, Any]:
@@ -312,9 +415,11 @@ def _merge_arguments(steps: Sequence[Arguments]) -> dict[str, Any]:
     add up; otherwise later values replace earlier ones."""
     arguments: dict[str, Any] = {"settings": [], "protocols": [], "expect": []}
     for step in steps:
-        arguments["settings"] = [*arguments["settings"], *step["settings"]]
+        replaced = ["protocol"] if step.get("protocols") else []
+        kept = [each for each in arguments["settings"] if not _sets_any_of(each, *replaced)]
+        arguments["settings"] = [*kept, *step["settings"]]
         arguments["expect"] += step.get("expect", ())
-        if step["repeats"] is not None:  # as a setting, so that a later setting can replace it
+        if step.get("repeats") is not None:  # as a setting, so that a later setting can replace it
             arguments["settings"].append(f"run.repeats={step['repeats']}")
         arguments |= {key: step[key] for key in ("name", "protocols", "metrics") if step.get(key)}
         if step.get("variant", "default") != "default":

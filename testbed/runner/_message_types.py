@@ -6,7 +6,7 @@ such a type has its own numbers, so whoever reads them need not know the protoco
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 import pandas as pd
 
@@ -18,13 +18,16 @@ NEXT = 4096
 """The distance between the numbers of two protocols. Those of programs' packets are smaller."""
 
 
-def assign_numbers(experiment: Experiment) -> dict[str, dict[int, int]]:
-    """Returns, for each protocol, a mapping from its message TYPEs to their numbers in the
-    tables."""
+def assign_numbers(experiment: Experiment, first: Sequence[str] = ()) -> dict[str, dict[int, int]]:
+    """Returns, for each protocol, a mapping from its message TYPEs to their numbers in the tables.
+    The protocols in `first` are numbered first, so that a stored result keeps its numbers."""
+    if planned := experiment.origin.get("extends", {}).get("type_numbers"):
+        return {name: dict(pairs) for name, pairs in planned}
     owners: dict[int, list[str]] = {}
     found: dict[str, dict[int, int]] = {}
-    for name, messages in _load_message_classes(experiment).items():
-        for kind in messages:
+    classes = _load_message_classes(experiment)
+    for name in dict.fromkeys([*first, *classes]):
+        for kind in classes[name]:
             before = owners.setdefault(kind, [])
             found.setdefault(name, {})[kind] = kind + NEXT * len(before)
             before.append(name)
