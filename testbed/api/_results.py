@@ -103,6 +103,17 @@ def _check_plot_labels(labels: Any) -> tuple[tuple[str, str], ...]:
     return tuple((str(old), new) for old, new in labels.items())
 
 
+def _check_plot_conditions(where: Any) -> tuple[tuple[str, str], ...]:
+    """Returns the argument `where` of `plot` as pairs of a setting and one of its values."""
+    from testbed.analysis.summaries._settings import format_value
+    from testbed.api._arguments import make_argument_error, to_list
+
+    if not isinstance(where, Mapping) or not all(lists := [*map(to_list, where.values())]):
+        raise make_argument_error("where", where, 'give a dict such as {"nodes": [16, 64]}')
+    pairs = zip(where, lists, strict=True)
+    return tuple((str(name), format_value(value)) for name, values in pairs for value in values)
+
+
 class _Stored:
     """The base class of results that have a folder: their report and plots."""
 
@@ -150,6 +161,9 @@ class _Stored:
         col: str | None = None,
         size: str | None = None,
         labels: Mapping[Any, str] | None = None,
+        where: Mapping[str, Any] | None = None,
+        title: str | None = None,
+        output: str | Path | None = None,
     ) -> Figure:
         """Draws the metrics `y` against the setting or metric `x`, or one of `plots` by its name,
         and returns the matplotlib figure. Without arguments, it draws the first of `plots`.
@@ -157,13 +171,15 @@ class _Stored:
         The setting `hue` has a line for each value, and `col` a panel. Roles that are left out are
         chosen from the runs. `beside` adds the runs of other results. `size` is "column" or "page"
         for a paper. With `ax`, it draws into these axes in the caller's font sizes, without title
-        and footnote; a plot of several panels needs as many axes. No file is written, and
-        matplotlib's backend and `rcParams` stay as they are.
+        and footnote; a plot of several panels needs as many axes. Matplotlib's
+        backend and `rcParams` stay as they are.
 
         `labels` renames protocols and values: `{"topology_aware": "Ours", "fan_out=2": "b = 2"}`.
+        `where` selects runs: `{"protocol": "push", "nodes": [16, 64]}`. `title` replaces the title.
+        A file is written only if `output` names one, with the suffix .png, .svg or .pdf.
         """
         from testbed.api import _arguments
-        from testbed.reports import figures, plots, redraw
+        from testbed.reports import _single_plot, plots
 
         with _reword_errors():
             others = _arguments.to_list(beside)
@@ -180,21 +196,25 @@ class _Stored:
                 raise _arguments.make_argument_error(
                     "size", size, 'give "column" or "page", and no ax'
                 )
-            pairs = _check_plot_labels(labels)
-            random = redraw.find_random_settings([each.run_dir for each in (self, *others)])
-            view = plots.View(x or "", metrics, hue or "", col or "", random, labels=pairs)
-            tables = [table for each in (self, *others) for table in each._tables()]
-            names = view.plots([name] if name else [])
-            if "overview" in names:
-                redraw.refuse_validation(self.run_dir)
-            names = (
-                names
-                or (others and figures.list_figure_names(tables, self._verdicts()))
-                or self.plots
+            if not isinstance(title, str | None):
+                raise _arguments.make_argument_error("title", title, "give a string")
+            if output is not None and ax is not None:
+                remedy = "with ax, save your own figure with its method savefig"
+                raise _arguments.make_argument_error("output", output, remedy)
+            view = plots.View(
+                *(x or "", metrics, hue or "", col or ""),
+                labels=_check_plot_labels(labels),
+                where=_check_plot_conditions(where or {}),
+                title=title or "",
             )
-            return figures.draw_first_fitting(
-                names, tables, ax, lambda: self.plots, view, size or ""
+            folders = [each.run_dir for each in (self, *others)]
+            results = [each._tables() for each in (self, *others)]
+            figure = _single_plot.draw_plot(
+                folders, results, self._verdicts(), [name] if name else [], view, size or "", ax
             )
+            if output is not None:
+                _single_plot.save_plot(figure, _arguments.check_path("output", output), size or "")
+            return figure
 
     def _render_main_plot(self) -> bytes | None:
         """Returns the main plot as PNG, or None if there is no plot."""
@@ -299,12 +319,15 @@ class Result(_Judged):
 
     @property
     def runs(self) -> pd.DataFrame:
-        """A row for each run, including `voided` ones, with a column for each metric, and its
-        `core_packets` and `core_bytes`. The runs of a program have no loads of their own."""
+        """A row for each run, including `voided` ones, with its varied settings, its metrics, and
+        its `core_packets` and `core_bytes`. The runs of a program have no loads of their own."""
+        from testbed.reports import frames
+
         runs = _tabulate_runs_with_loads(self.tables)
         cells = self.tables.manifest.get("experiment", {}).get("cells", ())
         labels = {cell["index"]: cell["label"] for cell in cells if "label" in cell}
-        return runs.assign(label=runs["cell"].map(labels)) if labels else runs
+        runs = runs.assign(label=runs["cell"].map(labels)) if labels else runs
+        return frames.add_varied_settings(runs, self._rows)
 
     @property
     def events(self) -> pd.DataFrame:

@@ -110,6 +110,10 @@ def draw(
         labels = [text.get_text() for text in legend.get_texts()]
         _frame.add_legend_above_axes(given[0], [*zip(legend.legend_handles, labels, strict=True)])
     _style.use_unicode_powers(given)
+    if view.title:  # above the legend and the panel's own title
+        top = given[0].get_legend() or given[0].title
+        place: Any = {"xycoords": (given[0], top), "textcoords": "offset points", "va": "bottom"}
+        given[0].annotate(view.title, (0, 1), (0, 4), fontsize="large", **place)
     for text, _ in _find_texts_with_dollars(given) - of_user:
         text.set_parse_math(False)
     root = given[0].figure

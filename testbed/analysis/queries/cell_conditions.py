@@ -93,6 +93,8 @@ class Conditions:
     """The name that a script has given to these conditions."""
     is_live: bool = False
     """Whether a script or the prompt made the runs."""
+    result: str = ""
+    """The name or time of the cell's result, if a plot must tell several results apart."""
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Conditions) and not find_differences([self, other])
@@ -123,7 +125,7 @@ class Conditions:
         if self.evidence == "simulated":
             run["round_s"] = self.run.planned_round_s
         fault_fields = dict(_list_fault_fields(self))
-        reserved_names = {*values, *run, *fault_fields}
+        reserved_names = {*values, *run, *fault_fields, *(["result"] if self.result else [])}
         for name, value in self.options.items():
             values[f"protocol.{name}" if name in reserved_names else name] = value
         for name, value in {**networks.UNIMPAIRED, **self.parameters}.items():
@@ -143,7 +145,8 @@ class Conditions:
         values["faults"] = ", ".join(fault.kind for fault in other_faults)
         values |= fault_fields
         values |= {name: value for name, value in run.items() if name not in EFFORT}
-        return {name: _normalise_value(value) for name, value in values.items()}
+        values = {name: _normalise_value(value) for name, value in values.items()}
+        return values | ({"result": self.result} if self.result else {})  # never shortened
 
     @property
     def effective_settings(self) -> dict[str, Any]:

@@ -105,6 +105,8 @@ def show(found: Comparison, output: Path | None) -> None:
     named = found.labels == found.names
     if not named:  # names of runs are too long for a column
         console.say("A: {}\nB: {}".format(*found.names))
+    elif found._has_user_names:
+        console.say("results: {} against {}".format(*found.names))
     for name, (before, after) in found.told.items():
         is_in_table = found.is_within_run and answer.tables and (name == "faults" or " " in name)
         if is_in_table or (name == "clock" and "evidence" in found.told):  # a simulation has none

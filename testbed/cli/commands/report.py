@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
 from testbed.cli._screen import is_standard_output
 from testbed.cli.exits import print_json, say
 from testbed.cli.options import UserPathType, as_json, metric_option, names_of, results_option, runs
+from testbed.errors import UsageError
+
+if TYPE_CHECKING:
+    from testbed.reports.plots import View
 
 
 @click.command()
@@ -64,6 +70,19 @@ from testbed.cli.options import UserPathType, as_json, metric_option, names_of, 
     shell_complete=runs,
     help="Also show the result RUN in the plots; repeatable.",
 )
+@click.option(
+    "--where",
+    multiple=True,
+    metavar="SETTING=VALUE",
+    help="Draw only the runs with this value, as in protocol=push or nodes=16,64; repeatable.",
+)
+@click.option("--title", default="", metavar="TEXT", help="Replace the title with this text.")
+@click.option(
+    "--output",
+    type=UserPathType(path_type=Path, dir_okay=False),
+    metavar="FILE",
+    help="Write one plot, by default the main one, to this .png, .svg or .pdf file.",
+)
 @results_option
 @as_json
 def plot(
@@ -79,6 +98,9 @@ def plot(
     formats: tuple[str, ...] = (),
     size: str | None = None,
     labels: tuple[str, ...] = (),
+    where: tuple[str, ...] = (),
+    title: str = "",
+    output: Path | None = None,
 ) -> int:
     """Draws any metric against any setting, or all plots of a result.
 
@@ -99,19 +121,24 @@ def plot(
     run_dir, *others = (find_result(each, results) for each in (run, *further))
     metrics = tuple(name.strip() for each in y for name in each.split(","))
     pairs = tuple((old, new) for old, _, new in (each.partition("=") for each in labels))
-    view = plots.View(x, metrics, hue, col, labels=pairs)
+    conditions = tuple(map(_parse_condition, where))
+    view = plots.View(x, metrics, hue, col, labels=pairs, where=conditions, title=title)
     fast_imports.import_matplotlib()
     with progress_bar() as progress:
         progress.note("drawing plots")
-        drawn = redraw.redraw(
-            run_dir,
-            names,
-            others,
-            view=view,
-            formats=formats,
-            size=size or "",
-            start_task=background.in_background,
-        )
+        if output:
+            _write_one_plot([run_dir, *others], names, view, formats, size or "", output)
+            drawn = {output.stem: output}
+        else:
+            drawn = redraw.redraw(
+                run_dir,
+                names,
+                others,
+                view=view,
+                formats=formats,
+                size=size or "",
+                start_task=background.in_background,
+            )
     files = {name: str(path) for name, path in drawn.items()}
     if as_json:
         print_json({"schema": 1, "run_dir": str(run_dir), "plots": files})
@@ -120,6 +147,32 @@ def plot(
     else:
         say(f"{run_dir}: there is no plot for these tables", 0)
     return 0
+
+
+def _parse_condition(text: str) -> tuple[str, str]:
+    setting, equals, value = map(str.strip, text.partition("="))
+    if not (setting and equals) or setting[-1] in "<>!":
+        raise UsageError(f"--where {text}: write SETTING=VALUE, as in protocol=push or nodes=16,64")
+    return setting, value
+
+
+def _write_one_plot(
+    folders: list[Path],
+    names: Sequence[str],
+    view: View,
+    formats: Sequence[str],
+    size: str,
+    file: Path,
+) -> None:
+    from testbed.reports import _run_verdicts, _single_plot, redraw
+
+    if {*formats} - {_single_plot.check_output(file)}:
+        raise UsageError(f"--output {file}: its suffix selects the format; leave out --format")
+    if len(names) > 1:
+        raise UsageError(f"--output {file}: a file holds one plot; name {' or '.join(names)}")
+    results, verdicts = [*map(redraw.tables_of, folders)], _run_verdicts.read_verdicts(folders[0])
+    figure = _single_plot.draw_plot(folders, results, verdicts, names, view, size)
+    _single_plot.save_plot(figure, file, size)
 
 
 @click.command()

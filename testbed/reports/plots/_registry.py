@@ -4,6 +4,7 @@ data, and saves them."""
 from __future__ import annotations
 
 import importlib
+import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from dataclasses import replace
@@ -82,8 +83,11 @@ def draw(
     files = {OVERVIEW: view.file_name} if view else {}
     if view and view.hue:
         files |= {name: replace(view, y=(name,), x="", col="").file_name for name in WITH_HUE}
+    # A plot of some cells must not overwrite the plot of all cells.
+    where = "".join(f"_{key}_{value}" for key, value in view.where) if view else ""
+    suffix = re.sub(r"\W", "_", where and f"_where{where}")
     pending_plots = (
-        plot._replace(name=files.get(plot.name, plot.name))
+        plot._replace(name=(files.get(plot.name, plot.name) + suffix)[:220])
         for plot in sketches(tables, chosen, of, view)
     )
     return write(pending_plots, folder, start_task, formats)
@@ -133,7 +137,7 @@ def _draw_in_memory(
             if _has_required_kind(module, shown_tables) and (
                 chosen or experiments or getattr(module, "fits", bool)(shown_tables)
             ):
-                with _style.style_context():
+                with _style.style_context(), _style.use_texts(view or View()):
                     figures = (
                         module.draw(shown_tables, view)
                         if name in (OVERVIEW, *WITH_HUE)

@@ -40,7 +40,7 @@ from testbed.analysis import metrics
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
 from testbed.reports.plots import _renaming
-from testbed.reports.plots._view import COLOURS, FORMATS, PROTOCOL_ORDER, WIDTHS
+from testbed.reports.plots._view import COLOURS, FORMATS, PROTOCOL_ORDER, WIDTHS, View
 from testbed.reports.plots._view import INK as INK
 
 Begun = Callable[[Callable[[], bytes]], AbstractContextManager[Callable[[], bytes]]]
@@ -322,14 +322,30 @@ def wrap(text: str, columns: int) -> str:
     return textwrap.fill(text, columns, break_long_words=False, break_on_hyphens=False)
 
 
+_title: ContextVar[str] = ContextVar("title", default="")
+_note: ContextVar[str] = ContextVar("note", default="")
+
+
+@contextmanager
+def use_texts(view: View) -> Iterator[None]:
+    """Gives the view's title and note to the plots that are drawn in this context."""
+    title_token, note_token = _title.set(view.title), _note.set(view.note)
+    try:
+        yield
+    finally:
+        _title.reset(title_token)
+        _note.reset(note_token)
+
+
 def set_title(figure: Figure, claim: str, says: str) -> None:
-    """Sets a figure's title to the text `says`, followed by the claim's id. A plot for a paper gets
-    no title."""
-    if paper_size():
+    """Sets a figure's title to the user's title, or else to the text `says` and the claim's id. A
+    plot for a paper gets only a user's title."""
+    if paper_size() and not _title.get():
         return
-    head = says[:1].upper() + says[1:] + (f" ({claim})" if claim else "")
-    head = wrap(head, int(figure.get_figwidth() * 8.5))
-    figure.suptitle(head, x=0.012, ha="left", fontsize=TEXT + 2, fontweight="bold", color=INK)
+    head = _title.get() or says[:1].upper() + says[1:] + (f" ({claim})" if claim else "")
+    size = text_size() + 1 if paper_size() else TEXT + 2
+    head = wrap(head, int(figure.get_figwidth() * 8.5 * ((TEXT + 2) / size)))
+    figure.suptitle(head, x=0.012, ha="left", fontsize=size, fontweight="bold", color=INK)
 
 
 captions: WeakKeyDictionary[Figure, str] = WeakKeyDictionary()
@@ -339,7 +355,7 @@ captions: WeakKeyDictionary[Figure, str] = WeakKeyDictionary()
 def set_footnote(figure: Figure, text: str) -> None:
     """Writes a footnote below the axes, and stores it in `captions`. In a plot for a paper it is
     only stored."""
-    captions[figure] = text = _renaming.explain_labels(text)
+    captions[figure] = text = _renaming.explain_labels(f"{_note.get()} {text}".lstrip())
     if paper_size():
         return
     columns = int(figure.get_figwidth() * 15.5)
@@ -441,6 +457,13 @@ def save(
     """Writes the figure to `path` in each format, and returns the files. The last format is
     rendered through `start_task`, so that another processor can do that meanwhile."""
     files = [path.with_suffix(f".{each}") for each in formats]
+    for file, content in zip(files, render(figure, formats, start_task), strict=True):
+        write_atomically(file, partial(Path.write_bytes, data=content))
+    return files
+
+
+def render(figure: Figure, formats: Sequence[str], start_task: Begun = nullcontext) -> list[bytes]:
+    """Fixes the figure's layout, and returns the content of its file in each format."""
     FigureCanvasAgg(figure)  # it keeps its renderer, so texts are measured once for layout and PNG
     with style_context():
         use_unicode_powers(figure.axes)
@@ -454,10 +477,7 @@ def save(
             for axis, along in ((axes.xaxis, "x"), (axes.yaxis, "y")):
                 _hide_overlapping_labels(axis, along)
         with start_task(partial(_render_figure, figure, formats[-1])) as wait_for_last:
-            contents = [*(_render_figure(figure, each) for each in formats[:-1]), wait_for_last()]
-    for file, content in zip(files, contents, strict=True):
-        write_atomically(file, partial(Path.write_bytes, data=content))
-    return files
+            return [*(_render_figure(figure, each) for each in formats[:-1]), wait_for_last()]
 
 
 class _Powers(LogFormatterSciNotation):

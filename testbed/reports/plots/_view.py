@@ -17,6 +17,9 @@ WITH_HUE = ("infection_curve",)
 """The special plots that take the role `hue`, and no other. Their `draw` also gets the view."""
 FORMATS = ("png", "svg")
 """The formats that are written unless the user names others."""
+ALL_FORMATS = (*FORMATS, "pdf")
+MAX_TITLE_CHARS = 300
+"""A longer title would take more room than the plot."""
 WIDTHS = {"column": 3.33, "page": 7.0}
 """The sizes for a paper, in inches. They fit the two-column layouts of ACM, IEEE and USENIX."""
 PROTOCOL_ORDER = (
@@ -53,6 +56,17 @@ class View:
     """The names of the other results in the plot."""
     labels: tuple[tuple[str, str], ...] = ()
     """Pairs of a protocol or value and the user's name for it. They apply to all plots."""
+    where: tuple[tuple[str, str], ...] = ()
+    """Pairs of a setting and a value. Only cells with one of each setting's values are drawn."""
+    title: str = ""
+    """The user's title, which replaces that of each plot."""
+    note: str = ""
+    """A sentence that is added to the footnote of each plot."""
+
+    def __post_init__(self) -> None:
+        if len(self.title) > MAX_TITLE_CHARS:
+            problem = f"it has {len(self.title):,} characters; use at most {MAX_TITLE_CHARS}"
+            raise UsageError(f"{spell_option('title')}: {problem}")
 
     @property
     def is_chosen(self) -> bool:

@@ -27,6 +27,8 @@ _IMPAIRMENTS = ("access", "access_up", "core", "core_up")
 `loss_ratio=0.3,delay_ms=5`, and one of the fields may vary between cells."""
 _WITH_PLACES = ("links", "host_classes", "impaired_links")
 """The parameters that impair some links only, such as `r0-r1 delay_ms=5; r0-r2 delay_ms=5`."""
+RESULT = "result"
+"""The setting that tells results apart if they have names or different code."""
 REPETITION = "repetition"
 """An extra setting that numbers cells whose other settings are equal, as when one command was run
 twice."""
@@ -52,6 +54,8 @@ class PlotCell:
     """The user's claims about the cell, each with its verdict in a word."""
     cheapest: str = ""
     """If this is the cheapest cell that keeps all bounds, the sentence that says so."""
+    has_final_verdicts: bool = False
+    """Whether `claims` were evaluated together with cells that the plot leaves out."""
 
     def shows(self, metric: str) -> bool:
         return self.metrics is None or metric in self.metrics
@@ -76,17 +80,25 @@ def cells_of(tables: Iterable[RunTables]) -> list[PlotCell]:
     return cells
 
 
+def keep_cells(tables: RunTables, cells: Sequence[PlotCell]) -> None:
+    """Makes `cells_of` return these cells for a part of a result. They keep the verdicts of the
+    whole result, which hiding a size or a baseline must not change."""
+    _cache[tables] = [replace(cell, has_final_verdicts=True) for cell in cells]
+
+
 def _identify_question(tables: RunTables) -> tuple[object, ...]:
     """Returns a key for the results whose claims are judged together, such as the trials of a
-    sweep: their evidence, engine and claims."""
+    sweep: their evidence, engine, claims and label."""
     claims = tables.manifest.get("experiment", {}).get("expect")
-    return tables.evidence, tables.manifest.get("engine"), claims
+    labels = {cell.result for cell in cell_conditions.read_conditions(tables).values()}
+    return tables.evidence, tables.manifest.get("engine"), claims, labels
 
 
 def add_verdicts(cells: Sequence[PlotCell]) -> list[PlotCell]:
     """Returns the cells with the verdicts on the user's claims."""
     rows = [cell.row for cell in cells]
-    if not any(row.get(key) for row in rows for key in ("laws", "comparisons", "bounds")):
+    has_claims = any(row.get(key) for row in rows for key in ("laws", "comparisons", "bounds"))
+    if not has_claims or any(cell.has_final_verdicts for cell in cells):
         return [*cells]
     cheapest = dict(verdicts.find_cheapest(rows))
     return [
@@ -154,7 +166,7 @@ def make_comparable(cells: Sequence[PlotCell]) -> list[PlotCell]:
         _mark_node_shares(settings, name)
     repetition_counts: dict[frozenset[Any], int] = {}
     for cell, cell_settings in zip(cells, settings, strict=True):
-        key = frozenset([*cell_settings.items(), cell.metrics])
+        key = frozenset([*cell_settings.items(), cell.metrics]) - {(RESULT, cell.conditions.result)}
         cell_settings[REPETITION] = repetition_counts[key] = repetition_counts.get(key, 0) + 1
     return [
         replace(cell, settings=cell_settings)

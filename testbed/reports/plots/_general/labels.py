@@ -17,6 +17,7 @@ from testbed.experiment.settings import Grid, RunSettings
 from testbed.reports.plots import _captions
 from testbed.reports.plots._general.cells import (
     REPETITION,
+    RESULT,
     PlotCell,
     count_combinations,
     is_number,
@@ -69,7 +70,7 @@ _NAME_DOT = re.compile(r"(?<!\d)\.|\.(?!\d)")
 """A dot between the parts of a setting's name, and not in a number."""
 _MAX_LISTED_VALUES = 6
 """The maximum number of values that a footnote lists."""
-_SELF_EXPLAINING = ("protocol", "evidence", "router")
+_SELF_EXPLAINING = ("protocol", "evidence", "router", RESULT)
 """The settings whose values are shown without the setting's name."""
 
 
@@ -163,7 +164,7 @@ def round_for_label(value: float) -> float:
 def format_value(name: str, value: Any) -> str:
     """Formats a setting's value with its unit, for an axis that names the setting: `30%`."""
     _, unit_text = describe_setting(name)
-    if name == "label" and isinstance(value, str):
+    if name in ("label", RESULT) and isinstance(value, str):
         return value
     if name == "evidence":
         return _captions.EVIDENCE.get(value, str(value))

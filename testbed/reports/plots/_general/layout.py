@@ -22,6 +22,7 @@ from testbed.analysis.summaries._saves import advise_label
 from testbed.errors import UsageError
 from testbed.reports.plots._general.cells import (
     REPETITION,
+    RESULT,
     PlotCell,
     count_combinations,
     is_numeric,
@@ -39,7 +40,16 @@ panels."""
 MAX_LEGEND_COLOURS = 9
 """A numeric setting with more values than this is shown by a colour scale, not by legend
 entries."""
-_PRIMARY_SETTINGS = ("evidence", "engine", "protocol", "topology", "label", "faults", "kind")
+_PRIMARY_SETTINGS = (
+    "evidence",
+    "engine",
+    "protocol",
+    RESULT,
+    "topology",
+    "label",
+    "faults",
+    "kind",
+)
 """The settings that get a role first, because they decide which other settings a cell has."""
 _DERIVED_SETTINGS = ("network", "round_s", "concurrent", "horizon_rounds", REPETITION)
 """The settings that get a role last, because other settings usually determine their values."""
@@ -173,7 +183,8 @@ def find_distinguishing_settings(cells: Sequence[PlotCell], assigned: Sequence[s
         separates_cells = count_combinations(cells, [*needed_settings, name]) > count_combinations(
             cells, needed_settings
         )
-        if separates_cells or (name in ("evidence", "protocol") and name not in needed_settings):
+        needs_own_lines = name in ("evidence", "protocol", RESULT)
+        if separates_cells or (needs_own_lines and name not in needed_settings):
             needed_settings.append(name)
     return needed_settings[len(assigned) :]
 
@@ -204,7 +215,7 @@ def _assign_roles(
     x = x or _choose_x(cells, unassigned)
     has_lines = is_numeric(cells, x[0])
     unassigned = [name for name in unassigned if name not in x]
-    line_settings = ("evidence", "engine", REPETITION, *(() if hue else ("protocol",)))
+    line_settings = ("evidence", "engine", RESULT, REPETITION, *(() if hue else ("protocol",)))
     hue = [
         *hue,
         *sorted((name for name in unassigned if name in line_settings), key="protocol".__ne__),
@@ -259,7 +270,8 @@ def _choose_x(cells: Sequence[PlotCell], unassigned: Sequence[str]) -> list[str]
     categorical_settings = [
         name
         for name in unassigned
-        if name not in ("evidence", "engine", "protocol", REPETITION) and _is_crossed(cells, name)
+        if name not in ("evidence", "engine", "protocol", RESULT, REPETITION)
+        if _is_crossed(cells, name)
     ]
 
     def rate_as_x(name: str) -> tuple[int, bool]:

@@ -1,0 +1,62 @@
+"""Draws one plot of stored results, for `plot --output` and for the method `plot` in Python."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import cache, partial
+from pathlib import Path
+from typing import Any
+
+from matplotlib.figure import Figure
+
+from testbed._spelling import spell_option
+from testbed.analysis.verdicts.verdict import Verdict
+from testbed.errors import UsageError
+from testbed.records import atomic_files
+from testbed.records.tables import RunTables
+from testbed.reports import figures, redraw
+from testbed.reports.plots import _shown_runs, _style
+from testbed.reports.plots._view import ALL_FORMATS, OVERVIEW, View
+
+
+def draw_plot(
+    folders: Sequence[Path],
+    results: Sequence[Sequence[RunTables]],
+    verdicts: Sequence[Verdict],
+    names: Sequence[str],
+    view: View,
+    size: str,
+    ax: Any = None,
+) -> Figure:
+    """Draws the plot that `names` or `view` selects, or else the main plot. `results` has the
+    tables in each of the `folders`. Raises `UsageError`."""
+    if OVERVIEW in (names := view.plots(names)):
+        redraw.refuse_validation(folders[0])
+    view = replace(view, random=redraw.find_random_settings(folders))
+    tables, view = _shown_runs.prepare_results(folders, results, view)
+    list_fitting = cache(partial(figures.list_figure_names, tables, verdicts))
+    return figures.draw_first_fitting(names or list_fitting(), tables, ax, list_fitting, view, size)
+
+
+def check_output(file: Path) -> str:
+    """Returns the format that a file's suffix selects. Raises `UsageError` if there is none, or if
+    the file's directory is missing."""
+    option = spell_option("output", file)
+    if (file_format := file.suffix[1:].lower()) not in ALL_FORMATS:
+        raise UsageError(f"{option}: give a file name that ends in .png, .svg or .pdf")
+    if not file.parent.is_dir():
+        raise UsageError(f"{option}: there is no directory {file.parent}; create it first")
+    return file_format
+
+
+def save_plot(figure: Figure, file: Path, size: str) -> None:
+    """Writes a figure in the format of the file's suffix. Raises `ResultsError`."""
+    engine, dpi = figure.get_layout_engine(), figure.dpi
+    with _style.use_size(size):
+        [content] = _style.render(figure, [check_output(file)])
+    figure.set(layout_engine=engine, dpi=dpi)  # the caller may go on to edit the figure
+    try:
+        atomic_files.write_atomically_by(file, partial(Path.write_bytes, data=content))
+    except atomic_files.ResultsError as error:
+        raise error.keeping(f"choose another file with {spell_option('output')}") from error
