@@ -33,25 +33,25 @@ class Bound:
 
     metric: str
     least: float | None = None
-    """The smallest value that keeps the bound."""
+    """The lowest acceptable value."""
     most: float | None = None
-    """The largest value that keeps the bound."""
+    """The highest acceptable value."""
     share: float = SHARE
-    """The share of the runs that must keep the bounds, 0..1; by default 0.95. If the metric is 0 or
-    1 in each run, a limit between these is itself the share of the runs."""
+    """The fraction of runs that must meet the limits, 0..1; the default is 0.95. For a metric that
+    is 0 or 1 in each run, a limit between 0 and 1 is itself the fraction of runs."""
     hosts: float | None = None
-    """For `seconds_to_reach` and `rounds_to_reach`: the share of the hosts to be reached, 0..1."""
+    """For `seconds_to_reach` and `rounds_to_reach`: the fraction of hosts to reach, 0..1."""
     grows: str = ""
-    """A law that bounds the growth of the mean with the number of hosts: "O(1)", "O(log N)",
-    "O(sqrt N)", "O(N)", "O(N log N)" or "O(N^2)"."""
+    """An upper bound on how the mean grows with the number of hosts: "O(1)", "O(log N)", "O(sqrt
+    N)", "O(N)", "O(N log N)" or "O(N^2)"."""
     strict: bool = False
     """If true, a value that equals `least` or `most` breaks the bound."""
     cells: str = ""
-    """The cells that the claim is about, such as "mine" or "push, loss_ratio=0.5"; by default all
-    but the cells of the `baseline`."""
+    """The configurations to test, such as "mine" or "push, loss_ratio=0.5". The default is all
+    configurations except the `baseline`."""
     baseline: str = ""
-    """The cells to compare with, such as "push" or "loss_ratio=0". `least` and `most` are then
-    factors of their means."""
+    """The configurations to compare with, such as "push" or "loss_ratio=0". `least` and `most` are
+    then multiples of the baseline's mean."""
     mean: bool = False
     """If true, `least` and `most` limit the mean of the runs instead of single runs."""
 

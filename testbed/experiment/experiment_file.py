@@ -41,12 +41,13 @@ FOLDER = Path(__file__).parent / "shipped"
 VARIANTS = ("quick", "default", "full")
 TABLES = ("experiment", "grid", "protocol", "topology", "run", "faults", "expect", *VARIANTS)
 ABOUT = {
-    "name": "names the folder of the results; by default the name of the file",
-    "description": "what the experiment measures, in a line",
-    "metrics": "the columns of the table and the panels of the overview; `--metric` replaces them",
-    "claims": "the claims that need its runs, such as C1",
-    "variants": "the lengths of `testbed validate` that run it on hosts: quick, default, full",
-    "simulated": "the lengths that simulate it instead",
+    "name": "name of the results directory; defaults to the file name",
+    "description": "a one-line description of what the experiment measures",
+    "metrics": "the metrics in the results table and the overview plot; `--metric` overrides them",
+    "claims": "the built-in claims that use this experiment, such as C1",
+    "variants": "the modes of `testbed validate` that emulate this experiment: quick, default or "
+    "full",
+    "simulated": "the modes that simulate it instead",
 }
 """The keys of [experiment]."""
 HEAD = tuple(ABOUT)

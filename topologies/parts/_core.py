@@ -22,8 +22,8 @@ Network = TypeVar("Network", bound=Tree)
 Grouping = Annotated[
     Literal["levels", "subnets"],
     Domain(
-        help="the groups that protocols see. levels: the branches below the core, and so on "
-        "downwards; subnets: only the subnets of each router"
+        help="the groups that protocols see. levels: nested groups for every level below the core; "
+        "subnets: only the subnets of each router"
     ),
 ]
 

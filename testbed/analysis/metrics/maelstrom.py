@@ -72,7 +72,7 @@ def median_stable_latency(tables: RunTables) -> pd.Series[float]:
     shown_in={"maelstrom": 60},
 )
 def max_stable_latency(tables: RunTables) -> pd.Series[float]:
-    """Maelstrom's maximum stable latency: half of its tests would print a larger one."""
+    """Maelstrom's maximum stable latency, as the median of what its tests would report."""
     return _compute_stable_latency(tables, _tabulate_stale_times(tables), np.prod)
 
 
@@ -84,7 +84,7 @@ def max_stable_latency(tables: RunTables) -> pd.Series[float]:
     shown_in={"maelstrom": 40},
 )
 def median_stable_lateness(tables: RunTables) -> pd.Series[float]:
-    """How much of `median_stable_latency` may be the testbed's delay in carrying messages.
+    """The part of `median_stable_latency` that may be due to the testbed's own relay delay.
 
     It is estimated as the mean lateness of a hop, times an upper bound on the number of hops. Only
     Maelstrom nodes have it, and only if no jitter, queue, fault or TCP delays their messages.
@@ -100,7 +100,7 @@ def median_stable_lateness(tables: RunTables) -> pd.Series[float]:
     shown_in={"maelstrom": 70},
 )
 def max_stable_lateness(tables: RunTables) -> pd.Series[float]:
-    """How much of `max_stable_latency` may be the testbed's delay in carrying messages.
+    """The part of `max_stable_latency` that may be due to the testbed's own relay delay.
 
     One of its hops is taken to be as late as the latest message that was timed.
     """
@@ -116,13 +116,13 @@ def max_stable_lateness(tables: RunTables) -> pd.Series[float]:
     cost=True,
 )
 def msgs_per_op(tables: RunTables) -> pd.Series[float]:
-    """Maelstrom's messages between servers for each operation. Half of the operations are reads."""
+    """Maelstrom's inter-server messages per operation, where half of the operations are reads."""
     return _mask_unless_requested(tables, streams.count_exchanged_messages(tables) / 2)
 
 
 @metric(unit="1 or 0", needs=_is_requested, better="more", kind="run_share")
 def maelstrom_valid(tables: RunTables) -> pd.Series[float]:
-    """Whether all correct nodes have every multicast at the end, as Maelstrom demands.
+    """Whether all correct nodes have every multicast at the end, as Maelstrom requires.
 
     A Maelstrom node must not forget a value, and must acknowledge at least one broadcast.
     """

@@ -84,9 +84,10 @@ up to 640 rounds or `max_horizon_rounds`, as long as one of the following is tru
 
 - Another node completed its deliveries during the second half of the run so far.
 - Nodes gossip forever, and there is packet loss or hosts are killed at random. If dead hosts are
-  the only reason, the doubling stops at 40 / (fraction of live hosts)² rounds, which is 160 rounds
-  if half are dead.
+  the only reason, the doubling stops once the horizon reaches 40 / (fraction of live hosts)²
+  rounds, which is 160 rounds if half are dead.
 - The protocol stops by itself, but has not stopped yet.
+- A simulated TCP transfer is still in progress.
 
 The horizon does not grow if a fault, such as churn, continues beyond it.
 

@@ -70,7 +70,8 @@ nodes, or *nested* as in [topology_aware](protocols.md#topology_aware). The part
 {target_check.PART.reason}.
 
 **Requirements.** Runs that do not meet a claim's requirements get no verdict, and the output names
-the unmet requirement. No claim applies to runs with `transport = "tcp"`. This page uses the
+the unmet requirement. The *horizon* is a run's time limit.
+No claim applies to runs with `transport = "tcp"`. This page uses the
 following names for common sets of requirements:
 """
 _REQUIREMENT_SETS = {
@@ -202,6 +203,8 @@ def _tabulate_parts(claim: Claim) -> str:
     for name, part in claim.parts.items():
         if not part.choices:
             label = f"**{name}**" if name in (essential or claim.parts) else name
+            if part.check and not name.startswith("check"):
+                label += " (check)"
             names.setdefault((_describe_part(part), _format_margin(part.margin)), []).append(label)
     rows = ((", ".join(labels), *rule) for rule, labels in names.items())
     return markdown.format_table(("Part", "Measured value", "Accepted range"), rows)
@@ -212,9 +215,7 @@ def _describe_part(part: Part) -> str:
     text = part.reason.partition(". Rationale: ")[0]
     if part.expected != SUPPORTED:
         text = f"{part.reason}. Expected verdict: {part.expected}"
-    if part.source:
-        text += f" ({part.source})"
-    return f"check: {text}" if part.check else text
+    return f"{text} ({part.source})" if part.source else text
 
 
 def _format_list_item(name: str, text: str) -> str:

@@ -29,7 +29,7 @@ def test_the_page_has_every_claim_with_every_part() -> None:
         section = text.split(f"## {claim.id}: {claim.title}\n")[1].partition("\n## ")[0]
         labels = ", ".join(re.findall(r"^\| (.*?) \|", section, re.MULTILINE)).replace("*", "")
         for label, part in claim.parts.items():
-            assert part.choices or f", {label}," in f"{labels},"
+            assert part.choices or f", {label}," in f"{labels},".replace(" (check)", "")
             assert all(f"`{key}` ({each.law}" in section for key, each in part.choices.items())
 
 
