@@ -157,6 +157,9 @@ class Pen:
             if not point.is_exact:
                 self._draw_inexact_point(position, point, style)
 
+    def draw_percentile(self, position: float, value: float, colour: str, index: int) -> None:
+        self._plot([position], [value], **make_percentile_style(colour, index), gid="percentile")
+
     def _plot(self, positions: Sequence[float], numbers: Sequence[float], **style: Any) -> None:
         style["transform"] = self._add_dodge(style.get("transform"))
         self.axes.plot(*((numbers, positions) if self.sideways else (positions, numbers)), **style)
@@ -326,6 +329,13 @@ def make_goal_style() -> Style:
 
 def make_bound_style() -> Style:
     return {"color": _style.INK, "lw": _style.text_size() / 10, "zorder": 1.9}
+
+
+def make_percentile_style(colour: str, index: int) -> Style:
+    """Returns the style of a plot's percentile number `index`. No series has these markers."""
+    size = _style.text_size()
+    marker = {"marker": "+1234"[index % 5], "ms": size, "mew": size / 8, "clip_on": False}
+    return {"color": colour, "ls": "none", "zorder": 4, **marker}
 
 
 def make_cheapest_style(colour: str) -> Style:

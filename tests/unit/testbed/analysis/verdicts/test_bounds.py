@@ -198,6 +198,16 @@ def test_a_slip_in_a_bound_is_named(table, said) -> None:
     assert said in str(raised.value)
 
 
+def test_each_limit_of_a_range_has_its_own_percentile() -> None:
+    tables = synthetic.latency((4,), 20, protocols={"push": synthetic.push})
+    tables.runs["false_convictions"] = [*map(float, range(1, 21))]
+    tables.manifest["experiment"] = {
+        "cells": [],
+        "expect": [asdict(Bound("false_convictions", 0, 30))],
+    }
+    assert bounds.judge(tables)[0].details[0]["percentiles"] == [[5, 2], [95, 19]]
+
+
 def judge_mean(claim: str, values: list[float]):
     [bound] = claim_parser.parse(claim)
     tables = synthetic.latency((4,), len(values), protocols={"push": synthetic.push})

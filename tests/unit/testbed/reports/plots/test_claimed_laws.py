@@ -82,6 +82,9 @@ def test_each_bound_has_a_panel_with_its_line_and_verdicts(bounded, size) -> Non
         assert read_heights(axes, "bound") == [limit]
         assert axes.get_ylim()[0] < limit < axes.get_ylim()[1]
     assert read_heights(traffic, "cheapest") == [10]
+    third_of_six = [1000 * sorted(x)[2] for _, x in bounded.runs.groupby("cell")["seconds_to_all"]]
+    assert read_heights(time, "percentile") == pytest.approx(third_of_six)
+    assert read_heights(reach, "percentile") == []
     with _style.use_size(size or ""), _style.style_context():
         assert legibility.faults(figure) == []
 
