@@ -28,6 +28,20 @@ _DECIDED = {
 """The standings that get a line of their own, with its colour."""
 _UNJUDGED = (_standing.NOT_JUDGED, _standing.WAS_NOT_RUN)
 """Only `--details` names claims with these standings."""
+MOST_REASONS = 3
+"""Of the reasons why an experiment is not healthy, so many are printed."""
+_REMEDY = "; the remedy is "
+
+
+def describe_health(reasons: Sequence[str], limit: int | None) -> Iterator[str]:
+    """Yields the first reasons why runs cannot be trusted, and each of their remedies once."""
+    shown, remedies = reasons[:limit], set()
+    for reason in shown:
+        problem, _, remedy = reason.partition(_REMEDY)
+        yield problem if remedy in remedies else reason
+        remedies.add(remedy)
+    if len(reasons) > len(shown):
+        yield f"{len(reasons) - len(shown)} more, in health.json"
 
 
 def describe_open_bounds(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:

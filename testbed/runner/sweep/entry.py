@@ -82,6 +82,7 @@ class Sweep:
     _rows: Sequence[Row] = field(default=(), repr=False, compare=False)
     """`rows`, with the swept keys apart from the fields."""
     _verdicts: Sequence[Verdict] = field(default=(), repr=False, compare=False)
+    _health_reasons: Sequence[str] = field(default=(), repr=False, compare=False)
 
     @classmethod
     def from_trials(cls, place: Path, trials: Iterable[_trials.Trial]) -> Sweep:
@@ -114,6 +115,7 @@ class Sweep:
             rows=[_row.merge(_row.flatten(row)) for row in rows],
             _rows=rows,
             _verdicts=verdicts,
+            _health_reasons=[*dict.fromkeys(why for each in healths for why in each["reasons"])],
             headline=headline.make_headline(rows, verdicts, swept=keys),
             keys=keys,
             networks=[
