@@ -171,6 +171,8 @@ def _make_paired_columns(rows: Sequence[Row], excluded: Collection[str] = ()) ->
 def compare_groups(one: Group, other: Group, metrics: Sequence[str] = ()) -> Comparison:
     """Compares two groups of runs in `metrics`. The default is the metrics of the summary table,
     and the network's loads. Raises `UsageError` if nothing can be compared."""
+    tables = {each: _chosen.request_metrics(each, metrics) for each in (one.tables, other.tables)}
+    one, other = (replace(group, tables=tables[group.tables]) for group in (one, other))
     rows = [
         row
         for group in (one, other)

@@ -67,6 +67,15 @@ def with_chosen_metrics(tables: RunTables, names: Sequence[str]) -> RunTables:
     return replace(tables, manifest={**tables.manifest, "metrics": [*names]})
 
 
+def request_metrics(tables: RunTables, names: Sequence[str]) -> RunTables:
+    """Returns tables that have those of the metrics which are computed only on request, such as
+    `msgs_per_op`. If there are none, returns `tables` itself, which keeps its cached results."""
+    known = [name for name in names if name in metrics.names()]
+    chosen = with_chosen_metrics(tables, known)
+    needs = filter(None, (getattr(metrics.load(name), "NEEDS", None) for name in known))
+    return chosen if any(not is_met(tables) and is_met(chosen) for is_met in needs) else tables
+
+
 def clear_chosen_metrics(rows: Sequence[Row]) -> list[Row]:
     return [_row.merge(row, {"chosen_metrics": []}) for row in rows]
 

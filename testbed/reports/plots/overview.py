@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from matplotlib.figure import Figure
 
+from testbed.analysis.summaries._chosen import request_metrics
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _general
 from testbed.reports.plots._general import by_kind, by_router, layout, trade_off
@@ -18,7 +19,9 @@ CLAIMS: tuple[str, ...] = ()
 def draw(tables: Sequence[RunTables], view: _general.View | None = None) -> Figure | None:
     """Draws the overview of all cells in these run directories. `view` has the user's choice of
     metrics and settings, if any. Returns None if there is nothing to compare."""
-    return of_cells(*by_router.split_cells(tables, view or _general.View()))
+    view = view or _general.View()
+    tables = [request_metrics(each, [view.x, *view.y]) for each in tables]
+    return of_cells(*by_router.split_cells(tables, view))
 
 
 def of_cells(

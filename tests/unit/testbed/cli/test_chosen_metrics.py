@@ -220,3 +220,13 @@ def test_missed_hosts_leave_the_time_to_half(command) -> None:
     )
     complete = testbed.simulate("latency", seed=1, **SMALL)
     assert "rounds_to_half" not in columns(complete.run_dir / "table.csv")
+
+
+def test_a_metric_that_is_computed_on_request_is_available_wherever_it_is_named(command) -> None:
+    """A multicast takes 3 copies and 3 acknowledgements, and half of the operations are reads."""
+    stream = SMALL | {"protocols": "centralized", "nodes": 4, "kind": "stream", "messages": 2}
+    chosen = testbed.simulate("latency", metrics="msgs_per_op", **stream)
+    assert chosen.summary[0]["msgs_per_op"]["mean"] == 3
+    assert "msgs_per_op" not in testbed.simulate("latency", **stream).summary[0]
+    assert " operation" in command("compare latest latest --metric msgs_per_op")
+    command("plot latest --y msgs_per_op")
