@@ -57,7 +57,8 @@ millions of nodes or thousands of runs are needed. A *reference model* is an ind
 implementation that supplies a prediction.
 
 **The O(log N) rule.** Logarithmic growth holds if the growth exponent is at most
-{rules.EXPONENT_SUPPORTS:g} and [log N fits the data](../internals/statistics.md#laws-of-growth).
+{rules.EXPONENT_SUPPORTS:g} and
+[log N fits the data](../internals/statistics.md#growth-in-built-in-claims).
 It is refuted if the exponent exceeds {rules.EXPONENT_REFUTES:g}, or if significantly fewer than 95%
 of the runs finish at some size. If the reference model predicts a higher exponent for your network
 than for two equal subnets, C1 and C12 raise both limits by the difference. So does C5 on networks
