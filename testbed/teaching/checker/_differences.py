@@ -49,7 +49,9 @@ def compare_actions(task: Task) -> Iterator[Finding]:
     model, solution = _replay.load_model_answer(task.question.answer), _replay.load_solution(task)
     if solution is None:
         names = ", ".join(model.message_names)
-        yield Finding("file", f"lacks the skeleton's messages; keep {names} in MESSAGES")
+        yield Finding(
+            "file", f"does not define the skeleton's message types; keep {names} in MESSAGES"
+        )
         return
     scenario = SCENARIOS[task.question.model]
     compare = partial(_find_first_difference, scenario, solution, model)
@@ -176,7 +178,7 @@ def _describe_step(step: Step, first: int, last: int) -> str:
     if step.kind == MULTICAST:
         return "multicasts " + ", ".join(str((step.host, n)) for n in range(first, last + 1))
     repetitions = f" {_describe_count(last - first + 1)}" if last > first else ""
-    return f"gets {_describe_message(step)} from host {step.sender}{repetitions}"
+    return f"receives {_describe_message(step)} from host {step.sender}{repetitions}"
 
 
 def _describe_actions(actions: Counter[ActionSummary]) -> str:

@@ -121,7 +121,10 @@ def read_export(source: Path) -> Export:
         if not stray and not (files[0].is_test and files[0].upload.path.name == entry):
             students[(entry,)] = files
     if not students:
-        raise UsageError(f"{source}: no solutions in it; each is a .py file, or a folder with one")
+        raise UsageError(
+            f"{source}: no solutions found; each solution must be a .py file, or a folder that "
+            "contains one"
+        )
     return Export(system, [*students.values()])
 
 

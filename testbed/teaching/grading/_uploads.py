@@ -49,13 +49,15 @@ def read_uploads(source: Path) -> list[Upload]:
     files. Only .py, .txt and .yml files have their `data`.
     """
     if not os.path.isdir(source) and source.suffix.lower() != ".zip":
-        raise UsageError(f"{source}: not a folder or a .zip file; name the one with the solutions")
+        raise UsageError(
+            f"{source}: not a folder or a .zip file; specify the one that contains the solutions"
+        )
     uploads, size, top = [], 0, PurePosixPath()
     try:
         for upload in _read_folder(source, top) if source.is_dir() else _read_archive(source, top):
             uploads.append(upload)
             if (size := size + len(upload.data)) > CLASS_MB * MB:
-                raise ValueError(f"holds over {CLASS_MB:,} MB; divide it")
+                raise ValueError(f"contains over {CLASS_MB:,} MB; split it into smaller parts")
     except UNREADABLE as error:
         raise UsageError(f"{source}: {_describe_error(error)}") from error
     return sorted(uploads)
@@ -71,7 +73,7 @@ def _read_folder(folder: Path, place: PurePosixPath, cloned: bool = False) -> It
         try:
             # A link that a student has committed could lead to the work of another.
             if entry.is_symlink() and (cloned or (place.parts and entry.is_dir())):
-                yield Upload(path, problem="is a link; hand in the file itself")
+                yield Upload(path, problem="is a link; submit the file itself")
             elif entry.is_file():
                 yield from _read_file(path, partial(_open_binary, entry))
             elif not (entry / KEPT).exists():
@@ -92,12 +94,15 @@ def _read_archive(file: Path | IO[bytes], place: PurePosixPath) -> Iterator[Uplo
         }
         wanted = [path for path in entries if not any(map(IGNORED.fullmatch, path.parts))]
         if sum(entries[path].file_size for path in wanted) > most_mb * MB:
-            raise ValueError(f"holds over {most_mb:,} MB; leave the large files out")
+            raise ValueError(f"contains over {most_mb:,} MB; remove the large files")
         for path in wanted:
             entry = entries[path]
             # Python cannot limit how much the other methods decompress.
             if entry.flag_bits & ENCRYPTED or entry.compress_type not in (ZIP_STORED, ZIP_DEFLATED):
-                raise ValueError("has a password or an unusual compression; make a plain zip file")
+                raise ValueError(
+                    "is encrypted or uses an unsupported compression method; create a plain zip "
+                    "file"
+                )
             if not place.parts:
                 # A damaged download must not cost a student points, so errors end the command.
                 yield from _read_file(path, partial(archive.open, entry))
@@ -126,7 +131,10 @@ def _decode_entry_path(entry: ZipInfo) -> PurePosixPath:
             name = name.encode("cp437").decode()
     path = PurePosixPath(name.replace("\\", "/"))
     if path.is_absolute() or ".." in path.parts or not path.parts:
-        raise ValueError(f"the path {name!r} leaves the archive; pack it from inside its folder")
+        raise ValueError(
+            f"the path {name!r} points outside the archive; create the archive from inside its "
+            "folder"
+        )
     return path
 
 
@@ -137,7 +145,7 @@ def _read_file(path: PurePosixPath, opened: Callable[[], IO[bytes]]) -> list[Upl
     with opened() as file:
         data = file.read(FILE_MB[suffix] * MB + 1)
     if len(data) > FILE_MB[suffix] * MB:
-        return [Upload(path, problem=f"is over {FILE_MB[suffix]} MB long; hand in a smaller file")]
+        return [Upload(path, problem=f"is larger than {FILE_MB[suffix]} MB; submit a smaller file")]
     if suffix != ".zip":
         return [Upload(path, data)]
     try:
@@ -148,5 +156,5 @@ def _read_file(path: PurePosixPath, opened: Callable[[], IO[bytes]]) -> list[Upl
 
 def _describe_error(error: Exception) -> str:
     if isinstance(error, (BadZipFile, EOFError, zlib.error)):
-        return "is no zip file, or a damaged one; make or download it again"
+        return "is not a valid zip file; create or download it again"
     return getattr(error, "strerror", None) or str(error)

@@ -80,9 +80,9 @@ def load(name: str) -> Assignment:
     try:
         table = toml.loads(text.read(path))
     except OSError as error:
-        raise UsageError(f"{name}: {error.strerror}; give a file that can be read") from error
+        raise UsageError(f"{name}: {error.strerror}; specify a readable file") from error
     except ValueError as error:
-        raise UsageError(f"{name}: not TOML: {error}; correct that place") from error
+        raise UsageError(f"{name}: invalid TOML: {error}; fix the syntax") from error
     _check_table(name, table)
     return Assignment(path.stem, **{"title": path.stem, **table})
 
@@ -150,7 +150,7 @@ def _check_table(name: str, table: Mapping[str, Any]) -> None:
         raise UsageError(f"{name}: model = {model!r}: not found; {suggest_names(model, names())}")
     points, like = table.get("points", dict.fromkeys(COMPARED)), table.get("like")
     if like not in registry.names() and (like is not None or COMPARED & points.keys()):
-        raise UsageError(f"{name}: like = {like!r}: name a shipped protocol")
+        raise UsageError(f"{name}: like = {like!r}: name a built-in protocol")
     if like is not None:
         try:
             make(registry.load(like).protocol.Options, table.get("options", {}))
@@ -171,13 +171,15 @@ def _check_model(name: str, model: str, like: str, options: Mapping[str, Any]) -
     """Raises `UsageError` if `like` or an option has another value in the `model` assignment. No
     solution could match both."""
     shipped = toml.loads(text.read(FOLDER / f"{model}.toml"))
-    problem = f"does not fit model = {model!r}; leave model out, or"
+    problem = f"is incompatible with model = {model!r}; remove the key model, or"
     if like != shipped.get("like"):
-        remedy = f"write like = {shipped['like']!r}" if "like" in shipped else "leave like out"
+        remedy = (
+            f"write like = {shipped['like']!r}" if "like" in shipped else ("remove the key like")
+        )
         raise UsageError(f"{name}: like = {like!r}: {problem} {remedy}")
     kind, its_options = registry.load(like).protocol.Options, shipped.get("options", {})
     own, wanted = make(kind, options), make(kind, its_options)
     for key in (*options, *its_options):
         if (value := getattr(own, key)) != (right := getattr(wanted, key)):
-            remedy = f"leave {key} out" if right is None else f"write {key} = {right!r}"
+            remedy = f"remove the key {key}" if right is None else f"write {key} = {right!r}"
             raise UsageError(f"{name}: [options] {key} = {value!r}: {problem} {remedy}")

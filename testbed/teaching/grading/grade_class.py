@@ -58,8 +58,8 @@ def choose_assignment(folder: Path, name: str | None = None) -> Assignment:
         most = _find_most_named(export)
         if len(most) > 1:
             raise UsageError(
-                f"{folder}: as many files name the assignments {' and '.join(most)}; "
-                "choose one with --assignment"
+                f"{folder}: the assignments {' and '.join(most)} are declared by equally many "
+                "files; choose one with --assignment"
             )
         name = most[0]
     chosen = load(name)
@@ -71,7 +71,7 @@ def choose_assignment(folder: Path, name: str | None = None) -> Assignment:
     if others and name in names():
         _warn_about_files(
             others,
-            f"names the assignment {others[0].declared_assignment}, but is graded as {name}; "
+            f"declares the assignment {others[0].declared_assignment}, but is graded as {name}; "
             "choose another one with --assignment",
         )
     return chosen
@@ -114,7 +114,7 @@ def grade(
     export = _submissions.read_export(folder)
     students = _choose_solutions(export, assignment)
     if due and not any(each.label.submitted for each in students):
-        raise UsageError(f"--due: {folder} does not have the times of the uploads; leave --due out")
+        raise UsageError(f"--due: {folder} does not record submission times; omit --due")
     by_file = {each.file: each for each in students}  # a team has one file
     pages = {name: output / page for name, page in _name_pages([*by_file]).items()}
     kept = output / KEPT
@@ -143,7 +143,7 @@ def grade(
     for name in [name for name in best if grades[name].points][:on_hosts]:
         from testbed.teaching.grading.on_hosts import run_on_hosts  # loads pandas, which takes long
 
-        progress.note(f"{name} on hosts")
+        progress.note(f"{name} in emulation")
         remark = run_on_hosts(_copy_solution(by_file[name], kept), output / "hosts", progress)
         grades[name] = replace(grades[name], on_hosts=remark)
         _write_feedback_page(pages[name], grades[name], documents[name], assignment)
@@ -162,7 +162,7 @@ def _choose_solutions(export: Export, assignment: Assignment) -> list[Submission
     unknown = [each for each in students if not each.label.id]
     if unknown and export.system and export.system.table:
         _warn_about_files(
-            unknown, f"has no student's id; enter its grade in {export.system.name} yourself"
+            unknown, f"has no student ID; enter its grade in {export.system.name} manually"
         )
     return students
 
@@ -213,7 +213,7 @@ def _diagnose_with_cache(solution: Submission, question: str, kept: Path, code: 
     if solution.upload.problem:
         return _make_failure_document(solution.upload.problem)
     if not solution.is_python:
-        return _make_failure_document("is no Python file; its name must end with .py")
+        return _make_failure_document("is not a Python file; its name must end with .py")
     # Findings name the file, so equal files of two students must not share a result.
     file = kept / f"{_make_digest(solution.upload.data, solution.file, question, code)}.json"
     if file.is_file():
@@ -237,11 +237,12 @@ def _diagnose_in_subprocess(path: Path, question: str) -> Any:
         )
     except subprocess.TimeoutExpired:
         return _make_failure_document(
-            f"did not end in {PATIENCE_S:.0f} s; does it wait for something?", "crash"
+            f"did not finish within {PATIENCE_S:.0f} s; is it waiting for something?", "crash"
         )
     if not done.stdout:
         return _make_failure_document(
-            f"was ended by its limits: {grade_one.SECONDS} s, {grade_one.MEMORY_BYTES >> 30} GB",
+            f"was terminated for exceeding a resource limit ({grade_one.SECONDS} s, "
+            f"{grade_one.MEMORY_BYTES >> 30} GB)",
             "crash",
         )
     return json.loads(done.stdout)

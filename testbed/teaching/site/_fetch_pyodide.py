@@ -39,13 +39,13 @@ def fetch(folder: Path) -> None:
     source = f"npm pack pyodide@{VERSION}" if shutil.which("npm") else ADDRESS
     if not source:
         raise TestbedError(
-            "no command npm here; install it (sudo apt-get install npm), or set "
-            "npm_config_registry to the address of an npm registry"
+            "npm was not found; install it (sudo apt-get install npm), or set npm_config_registry "
+            "to the address of an npm registry"
         )
     try:
         package = _download() if source == ADDRESS else _download_with_npm(source)
         if base64.b64encode(hashlib.sha512(package).digest()).decode() != SHA512:
-            raise OSError("the package has a wrong checksum")
+            raise OSError("the package has the wrong checksum")
         _unpack(package, folder)
     except (OSError, HTTPException) as error:
         raise TestbedError(
@@ -62,7 +62,7 @@ def _download_with_npm(command: str) -> bytes:
     with tempfile.TemporaryDirectory() as folder:
         words = [*command.split(), "--loglevel=error"]
         if status := subprocess.run(words, cwd=folder, stdout=subprocess.DEVNULL).returncode:
-            raise OSError(f"ended with status {status}")
+            raise OSError(f"exited with status {status}")
         return Path(folder, f"pyodide-{VERSION}.tgz").read_bytes()
 
 

@@ -121,18 +121,18 @@ COLUMNS = {
         "rounds to half", _make_mean_over_runs(lambda run: run.rounds_to(0.5)), "rounds"
     ),
     "all": Column("rounds to all", _make_mean_over_runs(lambda run: run.rounds_to(1.0)), "rounds"),
-    "formula": Column("all, by the formula", _predict_rounds_to_all, "rounds"),
-    "missed": Column("left out", _make_mean_over_runs(lambda run: 100 * run.missed), "%"),
+    "formula": Column("predicted rounds to all", _predict_rounds_to_all, "rounds"),
+    "missed": Column("hosts missed", _make_mean_over_runs(lambda run: 100 * run.missed), "%"),
     "sends": Column(
-        "packets a host sends until all have it",
+        "packets per host until all are reached",
         _make_mean_over_runs(lambda run: run.sends / run.asked.nodes),
     ),
     "source": Column(
-        "packets of the source until all have it",
+        "source packets until all are reached",
         _make_mean_over_runs(lambda run: run.source_sends),
     ),
     "core": Column(
-        "packets at the core until all have it",
+        "core packets until all are reached",
         _make_mean_over_runs(lambda run: len(run.epidemic.core)),
     ),
 }
@@ -141,7 +141,9 @@ ALIKE = 0.15
 """Means of a few runs that differ by less than this share are called about equal."""
 
 
-UNFINISHED = "Some run left a host out, so there is no time to compare. Try more packets a round."
+UNFINISHED = (
+    "At least one run missed a host, so the times cannot be compared. Try a larger fan-out."
+)
 
 
 def _has_unfinished_run(results: Results) -> bool:
@@ -158,15 +160,18 @@ def _compare_times(one: float, other: float) -> str:
 def _describe_tree_result(results: Results) -> str:
     if results[0]["missed"]:
         return (
-            "But everybody below a dead host gets nothing: the tree leaves out "
-            f"{results[0]['missed']:.3g}% of the living hosts."
+            "However, the hosts below a dead host receive nothing: the tree misses "
+            f"{results[0]['missed']:.3g}% of the live hosts."
         )
-    return "While all hosts live, it reaches everybody. Now let the source's first child die."
+    return (
+        "As long as no host fails, the tree reaches every host. Now try it with the source's "
+        "first child dead."
+    )
 
 
 def _describe_gossip_beside_tree(results: Results) -> str:
     left = "some hosts" if results[1]["missed"] else "nobody"
-    return f"The second line is gossip, which the next chapter explains. It leaves {left} out."
+    return f"The second row shows gossip, which the next chapter explains. It misses {left}."
 
 
 def _describe_pull_result(results: Results) -> str:
@@ -177,7 +182,8 @@ def _describe_pull_result(results: Results) -> str:
     second = _compare_times(pull["all"] - pull["half"], push["all"] - push["half"])
     return (
         f"In these runs, pull takes {first} push for the first half of the hosts, and {second} "
-        "push for the second half. But hosts also ask when there is no news, which costs packets."
+        "push for the second half. However, hosts keep asking even when there is nothing new, "
+        "which costs packets."
     )
 
 
@@ -186,9 +192,9 @@ def _describe_analysis_result(results: Results) -> str:
         return UNFINISHED
     most, *_, fewest = results
     return (
-        "Each line has four times as many hosts as the one below it. Sixteen times the hosts take "
-        f"only {most['all'] / fewest['all']:.2g} times the rounds. That is what a logarithm looks "
-        "like."
+        "Each row has four times as many hosts as the one below it. Sixteen times as many hosts "
+        f"need only {most['all'] / fewest['all']:.2g} times as many rounds. This is logarithmic "
+        "growth."
     )
 
 
@@ -196,15 +202,15 @@ def _describe_faults_result(results: Results) -> str:
     faulty, calm = results
     if faulty["missed"]:
         return (
-            f"With these faults, {faulty['missed']:.3g}% of the living hosts never get the "
-            "message. Too few packets reach a living host: try more packets a round."
+            f"With these faults, {faulty['missed']:.3g}% of the live hosts never receive the "
+            "message, because too few packets reach a live host. Try a larger fan-out."
         )
     if _has_unfinished_run(results):
         return UNFINISHED
     return (
         f"With these faults, gossip takes {faulty['all'] / calm['all']:.2g} times as many rounds "
-        "as without. It still reaches every living host, and no host has to notice that anything "
-        "is wrong."
+        "as without them. It still reaches every live host, without any need to detect the "
+        "failures."
     )
 
 
@@ -218,8 +224,12 @@ def _describe_topology_result(results: Results) -> str:
 def _describe_mail_result(results: Results) -> str:
     mail, both = (result["missed"] for result in results)
     if not mail:
-        return "No mail was lost here, so mail alone reaches all servers. Now lose some packets."
-    rest = f"{both:.3g}% still lack it after {HORIZON} rounds" if both else "all get it in the end"
+        return "No mail was lost here, so mail alone reaches all servers. Now add some packet loss."
+    rest = (
+        f"{both:.3g}% still lack it after {HORIZON} rounds"
+        if both
+        else ("all of them eventually receive it")
+    )
     return (
         f"With mail alone, {mail:.3g}% of the servers miss the update. With anti-entropy, {rest}."
     )
@@ -233,33 +243,36 @@ FIRST = Arm("push", "push", {"fan_out": 2})
 
 SIZES = (8, 16, 32, 64, 128, 256, 512)
 HOSTS = Control("nodes", "Hosts", SIZES, 64)
-FAN_OUT = Control("fan_out", "Packets a round (b)", (1, 2, 3, 4, 5, 6, 7, 8), 2)
-LOSS = Control("loss", "Lost packets, %", tuple(range(0, 100, 10)), 0)
+FAN_OUT = Control("fan_out", "Fan-out (b)", (1, 2, 3, 4, 5, 6, 7, 8), 2)
+LOSS = Control("loss", "Packet loss, %", tuple(range(0, 100, 10)), 0)
 DEAD = Control("dead", "Dead hosts, %", tuple(range(0, 100, 10)), 0)
 
 CHAPTERS = (
     Chapter(
         name="centralized",
         title="Centralized: the source tells everybody",
-        text=("One host has a message for all others. It sends a copy to each of them.",),
+        text=(
+            "The source has a message for the whole group, and sends a copy to every other host.",
+        ),
         arms=(Arm("centralized", "centralized", {"rate_mbit": 0.5}, delays_ms=LINKS_MS),),
         controls=(HOSTS, LOSS),
         columns=("source", "all", "missed"),
         guess=Guess("How many packets does the source send?", "source"),
         found=(
-            "The source sends a copy to every other host, one after the other. So its work, and "
-            "the time until the last host has the message, grow like N.",
-            "Lose some packets, and the source sends even more: each copy is repeated until its "
-            "receiver confirms it.",
+            "The source sends the copies one at a time, so both its work and the time to reach "
+            "the last host grow linearly with the number of hosts, N.",
+            "With packet loss, the source sends even more, because it retransmits each copy until "
+            "the receiver acknowledges it.",
         ),
         steps=(
             (
-                "How much does one host send?",
-                "$N - 1$ copies. All other hosts send no copy at all.",
+                "How much does each host send?",
+                "The source sends $N - 1$ copies, and the other hosts send none.",
             ),
             (
-                "What if the source dies halfway?",
-                "The hosts at the end of its list get nothing, and nobody else can help them.",
+                "What if the source crashes halfway through?",
+                "The hosts at the end of its list receive nothing, because no other host forwards "
+                "the message.",
             ),
         ),
     ),
@@ -267,8 +280,8 @@ CHAPTERS = (
         name="tree",
         title="Tree: everybody helps",
         text=(
-            "Now each host passes the message on to two others, its children in a tree.",
-            "The source's first child can be dead. The other hosts do not know that.",
+            "Now the hosts form a tree, and each host forwards the message to its two children.",
+            "The source's first child may be dead, without the other hosts knowing it.",
         ),
         arms=(
             Arm("tree", "tree", {"repair": "none", "k": 2}, delays_ms=LINKS_MS),
@@ -276,7 +289,7 @@ CHAPTERS = (
         ),
         controls=(HOSTS, Control("child_dies", "The source's first child is dead", (0, 1), 1)),
         columns=("missed", "all", "sends"),
-        guess=Guess("What share of the living hosts does the tree leave out, in %?", "missed"),
+        guess=Guess("What percentage of the live hosts does the tree miss?", "missed"),
         found=(
             "A tree is fast and cheap: no host sends more than two copies.",
             _describe_tree_result,
@@ -285,13 +298,13 @@ CHAPTERS = (
         steps=(
             (
                 "How deep is the tree?",
-                "With two children each, a level has twice as many hosts as the one above it. So N "
-                "hosts need about $log2(N)$ levels.",
+                "Each host has two children, so each level has twice as many hosts as the one "
+                "above it. N hosts therefore need about $log2(N)$ levels.",
             ),
             (
                 "Can a tree be repaired?",
-                "Yes, with acknowledgements (ACKs) or requests for what is missing (NAKs). SRM and "
-                "RMTP do that, and their reports cost packets in proportion to N.",
+                "Yes, with acknowledgements (ACKs) or requests for missing messages (NAKs). SRM "
+                "and RMTP work this way, but their control traffic grows in proportion to N.",
             ),
         ),
         drawn=(0, 1),
@@ -300,54 +313,58 @@ CHAPTERS = (
         name="push",
         title="Push: tell two others, again and again",
         text=(
-            "Forget the tree. In every round, each host that has the message sends it to a few "
-            "hosts drawn at random.",
+            "Gossip needs no tree. In every round, each host that has the message sends it to b "
+            "random hosts. The number of targets, b, is called the fan-out.",
         ),
         arms=(Arm("push", "push", formula=True),),
         controls=(HOSTS, FAN_OUT),
         columns=("half", "all", "formula", "sends"),
-        guess=Guess("After how many rounds does the last host have it?", "all"),
+        guess=Guess("How many rounds does it take to reach every host?", "all"),
         found=(
-            "At first few hosts have the message. Then it is everywhere at once, and the last "
-            "hosts wait until somebody happens to draw them.",
-            "Take eight times as many hosts: the number of rounds hardly grows.",
+            "The message spreads slowly at first, and then very quickly. The last hosts must wait "
+            "until another host happens to choose them.",
+            "Try eight times as many hosts: it takes only a few more rounds.",
         ),
         steps=(
             (
-                "How fast does it grow at first?",
-                "Nearly every packet reaches a host without the message. So each round multiplies "
-                "the hosts that have it, by about $1 + b$.",
+                "How fast does the message spread at first?",
+                "Nearly every packet reaches a new host, so the number of hosts with the message "
+                "grows by a factor of about $1 + b$ per round.",
             ),
             (
                 "How long does that take?",
-                "After t rounds about $(1 + b) ** t$ hosts have the message. That is N after "
-                "$log(N) / log(1 + b)$ rounds, and the last hosts take a little longer.",
+                "After t rounds, about $(1 + b) ** t$ hosts have the message. This number reaches "
+                "N after $log(N) / log(1 + b)$ rounds, although the last hosts take a little "
+                "longer.",
             ),
             (
                 "Why does it slow down at the end?",
-                "Most packets now reach hosts that have the message already.",
+                "Most packets now reach hosts that already have the message.",
             ),
         ),
     ),
     Chapter(
         name="pull",
         title="Pull: ask around",
-        text=("With pull, each host asks random others in every round whether there is news.",),
+        text=("With pull, each host asks a few random hosts for new messages in every round.",),
         arms=(Arm("push", "push"), Arm("pull", "pull")),
         controls=(HOSTS, FAN_OUT),
         columns=("half", "all", "sends"),
-        guess=Guess("After how many rounds does pull reach the last host?", "all", arm=1),
+        guess=Guess("How many rounds does pull take to reach every host?", "all", arm=1),
         found=(_describe_pull_result,),
         steps=(
             (
-                "The share p of the hosts lacks the message. When does a host stay without it?",
-                "If all its k questions reach hosts that lack the message too. The chance is "
-                "$p ** k$, so the new share is $p * p ** k == p ** (k + 1)$.",
+                "Suppose that a fraction p of the hosts lack the message. How many still lack it "
+                "one round later?",
+                "A host misses out only if all k of its requests go to hosts that also lack the "
+                "message. This has probability $p ** k$, so the new fraction is $p * p ** k == p "
+                "** (k + 1)$.",
             ),
             (
                 "Why is that so fast?",
-                "With one question the share is squared in each round: 1/10, 1/100, 1/10,000. So "
-                "the second half takes only about $log(log(N))$ rounds.",
+                "Even with one request per round, the fraction is squared in every round: 1/10, "
+                "1/100, 1/10,000. Reaching the second half of the hosts therefore takes only "
+                "about $log(log(N))$ rounds.",
             ),
         ),
         drawn=(0, 1),
@@ -356,65 +373,72 @@ CHAPTERS = (
         name="analysis",
         title="Analysis: why log N is low",
         text=(
-            "The mathematics of epidemics predicts how many hosts have the message at any time. It "
-            "is the dashed line beside the measured one.",
+            "Epidemic theory predicts how many hosts have the message at any time. The plot shows "
+            "the prediction as a dashed line, next to the measured curve.",
         ),
         arms=tuple(
             Arm(f"{nodes} hosts", "push", nodes=nodes, formula=True) for nodes in (256, 64, 16)
         ),
         controls=(FAN_OUT,),
         columns=("all", "formula"),
-        guess=Guess("After how many rounds do all of 256 hosts have it?", "all"),
+        guess=Guess("How many rounds does it take to reach all 256 hosts?", "all"),
         found=(_describe_analysis_result,),
         steps=(
             (
-                "x hosts lack the message, y have it, and $x + y == n + 1$. How often do two "
-                "of them meet?",
-                "Any two hosts meet at the rate β. There are $x * y$ pairs of one with and one "
-                "without the message, so $dx / dt == -β * x * y$.",
+                "Suppose that x hosts lack the message and y hosts have it, where $x + y == n + "
+                "1$. How fast does x fall?",
+                "Any two hosts make contact at rate β. There are $x * y$ pairs in which only one "
+                "host has the message, so $dx / dt == -β * x * y$.",
             ),
             (
                 "What is β for push?",
-                "A host sends b packets a round, each to one of n others. So $β == b / n$.",
+                "A host sends b packets per round, each to one of the n other hosts, so $β == b / "
+                "n$.",
             ),
             (
                 "What is the solution?",
-                f"${INFECTED}$ is the dashed line. It begins with one host.",
+                f"Starting from one host, the solution is ${INFECTED}$. This is the dashed line.",
             ),
             (
-                "When is nearly everybody reached?",
-                "After $t == c * log(n)$ rounds, about $1 / n ** (c * b - 2)$ hosts are left. With "
-                "$c * b$ above 2 that is less than one host. So the time grows like $log(n)$.",
+                "When have nearly all hosts been reached?",
+                "After $t == c * log(n)$ rounds, about $1 / n ** (c * b - 2)$ hosts are left. If "
+                "$c * b$ is greater than 2, that is less than one host, so the time is "
+                "proportional to $log(n)$.",
             ),
             (
                 "Why do the runs often take a little longer?",
-                "The formula counts parts of hosts, and knows no bad luck: in a run, a first "
-                "packet that comes late delays all others.",
+                "The formula allows fractions of a host, and ignores random variation. In an "
+                "actual run, a late first packet delays everything that follows.",
             ),
         ),
     ),
     Chapter(
         name="faults",
         title="Fault tolerance: lose half of everything",
-        text=("Now packets get lost, or hosts are dead and the others go on sending to them.",),
+        text=(
+            "Now some packets are lost, or some hosts are dead and the others keep sending to "
+            "them.",
+        ),
         arms=(Arm("with these faults", "push", formula=True), Arm("without", "push", calm=True)),
         controls=(HOSTS, FAN_OUT, replace(LOSS, value=50), DEAD),
         columns=("half", "all", "formula", "missed"),
-        guess=Guess("After how many rounds does the last living host have it?", "all"),
+        guess=Guess("How many rounds does it take to reach every live host?", "all"),
         found=(_describe_faults_result,),
         steps=(
             (
-                "What does a loss of 50% change in the formula?",
-                "Half of the packets count. So b becomes $b / 2$, and the rounds double.",
+                "How does 50% packet loss change the formula?",
+                "Only half of the packets arrive, so b becomes $b / 2$ and the number of rounds "
+                "doubles.",
             ),
             (
-                "And if half of the hosts are dead?",
+                "What if half of the hosts are dead?",
                 "Half of the packets go to dead hosts, so b becomes $b / 2$ again. There are also "
-                "only half as many hosts to reach, which saves a little.",
+                "only half as many hosts to reach, which saves a little time.",
             ),
             (
                 "Can the message die out?",
-                "Yes, if all hosts that have it die early. Once a few have it, that is improbable.",
+                "Yes, if all hosts that have it crash early. This is unlikely once a few hosts "
+                "have received it.",
             ),
         ),
         drawn=(0, 1),
@@ -423,30 +447,34 @@ CHAPTERS = (
         name="topology",
         title="Topology: spare the core router",
         text=(
-            "The hosts are in two subnets, and a core router is between them. Push draws its "
-            "targets anywhere. The other protocol leaves its subnet of n hosts with a chance of "
-            "1/n only.",
+            "The hosts are in two subnets, connected by one core router. Push ignores the subnets "
+            "when it chooses targets. With topology-aware gossip, a host in a subnet of n hosts "
+            "chooses an outside target with a probability of only 1/n.",
         ),
         arms=(Arm("push", "push"), Arm("topology-aware", "topology_aware")),
         controls=(HOSTS, FAN_OUT),
         columns=("core", "all", "sends"),
-        guess=Guess("How many packets of the topology-aware one reach the core?", "core", arm=1),
+        guess=Guess(
+            "How many packets does topology-aware gossip send through the core?", "core", arm=1
+        ),
         found=(
-            "Half of push's packets cross the core router, so its load grows like N. "
-            "Topology-aware gossip sends it at most about 2b packets in a round, whatever the "
-            "size. The table adds up all rounds, and a larger group needs a few more of them.",
+            "With push, half of the packets cross the core router, so its load grows linearly "
+            "with N. With topology-aware gossip, the load is at most about 2b packets per round, "
+            "regardless of N. The table shows totals over all rounds, and a larger group needs a "
+            "few more rounds.",
             _describe_topology_result,
         ),
         steps=(
             (
-                "How many packets leave a subnet in a round?",
-                "Each of its n hosts sends b packets, each of which leaves with a chance of 1/n. "
-                "That is $n * b * (1 / n) == b$, however many hosts there are.",
+                "How many packets leave a subnet per round?",
+                "Each of its n hosts sends b packets, and each packet leaves the subnet with "
+                "probability 1/n. The total is $n * b * (1 / n) == b$, regardless of the number "
+                "of hosts.",
             ),
             (
                 "Why is it still fast?",
-                "The message needs log N rounds within a subnet. A packet to the other subnet "
-                "leaves in nearly every round.",
+                "The message spreads through a subnet in about log N rounds. After that, a packet "
+                "crosses to the other subnet in nearly every round.",
             ),
         ),
         drawn=(0, 1),
@@ -455,9 +483,10 @@ CHAPTERS = (
         name="implementations",
         title="Implementations: a database that forgets nothing",
         text=(
-            "Clearinghouse was a directory of names, replicated on hundreds of servers. An update "
-            "went to all of them by mail, and mail got lost. So servers also compared their "
-            "databases with random others (anti-entropy).",
+            "Clearinghouse was a directory of names and addresses, replicated on hundreds of "
+            "servers. Updates were mailed to all servers, but some mail was lost. Each server "
+            "therefore also compared its database periodically with that of a random partner, a "
+            "technique called anti-entropy.",
         ),
         arms=(
             Arm(
@@ -475,13 +504,13 @@ CHAPTERS = (
         ),
         controls=(HOSTS, replace(LOSS, value=10)),
         columns=("missed", "all", "sends"),
-        guess=Guess("What share of the servers misses the update with mail alone, in %?", "missed"),
+        guess=Guess("What percentage of the servers miss an update that is only mailed?", "missed"),
         found=(_describe_mail_result,),
         steps=(
             (
-                "Who else gossips?",
+                "Which other systems use gossip?",
                 "Bayou and refDBMS (databases), Bimodal Multicast, sensor networks, Cassandra (to "
-                "know which servers are alive), and the news servers of Usenet.",
+                "track which servers are alive), and Usenet news servers.",
             ),
         ),
         drawn=(0, 1),
@@ -492,9 +521,10 @@ OWN = Chapter(
     name="own",
     title="Your own protocol",
     text=(
-        "Now write one. A protocol is a class. The source calls `multicast`, and each host that "
-        "hears a message calls `on_message`. Both return what the host must do: `Deliver` hands "
-        "the message to the application, and `Send` sends it to another host.",
+        "Now write a protocol yourself, as a Python class. The testbed calls `multicast` at the "
+        "source, and `on_message` whenever a host receives a message. Both methods return a list "
+        "of actions: `Deliver` hands the message to the application, and `Send` transmits it to "
+        "another host.",
     ),
     arms=(),
     controls=(HOSTS, FAN_OUT, LOSS, DEAD),

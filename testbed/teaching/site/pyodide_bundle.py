@@ -61,7 +61,7 @@ def check(pyodide: Path) -> None:
         raise UsageError(
             f"Pyodide in {pyodide}: {version}, wanted {VERSION}; run `npm install --no-save "
             f"pyodide@{VERSION}` here, or name its folder with --pyodide; in a clone, `make site` "
-            "gets it and writes the page"
+            "downloads it and builds the page"
         )
 
 

@@ -31,18 +31,21 @@ def list_skeletons() -> list[Skeleton]:
             "whisper",
             WHISPER.read_text("utf-8"),
             (
-                "This protocol is shy: a host that hears the message tells three others, and then "
-                "never again. Press Run. Does everybody hear of it?",
-                "How many must a host tell, so that nobody is left out? Change the 3 in "
-                "`others: int = 3`, and press Run again.",
-                "Then choose an assignment under Begin with, and write the heart of a protocol "
-                "yourself.",
+                "In this protocol, a host forwards each new message to three random hosts, and "
+                "never sends it again. Press Run. Does the message reach every host?",
+                "How many targets are needed to reach every host? Change the 3 in `others: int = "
+                "3`, and press Run again.",
+                "Then choose an assignment from the “Start from” menu, and write the core of a "
+                "protocol yourself.",
             ),
         ),
         Skeleton(
             "push",
             push,
-            ("This is the push of the chapters above, whole. Change what you like.",),
+            (
+                "This is the complete push protocol from the chapters above. Change anything you "
+                "like.",
+            ),
         ),
         *map(_make_assignment_skeleton, assignment.names()),
     ]
@@ -53,5 +56,5 @@ def _make_assignment_skeleton(name: str) -> Skeleton:
     # The text ends with commands to type, each after its introduction. Here is a button instead.
     paragraphs = task.text.strip().split("\n\n")
     first = next((n for n, each in enumerate(paragraphs) if each.startswith("    testbed ")), 0)
-    text = [*paragraphs[: first - 1], "Press Run to look for mistakes."] if first else paragraphs
+    text = [*paragraphs[: first - 1], "Press Run to check for mistakes."] if first else paragraphs
     return Skeleton(f"assignment: {task.title}", assignment.read_skeleton(task), text)

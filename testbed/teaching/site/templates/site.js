@@ -46,7 +46,7 @@ function load() {
 
 function fail(reason) {
   const remedy = location.protocol === "file:" ? "Open this page through a web server." : "Reload the page to try again.";
-  about.textContent = `Python could not be loaded (${reason}), so only the recorded runs can be seen. ${remedy}`;
+  about.textContent = `Python could not be loaded (${reason}), so only the recorded runs are available. ${remedy}`;
   for (const form of forms) form.querySelector("[type=submit]").disabled = true;
   if (running) say(running, "Python could not be loaded, so nothing ran.", true);
 }
@@ -95,7 +95,7 @@ function ask(form) {
     Object.assign(question, { code: code.value, folder: `/tries/${++tries}` });
   }
   allow();
-  say(form, worker.ready ? "Running …" : "Python is still loading. Then this runs.");
+  say(form, worker.ready ? "Running …" : "Python is still loading. The run will start when it is ready.");
   if (worker.ready) worker.postMessage(JSON.stringify(question));
   else worker.question = JSON.stringify(question);
 }
@@ -214,7 +214,7 @@ function open(hash) {
       tell(slider);
     }
   } catch {
-    say(code.form, "The link is not complete; ask for it again.", true);
+    say(code.form, "The link is incomplete; ask the sender for the full link.", true);
   }
 }
 

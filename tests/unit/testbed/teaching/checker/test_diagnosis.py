@@ -126,7 +126,7 @@ def test_check_compares_a_file_with_the_assignment_that_it_names(
     task(tmp_path, "push", wrong("copies"))
     assert cli.main(["check", str(tmp_path / "mine.py"), "--schedules", "1", "--json"]) == 3
     said = json.loads(capsys.readouterr().out)
-    assert said["findings"][0] == "sends 1 copies of a multicast in a round, not 2"
+    assert said["findings"][0] == "sends 1 copies of a multicast per round (expected 2)"
 
 
 @pytest.mark.long

@@ -27,7 +27,7 @@ WRONG = [
     ("1:deliver:1 1:lost:2 1:deliver:2 1:deliver:3", "deliver of (0, 2) after its lost"),
     ("1:deliver:1 1:deliver:2 1:lost:2 1:deliver:3", "lost of (0, 2) after its deliver"),
     ("1:deliver:1 1:deliver:2 1:deliver:3 1:deliver:4", "(0, 4), which nobody had sent"),
-    ("0:multicast:3 1:deliver:1 1:deliver:2 1:deliver:3", "(0, 3) to a second multicast"),
+    ("0:multicast:3 1:deliver:1 1:deliver:2 1:deliver:3", "(0, 3) for a second multicast"),
     ("1:deliver:2 1:deliver:1 1:deliver:3", "delivered (0, 1) after number 2"),
     ("1:deliver:1 1:deliver:3", "(0, 3) before number 2, which was neither"),
     ("1:deliver:1 1:deliver:2", "node 1 never delivered (0, 3)"),

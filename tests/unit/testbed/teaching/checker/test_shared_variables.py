@@ -67,4 +67,4 @@ def test_a_failure_that_does_not_repeat_keeps_its_cause(monkeypatch):
     monkeypatch.setattr(promises, "broken_promises", lambda *_, **__: next(answers, []))
     failure = promises.examine_protocol(registry.load("push"), 1, 1).failure
     assert failure.violations[0] == "node 1 delivered twice"
-    assert "does not repeat" in failure.violations[1]
+    assert "is not reproducible" in failure.violations[1]

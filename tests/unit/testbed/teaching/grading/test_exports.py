@@ -140,7 +140,7 @@ def test_an_upload_after_the_due_time_is_late() -> None:
     due = datetime(2026, 10, 1, 17, 59, tzinfo=UTC)
     assert [each.late for each in graded(EXPORTS["blackboard"], due=due)] == [True, False]
     assert [each.late for each in graded(EXPORTS["gradescope"], due=due)] == [True, True, None]
-    with pytest.raises(UsageError, match="does not have the times"):
+    with pytest.raises(UsageError, match="does not record submission times"):
         graded(EXPORTS["moodle"], due=due)
 
 
@@ -155,8 +155,8 @@ def test_the_folder_of_a_class_is_no_student(folder: str, unpack: bool) -> None:
     [
         ("a_1_6_first_try.py", "first_try.py: may be the solution, but a_1_7_repair.py is graded"),
         ("a_1_8_damaged.zip", "damaged.zip: may be the solution"),
-        ("by_mail.py", "by_mail.py: has no student's id"),
-        ("LATE_anon_12345_9_repair.py", "has no student's id"),
+        ("by_mail.py", "by_mail.py: has no student ID"),
+        ("LATE_anon_12345_9_repair.py", "has no student ID"),
     ],
 )
 def test_a_doubt_is_named(other: str, said: str) -> None:
@@ -180,11 +180,11 @@ def test_numbered_files_are_no_export_of_canvas(files: tuple[str, ...]) -> None:
 def test_a_bad_upload_spoils_only_its_own_row(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(_uploads, "MB", 10_000)
     bad = {
-        "b.zip": (zipped({"../repair.py": RIGHT}), "leaves the archive"),
-        "c.zip": (zipped({"repair.py": bytes(1_000_001)}), "holds over 100 MB"),
-        "d.zip": (zipped({"repair.py": RIGHT})[:-30], "damaged"),
+        "b.zip": (zipped({"../repair.py": RIGHT}), "points outside the archive"),
+        "c.zip": (zipped({"repair.py": bytes(1_000_001)}), "contains over 100 MB"),
+        "d.zip": (zipped({"repair.py": RIGHT})[:-30], "not a valid zip file"),
         "e.zip": (zipped({"again.zip": zipped({})}), "has no .py file"),
-        "f.py": (RIGHT * 10, "over 1 MB"),
+        "f.py": (RIGHT * 10, "larger than 1 MB"),
     }
     first, *others = graded({"a.py": RIGHT} | {name: data for name, (data, _) in bad.items()})
     assert first.passed and len(others) == len(bad)
@@ -193,12 +193,12 @@ def test_a_bad_upload_spoils_only_its_own_row(monkeypatch: pytest.MonkeyPatch) -
 
 def test_a_bad_archive_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("../a.py", "..\\a.py", f"{tmp_path}/a.py"):
-        with pytest.raises(UsageError, match="leaves the archive"):
+        with pytest.raises(UsageError, match="points outside the archive"):
             graded({name: RIGHT})
     with pytest.raises(UsageError, match="yml: is damaged"):
         graded({"submission_1/repair.py": RIGHT, "submission_metadata.yml": b"["})
     monkeypatch.setattr(_uploads, "MB", 1)
-    with pytest.raises(UsageError, match="holds over 2,000 MB"):
+    with pytest.raises(UsageError, match="contains over 2,000 MB"):
         graded({"a.pdf": bytes(2001)})
     assert [each.name for each in tmp_path.iterdir()] == ["class.zip"]
 
@@ -237,4 +237,4 @@ def test_the_command_grades_a_zip_file() -> None:
     done = subprocess.run(command, capture_output=True, text=True, check=True)
     right, wrong = json.loads(done.stdout)["grades"]
     assert (right["name"], right["late"], right["points"]) == ("a", True, 10)
-    assert wrong["feedback"][0].startswith("SyntaxError") and "no student's id" in done.stderr
+    assert wrong["feedback"][0].startswith("SyntaxError") and "no student ID" in done.stderr

@@ -32,7 +32,7 @@ STRANGE = {
     "Jürgen Groß/push final.py": (solution().replace("\n", "\r\n"), ""),
     "=cmd.py": (solution("return sends", "print('<b>hi</b>', k)\n        return sends"), ""),
     "two.py": (solution() + "\n\nclass Other(Push):\n    pass\n", "2 subclasses of Protocol"),
-    "notes.txt": ("I could not do it", "is no Python file"),
+    "notes.txt": ("I could not do it", "is not a Python file"),
     "binary.py": ("\0\1\2", "is not text"),
     "memory.py": (solution("self.held = {}", "self.held = {}; 'x' * 2**31"), "over 1 GB of memory"),
     "table.py": (solution() + "\nTABLE = 'x' * 2**31\n", "over 1 GB of memory"),
@@ -42,7 +42,7 @@ STRANGE = {
         "loop that never ends? (sleeps.py, line 2)",
     ),
     "raw.py": ("import os; os.write(1, b'no JSON')\n" + solution(), "imports os"),
-    "ends.py": ("import os; os._exit(0)\n" + solution(), "was ended"),
+    "ends.py": ("import os; os._exit(0)\n" + solution(), "was terminated"),
 }
 
 
@@ -83,13 +83,13 @@ def test_the_assignment_is_the_one_that_most_files_name(tmp_path: Path) -> None:
     assert grade_class.choose_assignment(tmp_path).name == "push"
     (tmp_path / "a.py").write_text('ASSIGNMENT = "repair"')
     assert grade_class.choose_assignment(tmp_path).name == "repair"
-    with pytest.warns(Notice, match="names the assignment repair, but is graded as pull"):
+    with pytest.warns(Notice, match="declares the assignment repair, but is graded as pull"):
         assert grade_class.choose_assignment(tmp_path, "pull").name == "pull"
     (tmp_path / "b.py").write_text('ASSIGNMENT = "rumor"')
     with pytest.raises(UsageError, match="repair and rumor; choose one with --assignment"):
         grade_class.choose_assignment(tmp_path)
     (tmp_path / "c.py").write_text('ASSIGNMENT = "rumor"')
-    with pytest.warns(Notice, match="names the assignment repair, but is graded as rumor"):
+    with pytest.warns(Notice, match="declares the assignment repair, but is graded as rumor"):
         assert grade_class.choose_assignment(tmp_path).name == "rumor"
 
 
@@ -108,7 +108,7 @@ def test_ctrl_c_loses_no_grade(tmp_path: Path) -> None:
 
 
 def test_a_folder_without_solutions_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(UsageError, match="no solutions in it"):
+    with pytest.raises(UsageError, match="no solutions found"):
         grade_class.find_solutions(tmp_path)
     with pytest.raises(UsageError, match="not a folder"):
         grade_class.find_solutions(tmp_path / "missing")
@@ -126,7 +126,7 @@ def test_a_skeleton_runs_at_once_and_earns_less_than_everything(tmp_path: Path, 
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        ('like = "pusch"', "name a shipped protocol"),
+        ('like = "pusch"', "name a built-in protocol"),
         ('like = "push"\ntitel = "x"', "unknown key titel; did you mean title?"),
         ('like = "push"\n[points]\nrun = 1', "unknown key run; did you mean runs?"),
         ('like = "push"\n[points]\nruns = -1', "runs = -1: write a number"),

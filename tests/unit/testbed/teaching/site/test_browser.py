@@ -118,7 +118,7 @@ def test_every_chapter_and_the_editor_answer_as_the_command_does(page: Page) -> 
         value = run_button.show(chapter, chapter.defaults)["value"]
         assert press(page, chapter.name) == f"You guessed 5; it was {value:.3g}."
     assert press(page, "own") == "Done."
-    assert "It keeps its promises" in page.do(
+    assert "The protocol passed all checks" in page.do(
         "return document.querySelector('#own .out').innerText"
     )
 

@@ -98,11 +98,11 @@ def test_every_chapter_has_a_guess_a_text_a_finding_and_steps() -> None:
 def test_the_readers_protocol_is_compared_and_checked(tmp_path: Path) -> None:
     html = tried(WHISPER, tmp_path, nodes=64)["html"]
     assert "yours" in html and "push" in html
-    assert "It keeps its promises in 20 random schedules" in html
+    assert "The protocol passed all checks in 20 random schedules" in html
     twice = WHISPER.replace("[Deliver(message.id), ", "[Deliver(message.id), Deliver(message.id), ")
     twice = twice.replace("self.heard = set()", "self.heard = set(); print(7)")
     found = tried(twice, tmp_path / "2")
-    assert "What to mend" in found["html"]
+    assert "What to fix" in found["html"]
     assert found["wrong"].startswith("delivers a multicast again")
     assert "The smallest run that shows" in found["html"]
     assert re.search(r"What it printed</h3>\s*<pre[^>]*>7\n", found["html"])
@@ -149,7 +149,7 @@ def test_each_assignment_has_its_text_and_begins_unsolved(
     for begun in skeletons.list_skeletons()[2:]:
         assert begun.text, begun.name
         found = tried(begun.code, tmp_path / begun.name, nodes=8)
-        assert found["wrong"] and "What to mend" in found["html"], begun.name
+        assert found["wrong"] and "What to fix" in found["html"], begun.name
 
 
 @pytest.mark.long
@@ -254,10 +254,10 @@ def test_a_single_file_page_embeds_all_files_of_the_site(
 @pytest.mark.parametrize(
     ("chapter", "values", "said", "unsaid"),
     [
-        ("faults", {"loss": 10, "fan_out": 4}, "still reaches every living host", "never get"),
-        ("faults", {"loss": 90, "dead": 70, "fan_out": 1}, "never get", "still reaches"),
-        ("tree", {"child_dies": 1}, "gets nothing", "reaches everybody"),
-        ("tree", {"child_dies": 0}, "reaches everybody", "gets nothing"),
+        ("faults", {"loss": 10, "fan_out": 4}, "still reaches every live host", "never receive"),
+        ("faults", {"loss": 90, "dead": 70, "fan_out": 1}, "never receive", "still reaches"),
+        ("tree", {"child_dies": 1}, "receive nothing", "reaches every host"),
+        ("tree", {"child_dies": 0}, "reaches every host", "receive nothing"),
         ("implementations", {"loss": 0}, "No mail was lost", "miss the update"),
     ],
 )
