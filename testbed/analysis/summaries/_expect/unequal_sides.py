@@ -14,9 +14,12 @@ from testbed.analysis.metrics._registry import traits
 from testbed.analysis.summaries import _comparability, _equal_terms, _loads, _settings, figures
 from testbed.analysis.summaries._expect import series_obstacles
 from testbed.analysis.summaries._expect.series_obstacles import Evidence
-from testbed.analysis.summaries._row import Row, has_partial_costs
+from testbed.analysis.summaries._row import Row, has_partial_costs, is_program, is_stream
 from testbed.analysis.verdicts._expect.cell_obstacles import Change, Obstacle, change_metric
+from testbed.analysis.verdicts._expect.censoring import SENDS_TO_ALL
 from testbed.experiment._bound import Bound
+
+_WEAKER = "Test a weaker claim, up to the last delivery"
 
 
 class Bias(NamedTuple):
@@ -45,7 +48,7 @@ def find_bias(cells: Sequence[Evidence], bound: Bound) -> Bias | None:
         rows
     ):
         change = series_obstacles.suggest_fewer_hosts(cells, bound)
-        if metric in ("traffic_to_last", "sends_to_last_infection"):
+        if metric in ("traffic_to_last", SENDS_TO_ALL):
             change = change_metric("Test a different claim, on the totals", bound, "traffic")
             change = change._replace(settings=_find_rule_for_pair(rows))
         side = "it" if short is rows[0] else "the baseline"
@@ -76,11 +79,20 @@ def _find_rule_for_pair(rows: Sequence[Row]) -> dict[str, str]:
     return find_stopping_rule(endless[0]["protocol"], endless[0].get("settings", {}))
 
 
-def complete_change(change: Change, cells: Sequence[Evidence], bound: Bound) -> Change:
+def complete_change(
+    change: Change | None, cells: Sequence[Evidence], bound: Bound
+) -> Change | None:
     """Adds a stopping rule or a weaker claim to the change that removes another obstacle, if the
     comparison would otherwise stay open and need a second command."""
     rows = [cell.row for cell in cells]
-    if change.experiment:
+    if (
+        not change
+        and bound.metric == SENDS_TO_ALL
+        and any(figures.hosts("missed", r) for r in rows)
+    ):
+        bias = find_bias(cells, bound)
+        return bias.obstacle.change if bias else change_metric(_WEAKER, bound, "traffic_to_last")
+    if not change or change.experiment:
         return change
     if _equal_terms.depends_on_stopping(bound.metric):
         return change._replace(settings={**change.settings, **_find_rule_for_pair(rows)})
@@ -95,7 +107,6 @@ def complete_change(change: Change, cells: Sequence[Evidence], bound: Bound) -> 
 def _suggest_equal_count(endless: Row, rows: Sequence[Row], bound: Bound) -> Change | None:
     """Returns a change after which both sides are counted to the same event, at the same place."""
     (own, baseline), metric = rows, bound.metric
-    weaker = "Test a weaker claim, up to the last delivery"
     has_rule = _settings.get_retention(baseline.get("settings", {})) not in ("", "forever")
     if endless is own and has_rule and own["protocol"] != baseline["protocol"]:
         settings = {f"protocol.{baseline['protocol']}.retention": "forever"}
@@ -103,9 +114,9 @@ def _suggest_equal_count(endless: Row, rows: Sequence[Row], bound: Bound) -> Cha
     if rule := _find_rule_for_pair(rows):
         return Change(f"Give {endless['protocol']} a stopping rule", rule)
     if metric == figures.LOAD and _loads.has_crossings(rows):
-        return change_metric(weaker, bound, _loads.CROSSINGS)
+        return change_metric(_WEAKER, bound, _loads.CROSSINGS)
     if metric == "traffic" and not _comparability.find_lower_coverage(rows):
-        return change_metric(weaker, bound, "traffic_to_last")
+        return change_metric(_WEAKER, bound, "traffic_to_last")
     if traits(metric).kind in ("cost", "peak") and endless.get("ends_at_last_delivery"):
         rounds = max(figures.figure("run_rounds").mean(row).value for row in rows)
         return Change(
@@ -115,9 +126,11 @@ def _suggest_equal_count(endless: Row, rows: Sequence[Row], bound: Bound) -> Cha
 
 
 def describe_stopping_rules(rows: Sequence[Row], metric: str) -> Iterator[str]:
-    """Yields a note on each stopping rule that the metric depends on."""
+    """Yields a note on what ended the count of each side, if the metric depends on that."""
     for row in rows if _equal_terms.depends_on_stopping(metric) else ():
         if (rule := _settings.get_retention(row.get("settings", {}))) and not has_partial_costs(
             row
         ):
             yield f"{row['protocol']} stops by the rule retention={rule}"
+        elif is_program(row) and not is_stream(row) and traits(metric).kind == "rate":
+            yield f"{row['protocol']} is measured until its runs end, including idle traffic"

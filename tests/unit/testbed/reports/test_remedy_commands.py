@@ -57,7 +57,7 @@ CASES = {
     "total for a rate": (PUSH, "core_packets_per_round < push", "added_core", HOLDS, 8 / 102.4),
     "total after giving up": (
         f"{PUSH} --set skipped=1",
-        "traffic_to_last < push",
+        "sends_to_last_infection < push",
         "'traffic < push'",
         HOLDS,
         14 / 192,
