@@ -11,6 +11,8 @@ from testbed.analysis.summaries._row import Row
 SPREADING, SATURATED, IDLE = "while a rumor spreads", "while all hosts gossip", "without a rumor"
 CSV_VALUES = {SPREADING: "a rumor spreads", SATURATED: "all hosts gossip", IDLE: "without a rumor"}
 """For the column `while` of table.csv, which programs read."""
+PHASES = {SPREADING: "during the spread", SATURATED: "in the steady state"}
+"""For the heading of a load, which has different values in these two kinds of run."""
 
 
 def classify_row(row: Row) -> str:

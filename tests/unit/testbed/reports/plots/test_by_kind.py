@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 
 import testbed
-from testbed.analysis.summaries import cell_summary, headline
+from testbed.analysis.summaries import _answer, cell_summary, headline
+from testbed.reports import _effects_table
 from testbed.reports.plots import overview
 
 
@@ -24,6 +25,9 @@ def test_times_are_those_of_rumors_and_loads_those_of_saturated_runs(tmp_path: P
     time, load = (result.headline.split(". ")[0].removesuffix(".") for result in results)
     load = load.replace(" hosts: ", " hosts, while all hosts gossip: ")
     assert headline.make_headline(rows).startswith(f"{time}. {load}.")
+    spread, steady = map(_effects_table.tabulate, _answer.make_answer(rows).tables)
+    assert "during the spread" in spread.headings[1].title
+    assert "steady state" in steady.headings[0].title
     panels = overview.draw(live).axes
     shown = (panels[0], "rounds_to_all"), (panels[-1], "core_packets_per_round")
     for result, (axes, metric) in zip(results, shown, strict=True):
