@@ -68,7 +68,7 @@ def run(
     names the result for `load`, `compare` and `extend`, and in plots.
 
     `variant` is "quick", "default" or "full". An interrupt keeps the finished cells, and the same
-    call with `resume=True` continues. `extend` names a stored run, whose missing repeats or sizes
+    call with `resume=True` continues. `extend` names a stored run, whose missing repeats or cells
     are added in a new directory. `pcap` saves the packets that reach the core router, and `plots`
     writes the plots as files. Raises `UsageError` for a wrong argument, before a network is built,
     and `LabError` if no network can be made.

@@ -80,8 +80,8 @@ extend_option = click.option(
     metavar="RUN",
     is_eager=True,
     shell_complete=runs,
-    help="Add the missing repeats or sizes to this stored run, in a new directory. EXPERIMENT "
-    "and the run's settings may be left out.",
+    help="Add the missing repeats, values or protocols to this stored run, in a new directory. "
+    "EXPERIMENT and the run's settings may be left out.",
 )
 plots_option = click.option(
     "--no-plots", is_flag=True, help="Draw no plots; `testbed plot` draws them later."

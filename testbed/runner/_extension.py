@@ -130,6 +130,7 @@ class Extension:
         added = replace(wanted, cells=tuple(missing), **kept)
         self._check_addition(added, complete := replace(added, cells=tuple(grid)), typed)
         self._keep_both_experiment_files(added)
+        self.stored.warn_of_edited_code()
         numbered = self._extends.get("type_numbers", ())
         order = [name for name, _ in numbered] or sorted(self._list_stored_protocols())
         numbers = _message_types.assign_numbers(complete, order)

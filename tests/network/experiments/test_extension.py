@@ -28,6 +28,20 @@ def test_an_extended_result_has_the_events_of_a_longer_experiment(tmp_path):
     assert sizes[0] == sizes[1]
 
 
+def test_a_new_protocol_and_a_new_loss_rate_complete_the_grid(tmp_path):
+    quiet = {"results": tmp_path, "plots": False, "progress": False}
+    push = Path(testbed.__file__).parents[1] / "agents/protocols/push.py"
+    (mine := tmp_path / "mine.py").write_text(push.read_text())
+    result = testbed.run("latency", protocols="push", nodes=4, clock="skip", repeats=2, **quiet)
+    for more in {"protocols": str(mine)}, {"loss_ratio": [0.1, 0.2]}:
+        result = testbed.run("latency", extend=result, **more, **quiet)
+    assert [*result.runs.groupby(["protocol", "loss_ratio"]).size()] == [2] * 6
+    assert result.runs["seed"].is_unique and result.tables.health["ok"]
+    sends = result.events[result.events["event"] == "send"].merge(result.runs[["run", "protocol"]])
+    [of_mine], [of_push] = sends.groupby("protocol")["type"].unique()
+    assert of_mine != of_push
+
+
 @pytest.mark.parametrize(("name", "length"), [("latency", "repeats"), ("core_load", "rounds")])
 def test_new_runs_take_the_round_that_auto_chose_for_their_cell(
     name, length, tmp_path, monkeypatch

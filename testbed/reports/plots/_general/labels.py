@@ -260,12 +260,16 @@ def _name_by_one_setting(
     subset: Sequence[Mapping[str, Any]], others: Sequence[Mapping[str, Any]]
 ) -> str:
     """Describes the cells of `subset` by the values of one setting, because a list such as `push
-    and 8 hosts` is ambiguous. A single cell may be described by two settings. Returns "" if nothing
-    fits."""
+    and 8 hosts` is ambiguous. A single cell, or one protocol of one result, may be described by
+    two settings. Returns "" if nothing fits."""
     for name in subset[0]:
         sides = ([{name: each.get(name)} for each in side] for side in (subset, others))
         if text := describe_subset(*sides):
             return text
+    own, rest = ({(s["protocol"], s.get(RESULT)) for s in side} for side in (subset, others))
+    is_one_version = len(own) == 1 and own.isdisjoint(rest)
+    if is_one_version:
+        return rename(_settings.format_label(subset[0]["protocol"], subset[0].get(RESULT, "")))
     return "" if subset[1:] else describe_subset(subset, others)
 
 

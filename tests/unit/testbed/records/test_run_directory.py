@@ -91,6 +91,21 @@ def test_a_copy_in_the_place_of_latest_stays_and_is_not_taken_for_the_newest(
     assert not list(newest.glob(".*"))
 
 
+def test_a_rescued_run_that_is_moved_back_is_the_newest(tmp_path: Path) -> None:
+    older, rescued = write_whole(tmp_path), write_whole(tmp_path / "spare")
+    os.utime(older.with_name("latest"), (0, 0), follow_symlinks=False)
+    moved = rescued.rename(older.with_name(rescued.name))
+    assert run_directory.find("latency", tmp_path) == moved
+    os.utime(older.with_name("latest"), follow_symlinks=False)  # as if it was resumed afterwards
+    assert run_directory.find("latency", tmp_path) == older
+
+
+def test_a_failed_copy_of_many_files_has_a_short_error() -> None:
+    with pytest.raises(ResultsError) as caught, atomic_files.catch_write_errors(Path("run")):
+        raise shutil.Error([("a", "b", "[Errno 28] No space left on device: 'a' -> 'b'")] * 9)
+    assert caught.value.args[0] == "run: No space left on device; make room"
+
+
 def test_a_copied_run_alone_is_found(tmp_path: Path) -> None:
     run = write_whole(tmp_path)
     latest = tmp_path / "latency" / "latest"

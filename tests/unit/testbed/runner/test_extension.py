@@ -1,5 +1,6 @@
 """An extension adds values of settings and protocols to a stored result."""
 
+import json
 from itertools import product
 from pathlib import Path
 
@@ -7,7 +8,7 @@ import pandas as pd
 import pytest
 
 import testbed
-from testbed.errors import UsageError
+from testbed.errors import Notice, UsageError
 
 pytestmark = pytest.mark.long
 
@@ -47,6 +48,13 @@ def test_a_new_value_adds_a_cell_and_leaves_the_stored_runs(key, old, new):
     pd.testing.assert_frame_equal(whole.deliveries[: len(first.deliveries)], first.deliveries)
 
 
+def test_the_error_for_a_field_of_one_link_names_the_setting_that_varies_it():
+    with pytest.raises(UsageError, match="write links=") as caught:
+        simulate(topology="star", settings={"links.r4.loss_ratio": [0, 0.4]})
+    links = json.loads(str(caught.value).partition("write links=")[2])
+    assert [*simulate(topology="star", links=links).runs["links.r4.loss_ratio"]] == [0, 0, 0.4, 0.4]
+
+
 def test_each_addition_is_combined_with_all_earlier_values():
     simulate(nodes=4, settings={"protocol.push.fan_out": 3})
     extend(nodes=6)
@@ -63,7 +71,9 @@ def test_a_new_protocol_does_not_take_the_message_numbers_of_a_stored_one():
     Path("mine.py").write_text(PUSH)
     simulate()
     extend(protocols="./mine.py")
-    whole = extend(repeats=3)
+    Path("mine.py").write_text("edited")
+    with pytest.warns(Notice, match="mine.py has changed, so its stored copy is used"):
+        whole = extend(repeats=3)
     sends = whole.events[whole.events["event"] == "send"].merge(whole.runs[["run", "protocol"]])
     [mine], [push] = sends.groupby("protocol")["type"].unique()
     assert mine != push and {*whole.tables.manifest["data_types"]} == {mine, push}
