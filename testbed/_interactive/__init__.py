@@ -1,10 +1,10 @@
 """A network that a script, a test or the prompt controls while it runs.
 
-`network` has `testbed.Network`, and `gossip` the agents on it. `session` puts the session of
-experiments on such a network, `layout` finds its subnets, and `monitor` records in a thread.
-`measuring` cuts that record into runs, each with a `description` of the network, and with the
-user's `changes` as `recorded_faults`. `packet_balance` finds losses that no link declares, and
-`saving` writes the runs into a run directory.
+`network` defines `testbed.Network`, and `gossip` controls its agents. `session` adapts the
+emulator's session to such a network, `layout` finds its subnets, and `monitor` records events in a
+background thread. `measuring` splits the recording into runs, each with a `description` of the
+network and with the user's `changes` converted to `recorded_faults`. `packet_balance` detects
+unexpected packet loss, and `saving` writes the runs to a run directory.
 
 `launch` opens the prompt, `mininet_cli`, on a topology, or passes a script to `run_script`.
 """

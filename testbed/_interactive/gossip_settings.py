@@ -70,7 +70,7 @@ def make_order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
         check_commands(program)
         if select_given("round_s", "timing"):
             raise UsageError(
-                f"program {program.name}: has its own rounds; leave round_s and timing out"
+                f"program {program.name}: controls its own timing; omit round_s and timing"
             )
         program.check_payload(run.payload_bytes)
         unused = program.unused_payload(run.payload_bytes) if select_given("payload_bytes") else ()

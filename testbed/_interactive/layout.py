@@ -70,8 +70,8 @@ def read_layout(net: Network, hosts: list[Any], core: Any) -> Layout:
         graph = net.graph
         if changed := {host.name for host in hosts} ^ {host.name for host in graph.hosts}:
             raise UsageError(
-                f"{abbreviate_distinct_names(sorted(changed))}: added or deleted; use a Topo for "
-                "that"
+                f"{abbreviate_distinct_names(sorted(changed))}: added or deleted; use a Topo to "
+                "change the set of hosts"
             )
         graph = apply_core(graph, parse_core_names(core))
         members = [net[host.name] for host in graph.hosts]
@@ -87,7 +87,9 @@ def read_layout(net: Network, hosts: list[Any], core: Any) -> Layout:
             "that does not forward; add a link, or set net.ipv4.ip_forward=1 there"
         )
     if any(each.name not in net and not each.name.endswith(".sw") for each in graph.routers):
-        raise UsageError("a router or switch cannot be counted; begin its name with a letter")
+        raise UsageError(
+            "packets cannot be counted at a router or switch; begin its name with a letter"
+        )
     routers = [net[router.name] for router in graph.routers if router.name in net]
     sides = {router.name: _map_interface_sides(net, graph, router, members) for router in routers}
     return Layout(graph, members, [*map(_read_address, members)], sides)

@@ -42,10 +42,10 @@ _READINGS, _PAUSE_S = 10, 0.1
 """A reading misses a datagram that is just being handed on, such as one that an agent has read but
 not yet recorded. So a difference counts only if so many readings in a row have one."""
 
-_SENT, _COPIED, _FORWARDED_IN = "sent", "copied by links", "forwarded into it"
+_SENT, _COPIED, _FORWARDED_IN = "sent", "duplicated by links", "forwarded into it"
 _RECEIVED, _FORWARDED_ON = "received", "forwarded on"
-_LOST, _CUT, _NO_AGENT = "lost by links", "cut by faults", "sent to killed agents"
-_UNDER_WAY = "under way"
+_LOST, _CUT, _NO_AGENT = "lost by links", "dropped by faults", "sent to killed agents"
+_UNDER_WAY = "in flight"
 _EXCUSES = _LOST, _CUT, _NO_AGENT, _UNDER_WAY
 """Upper bounds: the kernel's counts include the packets of other programs."""
 
@@ -172,7 +172,7 @@ class PacketBalance:
             last = self._read_kernel_counts()
             monitor.read_traces()
             if monitor.datagrams.has_multicasts:
-                why = "nothing counts the copies of IP multicasts and broadcasts"
+                why = "copies of IP multicasts and broadcasts are not counted"
                 return *self._report_unchecked(why), last
             if monitor.failure or self._first is None:
                 return "", "agents or counters had failed", last
@@ -204,7 +204,7 @@ class PacketBalance:
         if "link_down" in kinds:
             return "a link was down"
         if "weather" in kinds or last.shapers != self._first.shapers:
-            return "the links' loss or delay was changed meanwhile"
+            return "the links' loss or delay was changed during the run"
         return ""
 
     def _collect_fault_kinds(self) -> set[str]:
@@ -242,7 +242,9 @@ class PacketBalance:
         if whole.missing <= 0:
             return self._find_surplus(totals)
         if whole.missing <= last.overflows - first.overflows:
-            return f"{whole.missing} datagrams found the socket of their agent full"
+            return (
+                f"{whole.missing} datagrams were dropped because an agent's socket buffer was full"
+            )
         if whole.missing <= undelivered.total():
             places = (
                 f"{abbreviate_distinct_names(sorted(undelivered, key=natural_sort_key))}, arriving"
@@ -252,8 +254,9 @@ class PacketBalance:
             worst = sorted(balances, key=lambda each: -each.missing)
             places = " and ".join(each.place for each in worst[:2] if each.missing > 0)
         return (
-            f"{places or whole.place}: {whole.missing} datagrams vanished: {whole.worded()}; "
-            "remove what drops them there, such as a firewall rule, or give the links that loss"
+            f"{places or whole.place}: {whole.missing} datagrams are unaccounted for: "
+            f"{whole.worded()}; remove whatever drops them there, such as a firewall rule, or "
+            "configure that loss on the links"
         )
 
     def _find_surplus(self, totals: Counter[str]) -> str:
@@ -266,7 +269,9 @@ class PacketBalance:
         copies = totals[_COPIED] or any(way.duplicate_ratio for way in links)
         if surplus <= 0 or kills or copies or self._monitor.running or not self._began_at_rest:
             return ""
-        return f"{surplus} datagrams came from nowhere; does another program send to the agents?"
+        return (
+            f"{surplus} datagrams have no known sender; is another program sending to the agents?"
+        )
 
     def _find_wrong_loss(self, last: _Reading) -> str:
         """Returns an error text if links lost another share of their packets than was configured;

@@ -24,8 +24,8 @@ _ROUNDS_AFTER = 20
 _MARKS = 25
 """Changes that are closer than this part of the axis share a label."""
 
-_REACH, _LOAD = "live hosts with the rumor", "core packets a round"
-_CONVICTIONS = "convictions that live hosts hold"
+_REACH, _LOAD = "live hosts with the rumor", "core packets per round"
+_CONVICTIONS = "failures reported by live hosts"
 _PANELS = _REACH, _CONVICTIONS, _LOAD
 
 
@@ -64,8 +64,8 @@ def draw(gossips: Sequence[HasSeries]) -> Figure:
             axes.set_ylim(0, max(1.0, axes.get_ylim()[1]))
             axes.yaxis.set_major_locator(MaxNLocator(6, integer=True))
             _label_changes(axes, marks[label])
-        says = "How each rumor spread" if _REACH in names else "The failure detector's convictions"
-        _style.set_title(figure, "", says + (", and the core's load" if _LOAD in names else ""))
+        says = "How each rumor spread" if _REACH in names else "Failures reported by the detector"
+        _style.set_title(figure, "", says + (", and the core load" if _LOAD in names else ""))
         _captions.add_legend(figure, figure.axes, [(line, label) for label, line in lines.items()])
     vars(figure)["_repr_png_"] = partial(figures.render_png, figure)
     return figure

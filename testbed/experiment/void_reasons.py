@@ -9,12 +9,14 @@ CUT_SHORT, UNDESCRIBED, SHARED = "cut_short", "undescribed", "shared"
 """Only runs of live gossip have these three."""
 
 REMEDIES = {
-    FAILED: "to mend the protocol; `testbed check` finds the shortest way to its error",
-    STOPPED: "to let agents run; faults of the kind `pause` stop them on purpose, and "
-    "`python -m agents` runs one for a debugger",
+    FAILED: "to fix the protocol; `testbed check` finds a minimal example of its error",
+    STOPPED: (
+        "to avoid stopping the agents; use a `pause` fault to stop them deliberately, or `python "
+        "-m agents` to run one in a debugger"
+    ),
     CUT_SHORT: "to wait for each rumor, without a timeout",
-    UNDESCRIBED: "a network that changes only by the commands for loss, links and faults",
-    SHARED: "one rumor at a time: wait for each, or stop it, before the next",
+    UNDESCRIBED: "to change the network only with the loss, link and fault commands",
+    SHARED: "to send one rumor at a time: wait for each rumor, or stop it, before sending the next",
     "link_limits": "real time (--set clock=real)",
     LATE: "a longer round (--set run.round_s=...), fewer datagrams_per_s or nodes, or an idle "
     "machine",
@@ -23,7 +25,7 @@ REMEDIES = {
 
 
 PROGRAMS = {
-    FAILED: "to mend the program; what it said is in the folder `logs` of the run directory",
+    FAILED: "to fix the program; its output is in the `logs` folder of the run directory",
     LATE: "fewer nodes or an idle machine; if a step of a fault was late, also a longer time "
     "between multicasts (--set run.interval_s=...)",
 }

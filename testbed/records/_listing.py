@@ -62,8 +62,8 @@ def list_stored_results(results: Path) -> list[StoredResult]:
         return []
     except OSError as error:
         raise UsageError(
-            f"results folder {results}: {error.strerror}; "
-            f"name another one with {_spelling.spell_results_option()}"
+            f"results folder {results}: {error.strerror}; choose another one with "
+            f"{_spelling.spell_results_option()}"
         ) from error
     found = []
     for path in (path for folder in folders for path in folder.glob("*")):

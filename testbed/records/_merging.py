@@ -60,9 +60,9 @@ def describe_looks(manifest: Mapping[str, Any]) -> list[str]:
         return []
     looks = len(manifest["arguments"])
     return [
-        f"These runs were made in {looks} steps. If you added runs because of an earlier result, a "
-        f"verdict errs in up to {min(5 * looks, 100)}% of such cases, not 5%. For a result to "
-        "quote, fix the runs beforehand and take a new seed."
+        f"These runs were collected in {looks} steps. If you added runs because of an earlier "
+        f"result, a verdict's error rate can be up to {min(5 * looks, 100)}% instead of 5%. For a "
+        "result that you will publish, choose the number of runs in advance and use a new seed."
     ]
 
 

@@ -72,8 +72,8 @@ def find_result(name: str | None, results: Path) -> Path:
     except UsageError:
         raise UsageError(f"{results} has only sweeps; name one, such as {sweep}") from None
     if started > run_dir.name:
-        taken = f"took the run {run_dir.parent.name}/{run_dir.name}"
-        warnings.warn(f"{taken}; for the newer sweep, name it: {sweep}", Notice, stacklevel=3)
+        taken = f"using the run {run_dir.parent.name}/{run_dir.name}"
+        warnings.warn(f"{taken}; to use the newer sweep, specify: {sweep}", Notice, stacklevel=3)
     return run_dir
 
 

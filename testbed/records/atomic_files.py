@@ -27,14 +27,14 @@ from testbed.records import lab_boundary
 
 PARTIAL = ".partial-"
 
-_ROOM = "make room"
+_ROOM = "free up disk space"
 
 SHORTAGES = {
     errno.ENOSPC: _ROOM,
     errno.EDQUOT: _ROOM,
     errno.EMFILE: "allow more open files (ulimit -n)",
-    errno.ENFILE: "end programs that hold many files open",
-    errno.ENOMEM: "end programs that hold much memory",
+    errno.ENFILE: "close programs that have many files open",
+    errno.ENOMEM: "close programs that use a lot of memory",
 }
 """Resources that a machine may be short of, each with the remedy."""
 
@@ -96,7 +96,7 @@ def catch_write_errors(path: Path) -> Iterator[None]:
         if isinstance(error, shutil.Error) and (first := re.search(r"\[Errno (\d+)\]", reason)):
             reason = os.strerror(number := int(first[1]))
         text, remedy = f"{path}: {reason}", SHORTAGES.get(number)
-        other_folder = f"name another folder with {_spelling.spell_results_option()}"
+        other_folder = f"choose another folder with {_spelling.spell_results_option()}"
         elsewhere = f"; {other_folder}"
         if remedy is not None:
             text = f"{text}; {remedy}"

@@ -82,7 +82,7 @@ def _report_stale_modules() -> dict[str, list[str]]:
         return {}
     warnings.warn(
         f"warning: {', '.join(names)}: edited after Python imported it, so this run uses the old "
-        "code; start Python again",
+        "code; restart Python",
         Notice,
         stacklevel=2,
     )

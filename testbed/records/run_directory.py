@@ -197,8 +197,8 @@ def check_writable(results: Path) -> None:
     disappears when the command ends."""
     if lab_boundary.is_private_path(results):
         raise UsageError(
-            f"results folder {results}: each run has its own /run, which ends with it; name "
-            f"another one with {_spelling.spell_results_option()}"
+            f"results folder {results}: /run is private to each run, and is deleted afterwards; "
+            f"choose another folder with {_spelling.spell_results_option()}"
         )
     try:
         atomic_files.make_folder(results)
@@ -206,8 +206,8 @@ def check_writable(results: Path) -> None:
             pass
     except OSError as error:
         raise UsageError(
-            f"results folder {results}: {error.strerror}; "
-            f"name another one with {_spelling.spell_results_option()}"
+            f"results folder {results}: {error.strerror}; choose another one with "
+            f"{_spelling.spell_results_option()}"
         ) from error
 
 

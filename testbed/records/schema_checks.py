@@ -37,7 +37,7 @@ NUMBER, WHOLE, TEXT, TABLE = "a number", "a whole number", "a string", "a JSON o
 OPTIONAL, PAIR = "a number or null", "two numbers or null"
 EITHER = "a number, two of them, or null"
 TRUTH = "true or false"
-_FAULT, _PROFILE, _SETTING = "a kind of fault", "rows of weather or null", "a name and a value"
+_FAULT, _PROFILE, _SETTING = "a kind of fault", "link profile rows or null", "a name and a value"
 _LIMIT = 2**63
 """The largest number allowed in a manifest. Real ones are far smaller. Numbers like 1e308, or with
 400 digits, would overflow later."""
@@ -138,7 +138,7 @@ def read_document(path: Path) -> dict[str, Any]:
     except FileNotFoundError:
         raise RunError(f"{path}: missing; name another run, or run it again") from None
     except OSError as error:
-        raise RunError(f"{path}: {error.strerror}; give a run that can be read") from error
+        raise RunError(f"{path}: {error.strerror}; specify a readable run") from error
     except (ValueError, RecursionError) as error:
         raise RunError(f"{path}: not JSON ({error}); restore it or run again") from error
     if not isinstance(content, dict):
@@ -160,7 +160,7 @@ def read_table(path: Path, name: str) -> pd.DataFrame:
         raise RunError(f"{path}: missing; name another run, or run it again") from None
     except Exception as error:  # for a damaged file, Arrow and pandas may raise any exception
         reason = f"{type(error).__name__}: {error}".splitlines()[0]
-        raise RunError(f"{path}: not a whole Parquet file ({reason}); run again") from error
+        raise RunError(f"{path}: not a complete Parquet file ({reason}); run again") from error
     check_columns(frame, name, path)
     return frame
 
@@ -175,7 +175,7 @@ def check_columns(found: pd.DataFrame, name: str, path: Path) -> None:
             raise RunError(f"{path}: has no column {column}; run again, or restore it")
         kinds: dict[str, tuple[Callable[[Any], bool], frozenset[str]]] = {
             "numbers": (is_numeric_dtype, NUMBERS),
-            "truth values": (is_bool_dtype, TRUTHS),
+            "booleans": (is_bool_dtype, TRUTHS),
         }
         for word, (holds, columns) in kinds.items():
             if column in columns and len(found) and not holds(types[column]):
@@ -201,7 +201,7 @@ def check_loads(found: pd.DataFrame, batches: pd.DataFrame, path: Path) -> None:
         paired = "link" not in found or not (sizes % 2).any()
         if alike and paired and (known[rows.astype(int)] == batch).all():
             return
-    raise RunError(f"{path}: its rows do not fit batches.parquet; run again, or restore both")
+    raise RunError(f"{path}: its rows do not match batches.parquet; run again, or restore both")
 
 
 def check_manifest(found: Mapping[str, Any], path: Path, version: int) -> None:

@@ -42,9 +42,9 @@ SAME = {
     ASKED: "option",
     "format": "format",
     "extends": "run to extend",
-    "code": "code",
-    "opened": "content of a file that your code reads",
-    "python": "python",
+    "code": "code version",
+    "opened": "version of a file that your code reads",
+    "python": "Python version",
     "kernel": "kernel",
 }
 """What must be equal so that runs belong together, in words."""
@@ -110,11 +110,11 @@ def find_seed(folder: Path, plan: Mapping[str, Any], seed: int | None) -> int:
             ):
                 return int(run.header["seed"])
             differences = ", ".join(other) or _spelling.spell_option("seed")
-            others.append(f"{path} was started with another {differences}")
+            others.append(f"{path} was started with a different {differences}")
     resume = _spelling.spell_option("resume", True)
     if others:
-        raise UsageError(f"{resume}: {others[0]}; use the same, or start without {resume}")
-    raise UsageError(f"{resume}: nothing is unfinished in {place}; start without {resume}")
+        raise UsageError(f"{resume}: {others[0]}; restore the original, or start without {resume}")
+    raise UsageError(f"{resume}: there is no unfinished run in {place}; start without {resume}")
 
 
 def is_unfinished(path: Path) -> bool:
@@ -206,8 +206,8 @@ def resume_hint(path: Path, moved: Path | None = None) -> str:
         options += _spelling.choose_spelling(" ", ", ") + _spelling.spell_option("results", folder)
     with _open_for_reading(path) as run:
         return (
-            f"{describe_progress(run)}; the same {_spelling.command_or_call()} with {options} "
-            "continues"
+            f"{describe_progress(run)}; to continue, repeat the {_spelling.command_or_call()} "
+            f"with {options}"
         )
 
 

@@ -10,11 +10,11 @@ from testbed.experiment import void_reasons
 NOT_CHECKED = "not checked"
 """Begins an entry of the health's `unexplained` if no balance could be drawn. It voids nothing."""
 
-DROPPED, REFUSED = "dropped by devices of", "refused by"
+DROPPED, REFUSED = "dropped by the interfaces of", "rejected by"
 """How the network itself loses packets."""
 REMEDIES = {
     DROPPED: void_reasons.REMEDIES[void_reasons.LATE],
-    REFUSED: "the topology's own routes at the router",
+    REFUSED: "to restore the topology's routes on the router",
 }
 
 
@@ -77,11 +77,11 @@ class Unexplained:
     def find_in(cls, balance: Balance) -> Unexplained:
         packets, why = balance.unexplained, balance.worded()
         if packets < 0:
-            why += "; does another program send UDP here?"
+            why += "; is another program sending UDP here?"
         return cls(balance.place, packets, why)
 
     def __str__(self) -> str:
-        word = "vanished" if self.packets > 0 else "came from nowhere"
+        word = "are unaccounted for" if self.packets > 0 else "have no known sender"
         return f"{self.place}: {abs(self.packets)} datagrams {word}: {self.why}"
 
 
@@ -90,7 +90,7 @@ def unplanned_loss_reason(balance: Balance, packets: int) -> str:
     ask for it."""
     kinds = {how for (how, _), most in balance.unasked.items() if most}
     return (
-        f"{balance.place}: {packets} datagrams were lost that nobody asked to lose: at most "
+        f"{balance.place}: {packets} datagrams were lost unexpectedly: at most "
         f"{_format_sum(_label_losses(balance.unasked))}; the remedy is "
         + " and ".join(remedy for how, remedy in REMEDIES.items() if how in kinds)
     )

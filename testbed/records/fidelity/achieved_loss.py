@@ -21,9 +21,9 @@ def describe_wrong_ratios(by_ratio: Mapping[float, tuple[int, int]]) -> list[str
     """Returns a message for each configured loss ratio that the measured loss contradicts.
     `by_ratio` maps each ratio to its numbers of dropped and offered packets."""
     return [
-        f"loss {ratio:g} asked, {dropped / offered:.4g} achieved, n = {offered:,}: "
-        "chance alone hardly ever causes such a difference; does another program drop packets "
-        "here? benchmarks/impairments.py measures the backends of this kernel"
+        f"configured loss {ratio:g}, measured {dropped / offered:.4g}, n = {offered:,}: this "
+        "difference is very unlikely to be random; is another program dropping packets here? "
+        "benchmarks/impairments.py tests this kernel's loss backends"
         for ratio, (dropped, offered) in sorted(by_ratio.items())
         if offered and p_value(dropped, offered, ratio) < FALSE_ALARM / len(by_ratio)
     ]

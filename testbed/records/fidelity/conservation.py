@@ -123,7 +123,7 @@ def _balance_subnet_to_router(graph: Graph, subnet: Subnet, terms: KernelCounts)
         f"{subnet.name} to {subnet.router}",
         {
             "sent": sum(host.sent - host.looped for host in hosts),
-            "copied by shaping": sum(host.lost_up.copies for host in hosts),
+            "duplicated by shaping": sum(host.lost_up.copies for host in hosts),
         },
         {
             "forwarded": _count_forwarded_unicasts(router, came=subnet.name),
@@ -150,11 +150,11 @@ def _balance_router_to_subnet(graph: Graph, subnet: Subnet, terms: KernelCounts)
             "copies": _count_bridge_copies(graph, subnet, router.fanned),
         },
         {
-            "cut by faults": router.cut.get(subnet.name, 0),
+            "dropped by faults": router.cut.get(subnet.name, 0),
             "offered to its hosts": sum(host.offered for host in hosts),
         },
         {
-            "copies of multicasts that faults cut": _count_prevented_copies(
+            "multicast copies dropped by faults": _count_prevented_copies(
                 subnet, router, len(hosts)
             ),
             "copies for links that were down": router.fanned.withheld.get(subnet.name, 0),
@@ -170,14 +170,14 @@ def _balance_switched_subnet(graph: Graph, subnet: Subnet, terms: KernelCounts) 
         subnet.name,
         {
             "sent": sum(host.sent - host.looped for host in hosts),
-            "copied by shaping": sum(host.lost_up.copies for host in hosts),
+            "duplicated by shaping": sum(host.lost_up.copies for host in hosts),
             "forwarded into it": _count_forwarded(router, went=subnet.name),
             "copies": _count_bridge_copies(graph, subnet, router.fanned),
         },
         {
             "forwarded out of it": _count_forwarded_unicasts(router, came=subnet.name),
             "multicasts that arrived": _count_arrived_multicasts(router, subnet.name),
-            "cut by faults": router.cut.get(subnet.name, 0),
+            "dropped by faults": router.cut.get(subnet.name, 0),
             "offered to its hosts": sum(host.offered for host in hosts),
             "lost by shaping": _count_certain_uplink_losses(hosts),
             **_count_queue_drops(host.lost_up for host in hosts),
@@ -185,7 +185,7 @@ def _balance_switched_subnet(graph: Graph, subnet: Subnet, terms: KernelCounts) 
         {
             "lost by shaping, of unknown kind": _count_possible_uplink_losses(hosts),
             **_bound_queue_drops(host.lost_up for host in hosts),
-            "copies of multicasts that faults cut": _count_prevented_copies(
+            "multicast copies dropped by faults": _count_prevented_copies(
                 subnet, router, len(hosts)
             ),
             "copies for links that were down": router.fanned.withheld.get(subnet.name, 0),
@@ -203,10 +203,10 @@ def _balance_link(link: Link, sender: str, receiver: str, terms: KernelCounts) -
         f"{sender} to {receiver}",
         {
             "forwarded": _count_forwarded(terms.routers[sender], went=output),
-            "copied by shaping": port.lost.copies,
+            "duplicated by shaping": port.lost.copies,
         },
         {
-            "cut by faults": terms.routers[sender].cut.get(output, 0),
+            "dropped by faults": terms.routers[sender].cut.get(output, 0),
             "lost by shaping": lost,
             **_count_queue_drops([port.lost]),
             "forwarded on": _count_forwarded_unicasts(terms.routers[receiver], came=came),
@@ -231,10 +231,10 @@ def _balance_host_arrivals(host: Host, terms: HostCounts, unread: int) -> Balanc
         {
             "offered": terms.offered,
             "looped": terms.looped,
-            "copied by shaping": terms.lost.copies,
+            "duplicated by shaping": terms.lost.copies,
         },
         {
-            "cut by faults": terms.cut,
+            "dropped by faults": terms.cut,
             "lost by shaping": lost,
             **_count_queue_drops([terms.lost]),
             "read": terms.read,
@@ -268,14 +268,14 @@ def _balance_network(
         {
             "sent": sent,
             "unrecorded sends": max(0, min(kills, sum(h.sent for h in hosts) - sent)),
-            "copied by shaping": sum(each.copies for each in shaped),
+            "duplicated by shaping": sum(each.copies for each in shaped),
             "copies": sum(
                 _count_router_copies(graph, router.name, terms) for router in graph.routers
             ),
         },
         {
             "received": sum(agent.received for agent in agents.values()),
-            "cut by faults": sum(host.cut for host in hosts)
+            "dropped by faults": sum(host.cut for host in hosts)
             + sum(sum(router.cut.values()) for router in routers),
             "lost by shaping": sum(lost for lost, _ in losses),
             **_count_queue_drops(shaped),
@@ -311,7 +311,7 @@ def _bound_other_losses(graph: Graph, terms: KernelCounts, kills: int) -> dict[s
         "refused by routers": sum(router.refused for router in routers),
         "unread when killed": kills * terms.room,
         "unrecorded when killed": kills,
-        "copies of multicasts that faults cut": sum(
+        "multicast copies dropped by faults": sum(
             _count_prevented_copies(
                 subnet, terms.routers[subnet.router], len(graph.hosts_of(subnet.name))
             )
@@ -334,7 +334,7 @@ def _balance_multicast_copies(
         yield Balance(
             f"{router}, multicasts of {came}",
             {
-                "copies due": sum(
+                "copies expected": sum(
                     packets * len(multicast_reach.find_output_sides(graph, router, came, group))
                     for (side, group), packets in fanned.arrived.items()
                     if side == came
@@ -397,7 +397,7 @@ def _count_queue_drops(ways: Iterable[Loss]) -> dict[str, int]:
     down, by cause."""
     each = list(ways)
     return {
-        "found a queue full": sum(queue.full for queue in each),
+        "dropped by a full queue": sum(queue.full for queue in each),
         "waited for a link that went down": sum(queue.stranded for queue in each),
     }
 

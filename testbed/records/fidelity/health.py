@@ -179,7 +179,7 @@ def _describe_lateness(run: Mapping[Any, Any], has_failed: bool) -> Iterator[str
     """Yields a void reason, or "", for each lateness check. A run without any record is void too,
     unless it `has_failed`, which already explains that."""
     if not (has_failed or any(np.isfinite(run[name]) for name in ("tick_p99_s", "receive_p99_s"))):
-        yield "neither a round nor a receipt was recorded"
+        yield "no round or received message was recorded"
     for name, (word, _) in GATES.items():
         yield describe_if_late(word, run[name], run["round_s"])
 
@@ -195,8 +195,8 @@ def describe_if_late(what: str, late_s: float, round_s: float, *, at: str = " at
 
 
 _FULL_SEND_BUFFER = (
-    ", whose send buffer was full because it sent faster than its link, so send less at once (in a "
-    "stream: a longer interval_s)"
+    ", whose send buffer filled up because it sent faster than its link allows, so send less at "
+    "once (for a stream, increase interval_s)"
 )
 
 
@@ -207,7 +207,7 @@ def _describe_refused_sends(events: pd.DataFrame) -> dict[int, str]:
     for run, sends in refused.groupby("run"):
         node, errno = (int(sends[name].mode()[0]) for name in ("host", "value"))
         refusals[int(str(run))] = (
-            f"{len(sends)} sends refused, mostly at node {node} ({errorcode.get(errno, errno)})"
+            f"{len(sends)} sends failed, mostly at node {node} ({errorcode.get(errno, errno)})"
             + (_FULL_SEND_BUFFER if errno == EAGAIN else "")
         )
     return refusals
@@ -275,7 +275,7 @@ def summarize(
             program = pd.isna(void_example.get("timing", ""))  # nobody knows when its rounds begin
             remedy = void_reasons.suggest_remedy(void_example.get("causes", ""), program=program)
             if could_skip and void_example.get("causes") == void_reasons.LATE:
-                remedy += "; no run is late if hosts skip idle time (--set clock=skip)"
+                remedy += "; virtual time (--set clock=skip) avoids late runs"
             reasons.append(
                 f"{_name_cell(cell.iloc[0], runs)}: "
                 f"{share:.0%} of {len(cell)} runs voided, e.g. {shorten_reasons(why)}; "

@@ -43,7 +43,8 @@ class UnplannedLoss:
         overflows = sum(host.overflows for host in added.hosts.values()) - self.excused
         if overflows:
             losses.append(
-                f"{overflows} datagrams found the socket of their agent full{self.overflow_remedy}"
+                f"{overflows} datagrams were dropped because an agent's socket buffer was "
+                f"full{self.overflow_remedy}"
             )
         return losses
 

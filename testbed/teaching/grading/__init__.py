@@ -1,10 +1,10 @@
 """Grades solutions of programming assignments: `testbed grade FOLDER`.
 
-`assignments/` has the shipped assignments, `answers/` their model answers, and `assignment` reads
-them. `grade_one` has the checker diagnose one solution, in a process of its own, with limits.
-`grade_class` gives each solution of a folder its `grade`, `on_hosts` also runs them on hosts, and
-`feedback_page` writes a page for each student.
+`assignments/` contains the built-in assignments, `answers/` contains their model answers, and
+`assignment` loads them. `grade_one` checks one solution in a separate process with resource limits.
+`grade_class` assigns a `grade` to each solution in a folder, `on_hosts` runs solutions in
+emulation, and `feedback_page` writes a page for each student.
 
-`_uploads` reads a folder or zip archive, `_course_systems` says whose each file is, `_submissions`
-chooses each student's solution, and `_gradebook` writes the tables.
+`_uploads` reads a folder or zip archive, `_course_systems` identifies each file's author,
+`_submissions` chooses each student's solution, and `_gradebook` writes the tables.
 """

@@ -156,7 +156,9 @@ def test_datagrams_of_another_program_are_noticed() -> None:
         bench.sockets.sockets[1].sendto(b"\0", (str(graph.hosts[2].address), PORT))
         bench.sockets.drain()
         complaints = bench.complaints()
-    assert complaints[0].startswith("h2, sending: 1 datagrams vanished: 1 sent against 0")
+    assert complaints[0].startswith(
+        "h2, sending: 1 datagrams are unaccounted for: 1 sent against 0"
+    )
 
 
 def test_counter_differences_between_two_readings_balance() -> None:

@@ -120,7 +120,7 @@ def test_a_loss_ratio_other_than_the_requested_one_causes_a_complaint(tmp_path: 
             for key, port in session.shaping._wanted.items()
         }
         (complaint,) = session.finish().complaints
-    assert complaint.startswith("loss 0.2 asked, 0.")
+    assert complaint.startswith("configured loss 0.2, measured 0.")
 
 
 def test_counters_balance_when_every_link_has_a_delay(tmp_path: Path) -> None:
@@ -146,7 +146,7 @@ def test_datagrams_refused_by_a_router_are_reported_as_unplanned_loss(tmp_path: 
         session.stop([3])
         (complaint,) = session.finish().complaints
     assert re.match(
-        r"s1 to r1: (\d+) datagrams were lost that nobody asked to lose: at most \1 refused by r1",
+        r"s1 to r1: (\d+) datagrams were lost unexpectedly: at most \1 rejected by r1",
         complaint,
     )
 

@@ -239,7 +239,7 @@ def test_a_topo_without_routers_has_its_loss_and_wrong_arguments_are_named(start
         (lambda: net.set_link_loss(0.1, "h1", "h2"), "h1 and h2: there is no such link"),
         (net.forwarded, "no single core router"),
         (lambda: start_network("two_subnet"), "did you mean"),
-        (lambda: start_network(Campus, nodes=4), "leave nodes out"),
+        (lambda: start_network(Campus, nodes=4), "omit nodes"),
     ]:
         with pytest.raises(testbed.UsageError, match=message):
             call()

@@ -61,8 +61,8 @@ def test_a_run_on_hosts_goes_on_after_its_finished_networks(tmp_path: Path) -> N
     (path,) = unfinished.list_newest_first(tmp_path / "latency")
     assert process.returncode == 130
     assert said == (
-        f"testbed: interrupted; finished runs are kept in {path} (1 of 2 cells are complete); the "
-        "same command with --resume continues\n"
+        f"testbed: interrupted; finished runs are kept in {path} (1 of 2 cells are complete); to "
+        "continue, repeat the command with --resume\n"
     )
     before = run_directory.load(path)
     process = begun(*words, "--resume")
@@ -132,7 +132,9 @@ def test_a_killed_command_suggests_freeing_memory_and_resuming(tmp_path: Path) -
     _, said = process.communicate(timeout=60)
     assert process.returncode == 137
     assert said.startswith("testbed: killed, perhaps because the machine lacks memory; free some")
-    assert said.endswith("(1 of 2 cells are complete); the same command with --resume continues\n")
+    assert said.endswith(
+        "(1 of 2 cells are complete); to continue, repeat the command with --resume\n"
+    )
 
 
 def test_two_commands_draw_the_plots_of_one_run_at_once(tmp_path: Path) -> None:

@@ -109,7 +109,7 @@ def test_a_disk_that_is_read_only_is_an_error_of_usage_in_one_line(
 
     status, words = on_a_disk(disk, "200k", read_only)
     assert (status, words.count("\n")) == (2, 1)
-    assert "Read-only file system; name another one with --results" in words
+    assert "Read-only file system; choose another one with --results" in words
 
 
 @pytest.mark.parametrize("kind", ["run", "simulate"])
@@ -126,7 +126,9 @@ def test_a_full_disk_ends_a_run_in_one_line_and_the_run_is_kept_elsewhere(
     status, text, left = on_a_disk(disk, "24k", full)
     assert (status, text.count("\n"), left) == (1, 1, [])
     (kept,) = spare.glob("*/latency/2*")
-    assert f"No space left on device; make room; the complete run is in {kept}; move it to " in text
+    assert (
+        f"No space left on device; free up disk space; the complete run is in {kept}; move it to "
+    ) in text
     assert len(run_directory.load(kept).runs) == 2
 
 
@@ -145,8 +147,8 @@ def test_a_disk_that_is_full_when_plots_are_drawn_keeps_the_run(tmp_path: Path) 
     status, text, rests, drawn = on_a_disk(disk, "120k", full_then_larger)
     assert (status, text.count("\n"), rests, drawn) == (1, 1, [], 0)
     assert (
-        "plots: No space left on device; make room; the run itself is complete: testbed plot "
-        in text
+        "plots: No space left on device; free up disk space; the run itself is complete: testbed "
+        "plot " in text
     )
 
 
@@ -166,7 +168,9 @@ def test_a_validation_whose_disk_was_full_goes_on_and_runs_nothing_again(tmp_pat
     status, text, runs, later = on_a_disk(disk, "4m", full_then_larger)
     warning, _error = text.splitlines()
     assert (status, later) == (1, 4) and "cannot judge the growth" in warning
-    assert "No space left on device; make room; finished experiments are kept: --res" in text
+    assert (
+        "No space left on device; free up disk space; finished experiments are kept: --res" in text
+    )
     assert runs
 
 
@@ -180,7 +184,7 @@ def emulated(folder: Path) -> Path:
 @pytest.mark.parametrize(
     ("room", "words"),
     [
-        ("nr_inodes=1", "No space left on device; make room, or ask for fewer nodes"),
+        ("nr_inodes=1", "No space left on device; free up disk space, or ask for fewer nodes"),
         ("size=60k", "no space left for the agents' traces; .* fewer runs or nodes"),
         ("size=13m", "no space left for the agents' traces; .* fewer runs or nodes"),
     ],

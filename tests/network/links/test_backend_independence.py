@@ -69,7 +69,9 @@ def test_a_loss_at_many_places_is_one_complaint(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=5), ["push"], tmp_path) as session:
         drop_at_all_hosts(session)
         (complaint,) = gossip(session)
-    assert "datagrams vanished" in complaint and complaint.endswith("more in other counts)")
+    assert "datagrams are unaccounted for" in complaint and complaint.endswith(
+        "more in other counts)"
+    )
 
 
 def test_a_lan_that_keeps_arp_is_named_as_a_likely_cause(

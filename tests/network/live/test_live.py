@@ -67,7 +67,7 @@ class Unrouted(Topo):
 
 def test_missing_routes_are_named_when_gossip_starts(start_network) -> None:
     net = start_network(Unrouted)
-    with pytest.warns(Notice, match="no route leads from h1 to h2.*add the routes"):
+    with pytest.warns(Notice, match="there is no route from h1 to h2.*add the routes"):
         net.start_gossip("push", fan_out=1).stop()
     net["r1"].cmd("ip route add 10.0.2.0/24 via 10.0.9.2")
     net["r2"].cmd("ip route add 10.0.1.0/24 via 10.0.9.1")
@@ -127,7 +127,7 @@ def test_switches_count_each_multicast_apart(start_network) -> None:
     net.set_loss(1)
     gossip = net.start_gossip("push", core="s1")
     gossip.multicast()
-    assert "of several rumors" in str(gossip.multicast())
+    assert "from several rumors" in str(gossip.multicast())
 
 
 def test_a_count_is_for_the_time_of_one_rumor_or_says_otherwise(start_network) -> None:
@@ -142,7 +142,7 @@ def test_a_count_is_for_the_time_of_one_rumor_or_says_otherwise(start_network) -
     net.set_loss(1)
     before = net.forwarded()
     both = [gossip.multicast(), gossip.multicast()]
-    with pytest.warns(Notice, match="the load is that of 2 rumors"):
+    with pytest.warns(Notice, match="the load includes 2 rumors"):
         gossip.core_load(20)
     gossip.stop()
     assert min(each.core_packets for each in both) > 0
@@ -206,7 +206,7 @@ def test_the_prompt_gossips_and_changes_links(tmp_path: Path) -> None:
         "gossip centralized mode=fire_and_forget": "centralized on 4 hosts",
         "kill h2": "3 of 4",
         "rumor h1": r"1/1 +2/2 +3/3 .*\n.* 2 packets through the core",
-        "counters": r"(?s)\nr0 +2 +\d+ +(\S+)\n.*r0->r2 +2 .*\ncore r0: \1 packets a round\n$",
+        "counters": r"(?s)\nr0 +2 +\d+ +(\S+)\n.*r0->r2 +2 .*\ncore r0: \1 packets per round\n$",
         f"plot {tmp_path}/new/a.svg": "saved",
         "links": "r0:d-r1<->r1:up",
         "loss 30": "0.3 or 30%",
@@ -233,7 +233,7 @@ def test_the_prompt_of_a_mininet_script_gossips(tmp_path: Path, monkeypatch) -> 
     typed = "gossip centralized mode=fire_and_forget\nrumor\npy h2.intf().config(loss=5)\n"
     output = piped(typed, str(script)).stdout
     assert "with 1 packet through the core" in output
-    assert "h2-eth0: takes no loss" in output
+    assert "h2-eth0: does not support loss" in output
 
 
 @pytest.mark.late  # with such short rounds they may be

@@ -23,7 +23,9 @@ from tests.tiers import further
 pytestmark = [
     pytest.mark.network,
     pytest.mark.late,  # with such short rounds they may be; no test here needs a verdict
-    pytest.mark.filterwarnings("ignore:.* late", "ignore:.*miss", "ignore:.*not judged"),
+    pytest.mark.filterwarnings(
+        "ignore:.* late", "ignore:.*miss", "ignore:.*excluded from the analysis"
+    ),
     pytest.mark.filterwarnings("ignore:no verdict"),
 ]
 
@@ -74,11 +76,13 @@ def test_each_sabotage_of_experiments_voids_a_script_too(start_network, node, ho
     net = start_network("two_subnets", nodes=4, loss_ratio=0.2)
     sabotage(net, node, hook, match.replace("@th,64,8 2", "numgen inc mod 3 == 0"))
     gossip = start(net)
-    with pytest.warns(Notice, match=f"runs: .*{PLACES.get(place, place)}.*: .* vanished"):
+    with pytest.warns(
+        Notice, match=f"runs: .*{PLACES.get(place, place)}.*: .* are unaccounted for"
+    ):
         gossip.measure_load(5)
     tables = save(gossip).tables
-    assert tables.runs["reasons"].str.contains("vanished").all()
-    assert not tables.health["ok"] and "vanished" in tables.health["unexplained"][0]
+    assert tables.runs["reasons"].str.contains("are unaccounted for").all()
+    assert not tables.health["ok"] and "are unaccounted for" in tables.health["unexplained"][0]
 
 
 @pytest.mark.long
@@ -95,7 +99,7 @@ def test_only_the_runs_that_lost_packets_are_void(start_network) -> None:
         gossip.core_load(3)
         gossip.measure_spread(1)
         runs = save(gossip).runs
-    assert [*runs["reasons"].str.contains("vanished")] == [False] * 3 + [True] * 3
+    assert [*runs["reasons"].str.contains("are unaccounted for")] == [False] * 3 + [True] * 3
 
 
 @pytest.mark.long
@@ -110,7 +114,9 @@ def test_vanished_datagrams_are_located_in_a_topo_with_other_traffic(start_netwo
         sender.sendto(b"other", (net["h2"].IP(), 5000))
     time.sleep(10 * ROUND_S)
     spread.stop()
-    assert re.search(r"(^|; )r0 to r2: \d+ datagrams vanished", save(gossip).runs["reasons"][0])
+    assert re.search(
+        r"(^|; )r0 to r2: \d+ datagrams are unaccounted for", save(gossip).runs["reasons"][0]
+    )
 
 
 @pytest.mark.long
@@ -120,7 +126,7 @@ def test_datagrams_of_another_program_void_the_runs(start_network) -> None:
     spread = gossip.multicast()
     net.socket("h2").sendto(b"\0", (net["h3"].IP(), PORT))
     spread.wait(30).stop()
-    assert "1 datagrams came from nowhere" in save(gossip).runs["reasons"][0]
+    assert "1 datagrams have no known sender" in save(gossip).runs["reasons"][0]
 
 
 @pytest.mark.long
@@ -220,7 +226,7 @@ def test_a_repeated_count_forgets_only_its_own_losses(start_network, monkeypatch
     gossip.multicast().wait(30)
     end_stage()
     gossip.core_load(2)
-    assert [*save(gossip).runs["reasons"].str.contains("vanished")] == void
+    assert [*save(gossip).runs["reasons"].str.contains("are unaccounted for")] == void
 
 
 @pytest.mark.long
@@ -229,7 +235,7 @@ def test_links_that_lose_another_share_than_asked_void_the_runs(start_network, m
     gossip = start(start_network("two_subnets", nodes=4, loss_ratio=0.2))
     monkeypatch.setattr(Shaper, "by_ratio", lambda self, **how: {0.99: counted(self, **how)[0.2]})
     gossip.measure_load(5)
-    assert "loss 0.99 asked" in save(gossip).runs["reasons"][0]
+    assert "configured loss 0.99," in save(gossip).runs["reasons"][0]
 
 
 INVENTOR = '''"""Delivers a second multicast with each one."""

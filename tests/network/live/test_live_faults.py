@@ -93,7 +93,7 @@ def test_a_restarted_host_gets_the_rumor(start_network, protocol, forgets) -> No
         (lambda: gossip.partition("s1", "h1"), "h1: on two sides"),
         (lambda: gossip.partition(["s1", "s2"]), "needs hosts on two sides"),
         (lambda: gossip.partition("s3"), r"subnets \(s1, s2\)"),
-        (gossip.convictions, "detects no failures"),
+        (gossip.convictions, "does not detect failures"),
     ]:
         with pytest.raises(testbed.UsageError, match=message):
             call()
@@ -128,7 +128,7 @@ def test_the_prompt_shows_faults_and_saves(tmp_path: Path, monkeypatch) -> None:
         "heal": "has ended",
         "watch": "(?s)  heal\n.*h1 reached 4 of 4.*h4 reached 4 of 4",
         "rumor h2 &": "sent from h2",
-        "rumor stop": "the rumor of h2",
+        "rumor stop": "the rumor from h2",
         "save": "results: results/live/",
     }
     typed = "\n".join(dialogue)

@@ -31,7 +31,9 @@ from tests.unit.testbed.experiment import test_timers
 pytestmark = [
     pytest.mark.network,
     pytest.mark.late,  # with such short rounds they may be; no test here needs a verdict
-    pytest.mark.filterwarnings("ignore:.* late", "ignore:.*missing", "ignore:.*not judged"),
+    pytest.mark.filterwarnings(
+        "ignore:.* late", "ignore:.*missing", "ignore:.*excluded from the analysis"
+    ),
 ]
 
 
@@ -141,7 +143,10 @@ def test_other_changes_void_the_runs(start_network, topology, size, command, wor
     gossip.multicast().wait(30)
     assert not net["r0"].cmd(command.format(net["h4"].IP()))
     gossip.multicast().wait(30)
-    with pytest.warns(Notice, match=f"run 2 .* not judged: .*no experiment can describe .*{words}"):
+    with pytest.warns(
+        Notice,
+        match=f"run 2 .* excluded from the analysis: .*an experiment cannot represent .*{words}",
+    ):
         runs = save(gossip).runs
     assert [*runs["causes"].str.contains("undescribed")] == [False, True]
 
@@ -187,7 +192,7 @@ def test_late_rumors_and_counts_are_repeated(start_network, monkeypatch) -> None
         assert gossip.measure_spread(3) == gossip.spreads
     assert save(gossip).tables.health["repeated_runs"] >= 3
     stall(gossip, monkeypatch, "sample_rounds", 1)
-    with pytest.warns(Notice, match="2 rounds are counted again"):
+    with pytest.warns(Notice, match="2 rounds are measured again"):
         gossip.measure_load(2)
     result = save(gossip)
     assert [*result.runs["causes"]] == [""] * 4
@@ -230,7 +235,7 @@ def test_runs_that_depend_on_each_other_are_named(start_network) -> None:
     assert [*save(gossip).runs["reasons"].str.contains("shared")] == [True, True, False, False]
     gossip = net.start_gossip("push", round_s=ROUND_S, seed=1)
     gossip.multicast().wait(30)
-    with pytest.warns(Notice, match="1 of 5 runs had the seed"):
+    with pytest.warns(Notice, match="1 of 5 runs had the same seed"):
         save(gossip)
 
 
@@ -374,7 +379,7 @@ def test_a_claim_is_stored_but_printed_only_if_a_save_names_it(start_network, ca
     assert "C11" in {row.claim for row in result.verdicts}
     printed = capsys.readouterr().out
     assert ("C11" in printed) == ("C5" in printed) == bool(claims)
-    unjudged = [note.split()[0] for note in result.notes if "is not judged" in note]
+    unjudged = [note.split()[0] for note in result.notes if "is excluded from the analysis" in note]
     assert unjudged == (["C5"] if claims else [])
 
 
@@ -429,7 +434,7 @@ def test_a_label_names_the_runs_since_the_last_save(start_network) -> None:
     assert [*result.runs["label"]] == ["unlabelled", "idle", "busy", "idle"]
     assert [*result.cells["runs"]] == [1, 2, 1]
     assert result.tables.manifest["script"]["runs_before"] == [0, 1, 2, 3]
-    with pytest.warns(Notice, match="label='other' is left out"):
+    with pytest.warns(Notice, match="label='other' is ignored"):
         copy = gossip.save("copy", label="other", plots=False)
     assert [*copy.runs["label"]] == [*result.runs["label"]]
 

@@ -52,7 +52,7 @@ def test_each_path_is_the_one_that_real_datagrams_take_in_the_shell(read, tmp_pa
             [AROUND],
             "than those of the agents (r1)",
         ),
-        ("route add blackhole 10.0.2.1", [DIRECT], "the lack of a route from h1 to h2"),
+        ("route add blackhole 10.0.2.1", [DIRECT], "the missing route from h1 to h2"),
         (
             "route add 10.0.2.1 nexthop via 10.0.9.2 nexthop via 10.0.13.2",
             [DIRECT, AROUND],

@@ -1,1 +1,1 @@
-"""The shipped programs: a TOML file for each, and the scripts that two of them start."""
+"""The built-in programs: a TOML file for each, and the scripts that two of them start."""

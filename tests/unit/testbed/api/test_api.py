@@ -140,7 +140,7 @@ def test_an_interrupt_keeps_the_finished_cells(tmp_path: Path, monkeypatch) -> N
     with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt) as stop:
         patch.setattr(Checkpoints, "add", interrupted)
         testbed.simulate("latency", **given)
-    assert "the same call with resume=True continues" in stop.value.__notes__[0]
+    assert "to continue, repeat the call with resume=True" in stop.value.__notes__[0]
     begun = testbed.load("latency", results=tmp_path)
     assert begun.cells["nodes"].tolist() == [8]
     assert "not healthy" in repr(begun)
@@ -173,7 +173,7 @@ WRONG = [
     ("simulate", {"resume": "no"}, "resume='no': give True or False"),
     ("simulate", {"resume": True}, "start without resume=True"),
     ("simulate", {"results": None}, "results=None: give a path"),
-    ("simulate", {"results": "/proc/none"}, "name another one with results=..."),
+    ("simulate", {"results": "/proc/none"}, "choose another one with results=..."),
     ("simulate", {"engine": "counts", "protocols": "push"}, 'write timing="sync", or choose eng'),
     ("simulate", {"quick": True}, 'write variant="quick"'),
     ("simulate", {"loss": 0.3}, "for a share, loss_ratio = 0.3"),
@@ -352,7 +352,7 @@ def test_the_home_folder_is_found_in_each_argument(
 
 def test_resume_needs_an_unfinished_simulation(tmp_path: Path) -> None:
     given: dict[str, Any] = {"settings": SMALL, "repeats": 2, "results": tmp_path}
-    with pytest.raises(UsageError, match="nothing is unfinished"):
+    with pytest.raises(UsageError, match="there is no unfinished run"):
         testbed.simulate("latency", **given, resume=True)
 
 

@@ -226,7 +226,7 @@ def test_a_lack_of_memory_is_one_line_with_the_remedy(capsys: pytest.CaptureFixt
 
     assert exits.catch_user_errors(fail) == 1
     assert capsys.readouterr().err == (
-        "testbed: Cannot allocate memory; end programs that hold much memory\n"
+        "testbed: Cannot allocate memory; close programs that use a lot of memory\n"
     )
 
 

@@ -97,7 +97,7 @@ def test_a_folder_name_refused_by_the_drive_is_reported_as_such(
 
     monkeypatch.setattr(Path, "mkdir", mkdir)
     folder = tmp_path / "fan:out"
-    words = "this drive does not allow a folder of that name; name another folder with --results"
+    words = "this drive does not allow a folder of that name; choose another folder with --results"
     with pytest.raises(ResultsError, match=words), atomic_files.catch_write_errors(folder):
         atomic_files.make_folder(folder)
 
@@ -119,12 +119,12 @@ def test_an_unsupported_fsync_is_ignored_but_an_io_error_is_raised(
 @pytest.mark.parametrize(
     ("number", "remedy"),
     [
-        (errno.ENOSPC, "make room, or name another folder with --results DIR"),
-        (errno.EDQUOT, "make room, or name another folder with --results DIR"),
-        (errno.EACCES, "name another folder with --results DIR"),
-        (errno.EROFS, "name another folder with --results DIR"),
+        (errno.ENOSPC, "free up disk space, or choose another folder with --results DIR"),
+        (errno.EDQUOT, "free up disk space, or choose another folder with --results DIR"),
+        (errno.EACCES, "choose another folder with --results DIR"),
+        (errno.EROFS, "choose another folder with --results DIR"),
         (errno.EMFILE, r"allow more open files \(ulimit -n\)"),
-        (errno.ENOMEM, "end programs that hold much memory"),
+        (errno.ENOMEM, "close programs that use a lot of memory"),
     ],
 )
 def test_the_remedy_of_a_write_error_fits_its_errno(
@@ -138,7 +138,7 @@ def test_the_remedy_of_a_write_error_fits_its_errno(
 @pytest.mark.parametrize(
     ("number", "remedy"),
     [
-        (errno.ENOSPC, "; make room"),
+        (errno.ENOSPC, "; free up disk space"),
         (errno.EACCES, ""),
         (errno.EMFILE, "; allow more open files (ulimit -n)"),
     ],

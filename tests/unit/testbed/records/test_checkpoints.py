@@ -159,7 +159,7 @@ def test_without_a_disk_that_has_room_the_finished_parts_stay(
     monkeypatch.setattr(atomic_files, "make_spare_folders", lambda: iter(()))
     made = begun(full / "latency" / "x")
     (full / "full").touch()
-    with pytest.raises(ResultsError, match="No space left on device; make room"):
+    with pytest.raises(ResultsError, match="No space left on device; free up disk space"):
         made.add(rows(7), run=9)
     (full / "full").unlink()
     made.add(rows(7), run=9)

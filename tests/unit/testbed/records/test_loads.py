@@ -199,7 +199,7 @@ def test_a_setting_without_effect_is_refused_or_named(written, text, words):
 def test_a_run_without_the_tables_opens_and_one_with_torn_tables_is_refused(simulate):
     result = simulate(repeats=2)
     result.tables.links.iloc[1:].to_parquet(result.run_dir / "links.parquet")
-    with pytest.raises(UsageError, match="do not fit"):
+    with pytest.raises(UsageError, match="do not match"):
         testbed.load(result.run_dir)
     for name in "links", "routers":
         (result.run_dir / f"{name}.parquet").unlink()

@@ -23,7 +23,7 @@ def test_latest_names_a_sweep_only_while_that_is_newer(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match=r"only sweeps; name one, such as .*sweeps/mine"):
         find_result("latest", tmp_path)
     earlier = store(tmp_path / "latency/20260101")
-    with pytest.warns(Notice, match=r"took the run latency/20260101; .*sweeps/mine"):
+    with pytest.warns(Notice, match=r"using the run latency/20260101; .*sweeps/mine"):
         assert find_result("latest", tmp_path) == earlier
     assert [find_result(str(each), tmp_path) for each in (sweep, earlier)] == [sweep, earlier]
     later = store(tmp_path / "latency/20260103")

@@ -151,7 +151,8 @@ def test_a_run_that_its_folder_does_not_take_is_kept_elsewhere(
                 raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     words = (
-        r"No space left on device; make room; the complete run is in (.*); move it to .*/latency$"
+        r"No space left on device; free up disk space; the complete run is in (.*); move it to "
+        r".*/latency$"
     )
     refused = pytest.raises(ResultsError, match=words)
     with refused as refusal, run_directory.new_run(full, "latency", 7) as directory:
@@ -251,7 +252,7 @@ def test_a_truncated_table_is_named(tmp_path: Path) -> None:
     run = write_whole(tmp_path)
     table = run / "events.parquet"
     table.write_bytes(table.read_bytes()[:-10])
-    with pytest.raises(RunError, match=r"events.parquet: not a whole Parquet file"):
+    with pytest.raises(RunError, match=r"events.parquet: not a complete Parquet file"):
         run_directory.load(run)
 
 
@@ -289,7 +290,7 @@ def test_creating_the_results_folder_syncs_its_parent(
 
 @pytest.mark.parametrize("folder", ["/run/results", "/run", "/run/lock/../results"])
 def test_a_results_folder_that_a_lab_covers_is_a_usage_error(folder: str) -> None:
-    with pytest.raises(UsageError, match=r"each run has its own /run"):
+    with pytest.raises(UsageError, match=r"/run is private to each run"):
         run_directory.check_writable(Path(folder))
     assert not Path("/run/results").exists()
     assert not lab_boundary.is_private_path(Path("/run/user/0/results"))
@@ -344,7 +345,7 @@ def test_runs_that_begin_and_clear_up_at_once_do_no_harm(tmp_path: Path) -> None
     ("number", "words"),
     [
         (errno.EMFILE, r"latency: Too many open files; allow more open files \(ulimit -n\)"),
-        (errno.ENOSPC, "/run/trace-1: No space left on device; make room"),
+        (errno.ENOSPC, "/run/trace-1: No space left on device; free up disk space"),
     ],
 )
 def test_a_resource_shortage_during_a_run_is_not_blamed_on_the_results_folder(

@@ -110,10 +110,10 @@ DAMAGES: dict[str, tuple[Damage, str]] = {
     "no health": (missing("health.json"), "missing"),
     "ill health": (replaced("health.json", b"{}"), "whether the run is healthy"),
     "no table": (missing("events.parquet"), "missing"),
-    "empty table": (replaced("runs.parquet", b""), "not a whole Parquet file"),
-    "table cut off": (cut("events.parquet", 0.6), "not a whole Parquet file"),
-    "table cut off at its end": (cut("deliveries.parquet", 0.999), "not a whole Parquet file"),
-    "text for a table": (replaced("hosts.parquet", b"node,name"), "not a whole Parquet file"),
+    "empty table": (replaced("runs.parquet", b""), "not a complete Parquet file"),
+    "table cut off": (cut("events.parquet", 0.6), "not a complete Parquet file"),
+    "table cut off at its end": (cut("deliveries.parquet", 0.999), "not a complete Parquet file"),
+    "text for a table": (replaced("hosts.parquet", b"node,name"), "not a complete Parquet file"),
     "a column less": (column("runs.parquet", "voided", None), "has no column voided"),
     "text for numbers": (
         column("runs.parquet", "nodes", "many"),
@@ -121,7 +121,7 @@ DAMAGES: dict[str, tuple[Damage, str]] = {
     ),
     "text for truth": (
         column("runs.parquet", "voided", "no"),
-        "has values that are not truth values",
+        "has values that are not booleans",
     ),
 }
 

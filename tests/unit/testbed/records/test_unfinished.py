@@ -54,8 +54,8 @@ def test_an_interrupted_run_says_where_its_finished_runs_are_kept(tmp_path: Path
     (path,) = tmp_path.glob("latency/unfinished-*-5")
     (note,) = stop.value.__notes__
     assert note == (
-        f"finished runs are kept in {path} (2 of 3 cells are complete); "
-        "the same command with --resume continues"
+        f"finished runs are kept in {path} (2 of 3 cells are complete); to continue, repeat the "
+        "command with --resume"
     )
 
 
@@ -83,7 +83,7 @@ def test_resume_passes_over_a_run_that_its_own_process_completes_meanwhile(tmp_p
         return listed
 
     monkeypatch.setattr(unfinished, "list_newest_first", listed_and_removed)
-    with pytest.raises(UsageError, match="nothing is unfinished"):
+    with pytest.raises(UsageError, match="there is no unfinished run"):
         simulation.run(loaded(), folder=tmp_path, progress=Progress(), resume=True)
 
 
@@ -170,15 +170,17 @@ def test_a_whole_run_is_found_before_an_unfinished_one(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("change", "words"),
     [
-        ({"settings": ["loss_ratio=0.5"]}, "another experiment or setting"),
-        ({"seed": 6}, "another --seed"),
-        ({"engine": "rounds", "settings": ["timing=sync"]}, "another .*--engine"),
+        ({"settings": ["loss_ratio=0.5"]}, "a different experiment or setting"),
+        ({"seed": 6}, "a different --seed"),
+        ({"engine": "rounds", "settings": ["timing=sync"]}, "a different .*--engine"),
     ],
 )
 def test_another_run_is_not_continued(tmp_path: Path, change: dict[str, Any], words: str) -> None:
     interrupted(tmp_path)
     settings = change.pop("settings", [])
-    with pytest.raises(UsageError, match=f"--resume: .* was started with {words}.*; use the same"):
+    with pytest.raises(
+        UsageError, match=f"--resume: .* was started with {words}.*; restore the original"
+    ):
         simulation.run(
             loaded(*settings), folder=tmp_path, progress=Progress(), resume=True, **change
         )
@@ -190,12 +192,14 @@ def test_a_run_of_an_earlier_version_is_refused_only_for_its_code(tmp_path: Path
     header = json.loads(first) | {"code": "earlier"}
     del header["opened"]
     path.write_text("".join([f"{json.dumps(header)}\n", *parts]))
-    with pytest.raises(UsageError, match="was started with another code; use the same"):
+    with pytest.raises(
+        UsageError, match="was started with a different code version; restore the original"
+    ):
         simulation.run(loaded(), folder=tmp_path, progress=Progress(), resume=True)
 
 
 def test_without_an_unfinished_run_there_is_nothing_to_continue(tmp_path: Path) -> None:
-    with pytest.raises(UsageError, match=r"nothing is unfinished in .*latency; start without"):
+    with pytest.raises(UsageError, match=r"there is no unfinished run in .*latency; start without"):
         simulation.run(loaded(), folder=tmp_path, progress=Progress(), resume=True)
     with pytest.raises(KeyboardInterrupt) as stop:
         simulation.run(loaded(), folder=tmp_path, progress=Stopped(8), seed=5)

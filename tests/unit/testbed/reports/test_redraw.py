@@ -22,7 +22,9 @@ def test_a_full_disk_during_a_redraw_advises_room_and_no_other_folder(
 
     monkeypatch.setattr(redraw, "tables_of", lambda _: [])
     monkeypatch.setattr(plots, "draw", full)
-    with pytest.raises(ResultsError, match=r"/plots: No space left .*; make room; the run itself"):
+    with pytest.raises(
+        ResultsError, match=r"/plots: No space left .*; free up disk space; the run itself"
+    ):
         redraw.redraw(tmp_path)
 
 

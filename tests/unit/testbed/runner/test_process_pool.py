@@ -42,10 +42,13 @@ def test_a_bug_is_named_and_its_traceback_kept(capfd: pytest.CaptureFixture[str]
 @pytest.mark.parametrize(
     ("error", "words"),
     [
-        (MemoryError(), "Cannot allocate memory; end programs that hold much memory"),
-        (OSError(errno.ENOMEM, ""), "Cannot allocate memory; end programs that hold much memory"),
+        (MemoryError(), "Cannot allocate memory; close programs that use a lot of memory"),
+        (
+            OSError(errno.ENOMEM, ""),
+            "Cannot allocate memory; close programs that use a lot of memory",
+        ),
         (OSError(errno.EMFILE, "", "x"), r"x: Too many open files; allow more open files \(ulim"),
-        (OSError(errno.ENOSPC, "", "x"), "x: No space left on device; make room"),
+        (OSError(errno.ENOSPC, "", "x"), "x: No space left on device; free up disk space"),
     ],
 )
 def test_a_resource_shortage_is_reported_without_a_traceback(

@@ -38,7 +38,7 @@ def test_loss_ratios_of_0_and_1_must_be_achieved_exactly() -> None:
 
 def test_a_complaint_gives_the_requested_and_the_achieved_loss() -> None:
     (said,) = describe_wrong_ratios({0.3: (5000, 10_000)})
-    assert said.startswith("loss 0.3 asked, 0.5 achieved, n = 10,000")
+    assert said.startswith("configured loss 0.3, measured 0.5, n = 10,000")
 
 
 def test_where_nothing_was_offered_there_is_nothing_to_complain_of() -> None:

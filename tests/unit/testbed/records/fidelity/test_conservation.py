@@ -128,12 +128,12 @@ def test_unplanned_losses_balance_but_are_reported() -> None:
     assert found(got, {0: AgentCounts(110, 5), 1: AgentCounts(0, 60)}) == []
     refused, dropped = unplanned_losses(GRAPH, got, {})
     assert refused == (
-        "s1 to r1: 5 datagrams were lost that nobody asked to lose: at most 5 refused by r1; "
-        "the remedy is the topology's own routes at the router"
+        "s1 to r1: 5 datagrams were lost unexpectedly: at most 5 rejected by r1; the remedy is to "
+        "restore the topology's routes on the router"
     )
     assert dropped.startswith(
-        "h2, arriving: 6 datagrams were lost that nobody asked to lose: at most 7 dropped by "
-        "devices of h2; the remedy is a longer round"
+        "h2, arriving: 6 datagrams were lost unexpectedly: at most 7 dropped by the interfaces of "
+        "h2; the remedy is a longer round"
     )
     # A fault took h2's link down, and one the link above r1.
     assert unplanned_losses(GRAPH, got, {}, {"h2"}) == [refused]
@@ -220,15 +220,15 @@ def test_in_a_switched_subnet_hosts_reach_each_other_past_the_router() -> None:
 def test_a_complaint_says_how_many_and_where_to() -> None:
     (complaint, _) = imbalances(GRAPH, terms(h2=replace(H2, errors=0)), AGENTS)
     assert str(complaint) == (
-        "h2, arriving: 3 datagrams vanished: 90 offered against "
-        "20 lost by shaping + 66 read + 1 no port"
+        "h2, arriving: 3 datagrams are unaccounted for: 90 offered against 20 lost by shaping + "
+        "66 read + 1 no port"
     )
 
 
 def test_datagrams_from_nowhere_hint_at_another_program() -> None:
     (complaint, *_) = imbalances(GRAPH, terms(h2=replace(H2, no_port=2)), AGENTS)
-    assert "1 datagrams came from nowhere" in str(complaint)
-    assert str(complaint).endswith("does another program send UDP here?")
+    assert "1 datagrams have no known sender" in str(complaint)
+    assert str(complaint).endswith("is another program sending UDP here?")
 
 
 @pytest.mark.parametrize(

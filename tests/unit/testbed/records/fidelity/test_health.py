@@ -69,7 +69,7 @@ def test_lateness_of_one_run_does_not_void_another() -> None:
 def test_a_run_without_a_round_and_a_receipt_is_voided() -> None:
     judged = health.void_runs(runs(1, 2, 3), events((1, "tick", 1e6), (3, "receive", 1e6)))
     reasons = judged["reasons"].tolist()
-    assert reasons == ["", "neither a round nor a receipt was recorded", ""]
+    assert reasons == ["", "no round or received message was recorded", ""]
 
 
 def test_a_failure_is_reason_enough_for_a_run_without_records() -> None:
@@ -124,10 +124,10 @@ def test_pressure_of_this_machine_can_be_read() -> None:
 @pytest.mark.parametrize(
     ("cause", "remedy"),
     [
-        (void_reasons.FAILED, "to mend the protocol"),
-        (void_reasons.get_cause(STATES["T"]), "to let agents run"),
+        (void_reasons.FAILED, "to fix the protocol"),
+        (void_reasons.get_cause(STATES["T"]), "to avoid stopping the agents"),
         (void_reasons.LATE, "a longer round"),
-        (f"{void_reasons.FAILED} {void_reasons.LATE}", "to mend the protocol"),
+        (f"{void_reasons.FAILED} {void_reasons.LATE}", "to fix the protocol"),
     ],
 )
 def test_the_remedy_goes_by_the_cause_and_not_by_the_words(cause: str, remedy: str) -> None:
@@ -140,7 +140,7 @@ def test_the_remedy_goes_by_the_cause_and_not_by_the_words(cause: str, remedy: s
 @pytest.mark.parametrize(
     ("cause", "remedy"),
     [
-        (void_reasons.FAILED, "to mend the program; what it said is in the folder `logs`"),
+        (void_reasons.FAILED, "to fix the program; its output is in the `logs` folder"),
         (void_reasons.LATE, "fewer nodes or an idle machine"),
     ],
 )
@@ -158,7 +158,7 @@ def test_sends_that_the_sender_s_kernel_refused_void_their_run_alone() -> None:
     ticks = events((1, "tick", 1e6), (2, "tick", 1e6))
     judged = health.void_runs(runs(1, 2), pd.concat([ticks, refused.assign(host=5)]))
     refused, healthy = judged["reasons"]
-    assert refused.startswith("3 sends refused, mostly at node 5 (EAGAIN), ") and not healthy
+    assert refused.startswith("3 sends failed, mostly at node 5 (EAGAIN), ") and not healthy
     assert "send less at once" in refused
     assert not health.void_only_for_lateness(health.summarize(judged, [], {}), judged), (
         "it is no lateness"

@@ -186,7 +186,9 @@ def test_a_full_disk_is_reported_and_the_validation_can_be_resumed(
         ledger.add("latency", whole(tmp_path))
         with monkeypatch.context() as patch:
             patch.setattr(os, "fsync", full)
-            with pytest.raises(ResultsError, match=r"unfinished-1-.*: No space left .*; make room"):
+            with pytest.raises(
+                ResultsError, match=r"unfinished-1-.*: No space left .*; free up disk space"
+            ):
                 ledger.add("core_load", whole(tmp_path))
     with _resumption.resume(tmp_path, {}, 1) as found:
         assert "latency" in found.whole
