@@ -21,10 +21,10 @@ def add_fault(source: str, tables: list[dict[str, Any]], values: Sequence[Any]) 
     if not values:
         raise UsageError(f"{source}: {KEY} = []: name at least one")
     if 1 in values:
-        raise UsageError(f"{source}: {KEY} = 1: the source must live; give a share below 1")
+        raise UsageError(f"{source}: {KEY} = 1: the source must stay alive; use a fraction below 1")
     shares = [float(make_settings(Grid, {KEY: value}).dead_ratio) for value in values]
     if table := next(filter(_kills_a_share, tables), None):
-        message = f"{source}: {KEY} replaces nodes = {table['nodes']} of the fault kill"
+        message = f"{source}: {KEY} replaces nodes = {table['nodes']} in the kill fault"
         warnings.warn(message, Notice, stacklevel=1)
         table["nodes"] = shares
     else:

@@ -143,7 +143,7 @@ def _find_fault_error(tables: Document, fault_sets: Sequence[Sequence[Fault]], n
                     faults
                 )
                 cause = f"{_dead_hosts.KEY} = {fault.nodes}" if is_setting else f"the fault {fault}"
-                return f"{cause}, which is none of {nodes} hosts"
+                return f"{cause}, which selects none of {nodes} hosts"
     return ""
 
 
@@ -212,5 +212,7 @@ def warn_of_misfits(plugin: Plugin, given: Mapping[str, Any], round_s: float) ->
     misfits = get_hook(protocol, "misfits")(make(protocol.Options, given), round_s)
     for key, instead in misfits.items() if isinstance(misfits, Mapping) else ():
         if key in given:
-            message = f"{key} = {given[key]} does not fit a round of {round_s:g} s, so {name}"
+            message = (
+                f"{key} = {given[key]} is incompatible with a round of {round_s:g} s, so {name}"
+            )
             warnings.warn(f"warning: {message} {instead}; set round_s", Notice, stacklevel=2)

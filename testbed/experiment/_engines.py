@@ -76,13 +76,13 @@ def _refuse_or_warn(unhonoured: Iterable[tuple[str, str, Cell, OptionInfo]]) -> 
     for subject, engine, cell, info in unhonoured:
         setting = f"{info.name} = {getattr(cell.run, info.name)}".removesuffix(".0")
         engines = [ENGINE_DESCRIPTIONS[each] for each in info.honoured_by] or ["no engine"]
-        where = f"it is only for {_spelling.join_words(engines)}"
+        where = f"it is supported only by {_spelling.join_words(engines)}"
         if info.name not in _TOLERATED[engine]:
             default = _spelling.spell_setting(info.name, info.default)
-            remedy = f"write {default}" if info.default else "leave it out"
+            remedy = f"write {default}" if info.default else "remove it"
             if engine == "rounds" and "event" in info.honoured_by:
                 remedy += f", or choose {_spelling.spell_option('engine', 'event')}"
             raise UsageError(f"{subject}: {setting} cannot take effect, because {where}; {remedy}")
-        remarks[subject, info.name] = f"warning: {subject}: {setting} is unused, because {where}"
+        remarks[subject, info.name] = f"warning: {subject}: {setting} is ignored, because {where}"
     for remark in remarks.values():
         warnings.warn(remark, Notice, stacklevel=3)

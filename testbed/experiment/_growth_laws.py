@@ -21,7 +21,8 @@ MIN_LOG_HOSTS = 256
 """Up to 128 hosts, gossip on a grid, which takes sqrt N rounds, often passes for O(log N)."""
 
 ONLY_UPPER = (
-    "only O is judged, because a few sizes can bound a growth from above, but not from below"
+    "only big-O claims can be tested, because a few group sizes can bound a growth rate from "
+    "above, but not from below"
 )
 
 _N = r"(n|\(n\))"
@@ -59,12 +60,12 @@ def read(text: str, place: str) -> str:
     if law := _round_up_log_log(other[1] if other else plain):
         hint = ". `testbed validate C10` tests it for pull" if law == LOG else ""
         raise UsageError(
-            f"{place}: log log N rises by only a half from 16 to 256 hosts, so no sizes here can "
-            f"tell it from other laws; claim {law}{hint}"
+            f"{place}: log log N grows by only 50% from 16 to 256 hosts, so these sizes cannot "
+            f"distinguish it from other growth rates; claim {law}{hint}"
         )
     raise UsageError(
-        f"{place}: {text!r} is no known law; choose one of {', '.join(LAWS)}, or bound a number "
-        "or compare with <= or >="
+        f"{place}: {text!r} is not a known growth rate; choose one of {', '.join(LAWS)}, or use "
+        "<= or >= for a numeric bound or a comparison"
     )
 
 

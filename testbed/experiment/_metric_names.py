@@ -56,7 +56,7 @@ def find_metric(text: str, place: str) -> str:
             n for n, each in declarations.items() if _normalize_name(each.get(key, "")) == words
         ]
         if len(found) > 1:
-            raise UsageError(f"{place}: {text} stands for {join_words(found)}; name one of them")
+            raise UsageError(f"{place}: {text} matches {join_words(found)}; name one of them")
         if found:
             return found[0]
     return ""

@@ -86,4 +86,4 @@ def _parse_range(limits: object) -> tuple[float, float]:
     match limits:
         case (int() | float() as low, int() | float() as high) if low < high:
             return float(low), float(high)
-    raise ValueError(f"range is {limits!r}; give its low and its high end, such as (0, math.inf)")
+    raise ValueError(f"range is {limits!r}; give its lower and upper limits, such as (0, math.inf)")

@@ -43,13 +43,16 @@ def replace_saturation(tables: Document, asked: Mapping[str, Any]) -> None:
     }
     if "rounds" not in asked:
         del tables.run["rounds"]
-    tables.description = "Packets through the core for each multicast, by group size"
+    tables.description = "Packets through the core per multicast, by group size"
     if tables.is_default("nodes"):
         tables.grid["nodes"] = [*_SIZES]
-    remark = f"{tables.name} counts whole multicasts, because a program cannot be saturated"
+    remark = (
+        f"{tables.name} measures the total load per multicast, because saturated runs do not "
+        "support external programs"
+    )
     if tables.is_default("retention") and "retention" in tables.options("protocol"):
         tables.assign("protocol.retention", "rounds")
-        remark += '; protocols stop too, with retention = "rounds"'
+        remark += '; protocols use retention = "rounds", so that they also stop'
     warnings.warn(remark, Notice, stacklevel=2)
 
 
@@ -62,14 +65,15 @@ def fit_settings_to_program(
     """
     if run.kind == "saturated":
         raise UsageError(
-            f'program {program.name}: kind = "saturated" is only for protocols, because every node '
-            "has a multicast from the start; the experiment core_load counts whole multicasts"
+            f'program {program.name}: kind = "saturated" is only for protocols, because it '
+            "preloads a multicast on every node; use the core_load experiment to measure the "
+            "total load per multicast"
         )
     inside = [fault.kind for fault in faults if fault.kind in ("clock_step", "flip", "drop")]
     if inside:
         raise UsageError(
-            f"program {program.name}: leave out the fault of the kind {inside[0]}; the testbed can "
-            "change the clock, data and sends of protocols, but not of programs"
+            f"program {program.name}: remove the {inside[0]} fault; the testbed can change the "
+            "clock, data and sends of protocols, but not of programs"
         )
     program.check_payload(run.payload_bytes)
     alone = program.apart_s is None or run.kind == "stream" or faults
@@ -116,8 +120,8 @@ def _describe_unused_settings(
     yield from program.unused_options(cell.options)
     if asked.get("round_s", "auto") not in ("auto", run.round_s):
         yield (
-            f"round_s = {asked['round_s']} is unused, and a round counts as {run.round_s:g} s; "
-            "a program's period is period_s in its description"
+            f"round_s = {asked['round_s']} is ignored, and a round counts as {run.round_s:g} s; a "
+            "program's period is set by period_s in its description"
         )
     if "timing" in asked:
-        yield "timing is unused, because only protocols have that choice"
+        yield "timing is ignored, because it applies only to protocols"

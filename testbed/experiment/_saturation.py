@@ -163,7 +163,10 @@ def extend_warm_up(cells: tuple[Cell, ...]) -> tuple[Cell, ...]:
         for cell in cells
     )
     if (rounds := max(cell.run.warmup_rounds for cell in cells)) > 1:
-        text = f"warmup_rounds is raised to {rounds} where packets take that long between hosts"
+        text = (
+            f"warmup_rounds is raised to {rounds} for networks in which packets take that long to "
+            "arrive"
+        )
         warnings.warn(text, Notice, stacklevel=2)
     return tuple(map(_add_timer_warm_up, cells))
 

@@ -14,7 +14,9 @@ from testbed.errors import suggest_names
 from topologies.parts._setting_names import NamedSetting
 from topologies.parts.impairments import FIELDS
 
-_PAGES = "the settings are in docs/reference/experiment-file.md, protocols.md and topologies.md"
+_PAGES = (
+    "the settings are listed in docs/reference/experiment-file.md, protocols.md and topologies.md"
+)
 _MISSPELT = 0.85
 """From this similarity, a key is a known one with a wrong letter or two, and not a guess."""
 _STOPPING = "to stop after k rounds, set retention = counter, and k_counter to k times fan_out"
@@ -28,7 +30,7 @@ _TOPICS = (
     ),
     (
         r"fail|dead|crash|kill",
-        "dead_ratio sets the share of the hosts that are dead from the start",
+        "dead_ratio sets the fraction of hosts that are dead from the start",
     ),
     (
         r"^(n|num_?)?(level|tier|layer)s?$",
@@ -113,7 +115,7 @@ def explain_mistake(info: OptionInfo, value: object) -> str:
     listed = re.fullmatch(r"(\w+)=[\d.%]+(,[\d.%]+)+", str(value))
     if isinstance(info, NamedSetting) and info.has_fields and listed and listed[1] in FIELDS:
         return (
-            f"{info.name} = {value!r}: a field takes one value; for a cell of each value, write "
-            f"{info.name}.{value}"
+            f"{info.name} = {value!r}: a field takes one value; to run each value separately, "
+            f"write {info.name}.{value}"
         )
     return ""

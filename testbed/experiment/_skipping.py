@@ -88,6 +88,6 @@ def check_cells(cells: Iterable[Cell], *, pcap: bool = False) -> None:
             else find_real_time_need(cell, without_limits=True)
         ):
             raise UsageError(
-                f"clock = skip: {why} needs real time; leave that out, or write "
+                f"clock = skip: {why} needs real time; remove it, or write "
                 f"{_spelling.spell_setting('clock', 'real')}"
             )

@@ -89,9 +89,9 @@ def describe_bias(slow_timer: Mapping[str, Any], cells: str = "") -> tuple[str, 
     such as " in 2 of 3 cells"."""
     timer = _describe_period(slow_timer["name"], slow_timer["period_rounds"])
     ((setting, value),) = slow_timer["needs"].items()
-    flaw = "not counted over two or more whole periods"
+    flaw = "not measured over at least two full periods"
     if setting == "warmup_rounds":
-        flaw = f"counted before the {'timer' if slow_timer['name'] else 'sends'} had settled"
+        flaw = f"measured before the {'timer' if slow_timer['name'] else 'sends'} had settled"
     return f"{timer}, and the load{cells} was {flaw}", f"measure it again with {setting} = {value}"
 
 

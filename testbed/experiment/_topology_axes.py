@@ -47,7 +47,10 @@ def warn_of_listed_branches(topology: str, axes: Mapping[str, list[Any]]) -> Non
     numbers = axes.get("branches", []) if topology == "hierarchy" else []
     if len(numbers) > 1 and all(type(each) is int for each in numbers):
         listed, joined = (mark.join(map(str, numbers)) for mark in ",x")
-        message = f"branches = {listed} makes {len(numbers)} stars; for one tree, write {joined}"
+        message = (
+            f"branches = {listed} creates {len(numbers)} separate star networks; for a single "
+            f"tree, write {joined}"
+        )
         warnings.warn(f"warning: {message}", Notice, stacklevel=1)
 
 
@@ -59,7 +62,7 @@ def warn_of_divided_lists(topology: str, axes: Mapping[str, list[Any]]) -> None:
         is_flat = not any(isinstance(each, list | tuple) for each in values)
         if parameter.kind is tuple and len(values) > 1 and is_flat:
             listed = ",".join(map(repr, values))
-            message = f"{parameter.name} = {listed} makes {len(values)} networks"
+            message = f"{parameter.name} = {listed} creates {len(values)} separate networks"
             remedy = f"for one network with this list, write [[{listed}]]"
             warnings.warn(f"warning: {message}; {remedy}", Notice, stacklevel=1)
 

@@ -91,5 +91,7 @@ class UsersNames:
 
     def warn(self, name: str, remedy: str) -> None:
         file = Path(self._owners[name][1]).name
-        message = f"{name} means the option of {file}; for the testbed's, {remedy}"
+        message = (
+            f"{name} refers to the option defined in {file}; to use the testbed's setting, {remedy}"
+        )
         warnings.warn(message, Notice, stacklevel=1)

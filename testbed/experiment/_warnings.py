@@ -44,8 +44,9 @@ def warn_of_namesakes(document: Document, file_options: Mapping[str, Mapping[str
             if lost := [o.name for o in describe_options("protocol", source) if o.name in lacking]:
                 example = f"protocol.{name}.{lost[0]}=VALUE"
                 _warn(
-                    f"{document.name} sets {', '.join(lost)} for {replaced}, and not for {source}, "
-                    f"although results call both {name}; give your values, as in "
+                    f"{document.name} sets {', '.join(lost)} for {replaced}, but not for "
+                    f"{source}, although the results call both {name}; set the values explicitly, "
+                    "as in "
                     + _spelling.choose_spelling(f"--set {example}", f'settings=["{example}"]')
                 )
 
@@ -78,7 +79,7 @@ def warn_of_unused_times(
     have their own check, in `_engines`."""
     for key, reason, is_unused in _OPTIONAL_TIME_SETTINGS:
         if user_settings.get(key) and all(map(is_unused, cells)):
-            _warn(f"{key} is left out of {experiment_name}, because {reason}")
+            _warn(f"{key} is ignored in {experiment_name}, because {reason}")
 
 
 def warn_of_unused_run_settings(
@@ -91,20 +92,21 @@ def warn_of_unused_run_settings(
     """
     for key in ("payload_bytes", "payloads", "interval_s", "sources"):
         if key in user_settings and not any(cell.run.messages for cell in cells):
-            _warn(f"{key} is left out of {name}, because messages = 0")
+            _warn(f"{key} is ignored in {name}, because messages = 0")
     for key in ("horizon_rounds", "max_horizon_rounds", "linger_rounds"):
         if key in user_settings and all(cell.run.duration_s for cell in cells):
-            _warn(f"{key} is left out of {name}, because duration_s sets the length")
+            _warn(f"{key} is ignored in {name}, because duration_s sets the length")
     saturated = [cell for cell in cells if cell.run.kind == "saturated"]
     if not saturated and isinstance(rounds := user_settings.get("rounds"), int | list):
         option = _spelling.choose_spelling("--repeats N", "repeats=N")
         reason = f"its runs are not saturated; give {option} or set horizon_rounds"
-        _warn(f"rounds = {rounds} is left out of {name}, because {reason}")
+        _warn(f"rounds = {rounds} is ignored in {name}, because {reason}")
     few = (cell for cell in saturated if cell.run.rounds < cell.run.repeats)
     short = next((cell.run for cell in few if _saturation.is_steady(cell)), None)
     if short and "rounds" in user_settings:
         _warn(
-            f"rounds is raised from {short.rounds} to {short.repeats}, because each run needs one"
+            f"rounds is raised from {short.rounds} to {short.repeats}, because each run needs at "
+            "least one round"
         )
 
 
@@ -144,10 +146,9 @@ def warn_of_unused_impairments(cells: Sequence[Cell], topologies: Mapping[str, s
             continue
         if not any(_changes_network(topology, cell, key) for cell in impaired_cells):
             _warn(
-                f"{key} = {impaired_cells[0].parameters[key]!r}: changes no link between the "
-                f"hosts of {impaired_cells[0].topology}, so the results are without it; another "
-                "setting overrides it, or it has nothing to act on; leave it out, or name links in "
-                "`links`"
+                f"{key} = {impaired_cells[0].parameters[key]!r}: has no effect on any link "
+                f"between the hosts of {impaired_cells[0].topology}; either another setting "
+                "overrides it, or it matches no link; remove it, or name the links in `links`"
             )
 
 
@@ -163,8 +164,8 @@ def _warn_of_repeated_field(key: str, value: str) -> None:
             f"--set '{key}=[{suggested_values}]'", f"{key}=[{suggested_values}]"
         )
         _warn(
-            f"{key} = {value!r}: sets {field_name} more than once, and only "
-            f"{assignments[-1]} counts; for a cell of each, give a list: {option}"
+            f"{key} = {value!r}: sets {field_name} more than once, and only {assignments[-1]} is "
+            f"used; to run each value separately, give a list: {option}"
         )
 
 
@@ -205,7 +206,10 @@ def warn_of_group_messages(cells: Sequence[Cell]) -> None:
     }
     for name, source in sources.items():
         if programs.load(source).protocol.GROUPS:
-            _warn(f'protocol {name}: with transport = "tcp", messages to a group remain datagrams')
+            _warn(
+                f'protocol {name}: with transport = "tcp", messages to a group are still sent '
+                "as datagrams"
+            )
 
 
 def warn_of_large_payloads(cells: Sequence[Cell]) -> None:
@@ -230,7 +234,9 @@ def _describe_payload_risks(cell: Cell) -> Iterator[tuple[str, str]]:
     else:
         remedy = "; to resend lost packets, simulate with transport = tcp"
     ways = cell.graph().impairments()
-    large = f"payload_bytes = {run.payload_bytes} takes {number:,} packets, and none is sent again"
+    large = (
+        f"payload_bytes = {run.payload_bytes} takes {number:,} packets, which are not retransmitted"
+    )
     if loss := max(cell.losses(), default=0):
         lost = f"up to {100 * (1 - (1 - loss) ** number):.3g}% of these messages"
         by_fault = loss in (fault.loss_ratio for fault in cell.faults)
@@ -267,9 +273,9 @@ def _warn_if_moved(user: str, nodes: Iterable[int], graph: Graph) -> None:
 
     if moved := [node for node in nodes if graph.ungrouped_nodes[node] != node]:
         node, now = moved[0], graph.ungrouped_nodes.index(moved[0])
-        others = f"; {len(moved) - 1} more of its nodes have moved" if len(moved) > 1 else ""
+        others = f"; {len(moved) - 1} more of its nodes are renumbered" if len(moved) > 1 else ""
         _warn(
-            f"{user}: the groups of {graph.name} change the numbers of its nodes. "
-            f"Node {node} is {name_node(node)}, and {name_node(now)} is node {now}{others}. "
-            f"For the numbers without groups: {_spelling.spell_setting('grouping', 'subnets')}"
+            f"{user}: grouping renumbers the nodes of {graph.name}. Node {node} is "
+            f"{name_node(node)}, and {name_node(now)} is node {now}{others}. To keep the original "
+            f"numbering, use {_spelling.spell_setting('grouping', 'subnets')}"
         )

@@ -32,7 +32,7 @@ EXAMPLE = "{ most = 10 }"
 _HOSTS_EXAMPLE = "{ hosts = 0.999, most = 1 }"
 _TYPES: dict[str, tuple[tuple[type, ...], str]] = {
     **dict.fromkeys(("least", "most", "share", "hosts"), ((int, float), "a number")),
-    "grows": ((str, int), 'a law, such as "O(log N)"'),
+    "grows": ((str, int), 'a growth rate, such as "O(log N)"'),
     **dict.fromkeys(("strict", "mean"), ((bool,), "true or false")),
     **dict.fromkeys(("cells", "baseline"), ((str,), 'cells, such as "push" or "loss_ratio=0"')),
 }
@@ -48,7 +48,7 @@ def read(source: str, table: Mapping[str, Any], *, place: str = "") -> tuple[Bou
         for fields in value if isinstance(value, list) and value else [value]:
             bounds += _read_entry(own_place, metric, fields)
         if len({bound.hosts for bound in bounds if bound.metric == metric}) > 1:
-            raise UsageError(f"{own_place}: give all its bounds the same share of the hosts")
+            raise UsageError(f"{own_place}: use the same fraction of hosts in all of its bounds")
     return tuple(bounds)
 
 
@@ -63,12 +63,14 @@ def _read_entry(place: str, metric: str, fields: Any) -> Iterator[Bound]:
     bound = Bound(metric, **values)
     if replace(bound, mean=False).of_mean:
         if values.get("mean") is False:
-            raise UsageError(f"{place}: this claim is always about the mean; leave mean out")
+            raise UsageError(f"{place}: this claim is always about the mean; remove the key mean")
         bound = replace(bound, mean=False)
     has_number = bool(values.keys() & {"least", "most"})
     _check_limits(place, bound, has_number=has_number, has_share="share" in values)
     if law and bound.baseline:
-        raise UsageError(f"{place}: a law has no baseline; give a list of two tables")
+        raise UsageError(
+            f"{place}: a growth rate cannot have a baseline; give a list of two tables"
+        )
     is_run_share = _metric_names.read_traits(metric).kind == "run_share" and "share" not in values
     if bound.baseline:
         yield from _split_limits(bound)
@@ -88,7 +90,10 @@ def _check_keys(place: str, metric: str, fields: Any) -> None:
     if metric not in _metric_names.read_declarations():
         problem = _metric_names.describe_unknown(metric)
         if re.fullmatch(r"(seconds|rounds)_to_p?\d.*", metric):
-            problem = f"no such metric; for any share of the hosts, write {_suggest_hosts(metric)}"
+            problem = (
+                "no such metric; for an arbitrary fraction of hosts, write "
+                f"{_suggest_hosts(metric)}"
+            )
         raise UsageError(f"{place}: {problem}")
     if not isinstance(fields, dict) or not fields.keys() & {"least", "most", "grows"}:
         raise UsageError(f"{place} = {fields!r}: write {metric} = {EXAMPLE}")
@@ -106,31 +111,33 @@ def _check_limits(place: str, bound: Bound, *, has_number: bool, has_share: bool
     is_load = _metric_names.read_declarations()[metric]["of"] != "run"
     if has_number and is_load and not bound.of_mean:
         raise UsageError(
-            f"{place}: this load takes no bound on single runs; bound its mean, "
-            f"or choose one of {', '.join(OF_MEAN)}"
+            f"{place}: this load cannot be bounded for individual runs; bound its mean, or choose "
+            f"one of {', '.join(OF_MEAN)}"
         )
     if bound.least is not None and bound.most is not None and bound.least > bound.most:
-        raise UsageError(f"{place}: least is above most; exchange them")
+        raise UsageError(f"{place}: `least` is greater than `most`; swap them")
     if bound.baseline and not all(0 < factor < math.inf for _, factor in list_limits(bound)):
         raise UsageError(f"{place}: the factor of a comparison must be above 0, such as 0.7")
     if bound.hosts is not None and metric not in WITH_HOSTS:
         raise UsageError(
-            f"{place}: this metric takes no share of the hosts; write {_suggest_hosts(metric)}"
+            f"{place}: this metric does not take a fraction of hosts; write "
+            f"{_suggest_hosts(metric)}"
         )
     if bound.hosts is None and metric in WITH_HOSTS:
         raise UsageError(
-            f"{place}: the share of the hosts is missing; write {_suggest_hosts(metric)}"
+            f"{place}: the fraction of hosts is missing; write {_suggest_hosts(metric)}"
         )
     if bound.hosts is not None and not 0 < bound.hosts <= 1:
         raise UsageError(
-            f"{place}: hosts = {bound.hosts:g}: choose a share above 0 and up to 1, such as 0.999"
+            f"{place}: hosts = {bound.hosts:g}: choose a fraction above 0 and at most 1, such as "
+            "0.999"
         )
     if (bound.of_mean or not has_number) and has_share:
-        raise UsageError(f"{place}: this bound is for the mean of all runs; leave share out")
+        raise UsageError(f"{place}: this bound is for the mean of all runs; remove the key share")
     if not 0 < bound.share < 1:
         raise UsageError(
-            f"{place}: share = {bound.share:g}: choose it between 0 and 1; no number of runs can "
-            "show that all runs keep a bound"
+            f"{place}: share = {bound.share:g}: choose a value between 0 and 1; no number of runs "
+            "can show that all runs satisfy a bound"
         )
 
 
@@ -154,5 +161,5 @@ def _limit_share_of_runs(place: str, bound: Bound) -> Bound:
         share = limit if bound.most is None else float(1 - Decimal(repr(limit)))
         return replace(bound, share=share)
     if bound.strict:
-        raise UsageError(f"{place}: give a share of the runs between 0 and 1, such as 0.9 or 90%")
+        raise UsageError(f"{place}: give a fraction of runs between 0 and 1, such as 0.9 or 90%")
     return bound

@@ -249,7 +249,9 @@ class Document:
         path = next(filter(os.path.isfile, places), places[0])
         if path != places[0]:
             warnings.warn(
-                f"{key}: there is no {places[0]}, so {path} is read", Notice, stacklevel=1
+                f"{key}: {places[0]} does not exist, so {path} is used instead",
+                Notice,
+                stacklevel=1,
             )
         self._files.append(path)
         return path
@@ -320,7 +322,9 @@ class Document:
             return value
         sizes = as_list(self.grid.get("nodes", Grid().nodes))
         if wrong := [size for size in sizes if type(size) is not int or size < 1]:
-            raise UsageError(f"{self.source}: nodes = {wrong[0]!r}: give a whole number from 2")
+            raise UsageError(
+                f"{self.source}: nodes = {wrong[0]!r}: give a whole number of at least 2"
+            )
         if len(value) != len(sizes):
             sweep = _spelling.choose_spelling(f"`testbed sweep --over {key}=...`", "testbed.sweep")
             raise UsageError(
@@ -367,7 +371,9 @@ class Document:
         if len(homes) == 1:
             return homes[0]
         if homes:
-            raise UsageError(f"{self.source}: {key}: could be {' or '.join(homes)}; write which")
+            raise UsageError(
+                f"{self.source}: {key}: could be {' or '.join(homes)}; specify which one"
+            )
         bare = [known.partition(".")[2] for known in short]
         dotted = keys if "." in key else []
         remedy = self._suggest_other_owners(key) or _setting_hints.suggest_setting(
@@ -384,8 +390,9 @@ class Document:
         for kind in ("topology", "protocol"):
             if table in ("", kind) and (owners := _list_shipped_owners(kind, option)):
                 return (
-                    f"it is not for {' or '.join(self.names(kind))}, but for {', '.join(owners)}; "
-                    f"choose one, as in {_spelling.spell_setting(kind, owners[0])}"
+                    f"it does not apply to {' or '.join(self.names(kind))}, only to "
+                    f"{', '.join(owners)}; choose one, as in "
+                    f"{_spelling.spell_setting(kind, owners[0])}"
                 )
         return ""
 
@@ -405,7 +412,8 @@ def resolve_run_setting(
         owner = next((each for each in owners if each in value), None)
         if owner is None:
             raise UsageError(
-                f"{document.source}: [run] {key}: no value for {protocol}; add it, or default"
+                f"{document.source}: [run] {key}: no value for {protocol}; add one, or add a "
+                "`default` entry"
             )
         value = value[owner]
     if isinstance(value, BySize):
@@ -514,13 +522,13 @@ def _read_toml(source: str, path: Path) -> dict[str, Any]:
             f"experiment {source}: no such file; give the path of a TOML file"
         ) from None
     except OSError as error:
-        raise UsageError(f"{source}: {error.strerror}; give a file that can be read") from error
+        raise UsageError(f"{source}: {error.strerror}; specify a readable file") from error
     except ValueError as error:
-        raise UsageError(f"{source}: not TOML: {error}") from error
+        raise UsageError(f"{source}: invalid TOML: {error}") from error
     try:
         return toml.loads(content)
     except ValueError as error:
-        raise UsageError(f"{source}: not TOML: {error}; correct that place") from error
+        raise UsageError(f"{source}: invalid TOML: {error}; fix the syntax") from error
 
 
 def _make_document(source: str, path: Path, table: Mapping[str, Any]) -> Document:
@@ -534,13 +542,16 @@ def _make_document(source: str, path: Path, table: Mapping[str, Any]) -> Documen
         raise UsageError(f'{source}: [experiment] claims = {claims!r}: write a list, ["C1"]')
     name = table.get("name", path.stem)
     if not name or "/" in name or name.startswith("."):
-        raise UsageError(f"{source}: [experiment] name = {name!r}: it names a folder; use letters")
+        raise UsageError(
+            f"{source}: [experiment] name = {name!r}: not usable as a folder name; use letters"
+        )
     variants = table.get("variants", list(VARIANTS))
     simulated = table.get("simulated", [])
     for key, value in (("variants", variants or None), ("simulated", simulated)):
         if not isinstance(value, list) or not set(value) <= set(VARIANTS):
             raise UsageError(
-                f"{source}: [experiment] {key} = {table[key]!r}: list some of {', '.join(VARIANTS)}"
+                f"{source}: [experiment] {key} = {table[key]!r}: list one or more of "
+                f"{', '.join(VARIANTS)}"
             )
     metrics = table.get("metrics", [])
     if not isinstance(metrics, list) or not all(isinstance(each, str) for each in metrics):
@@ -585,7 +596,8 @@ def _prefer_file_beside_experiment(document: Document, name: str) -> str:
         return name
     if os.path.isfile(name):
         note = (
-            f"inside {document.source}, {name} means {path}; a typed path means the current folder"
+            f"inside {document.source}, {name} refers to {path}; only paths on the command line "
+            "are relative to the current folder"
         )
         warnings.warn(note, Notice, stacklevel=1)
     return str(path)
@@ -692,8 +704,9 @@ def _check_option_tables(
             for key in content:
                 if key not in options and (others := _list_shipped_owners(kind, key)):
                     raise UsageError(
-                        f"{document.source}: [{kind}.{name}] unknown key {key}; it is not for "
-                        f"{' or '.join(used)}, but for {', '.join(others)}; choose one in [grid]"
+                        f"{document.source}: [{kind}.{name}] unknown key {key}; it does not apply "
+                        f"to {' or '.join(used)}, only to {', '.join(others)}; choose one in "
+                        "[grid]"
                     )
             _check_keys(document.source, f"{kind}.{name}", content, options)
             if owner != name:

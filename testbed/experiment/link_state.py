@@ -68,8 +68,8 @@ def announce_serial_runs(cells: Sequence[Cell]) -> None:
             and (shared := describe_link_states(cell))
         ):
             warnings.warn(
-                f"links have {join_words(shared)}, so runs take place one at a time; "
-                "concurrent = N is faster, but lets them change each other's result",
+                f"links have {join_words(shared)}, so runs take place one at a time; concurrent = "
+                "N is faster, but lets the runs affect each other",
                 Notice,
                 stacklevel=2,
             )
@@ -82,8 +82,8 @@ def warn_of_shared_links(cells: Sequence[Cell]) -> None:
         several = cell.run.repeats != 1
         if several and (cell.run.concurrent or 1) > 1 and (shared := describe_link_states(cell)):
             warnings.warn(
-                f"warning: concurrent = {cell.run.concurrent}: runs at the same time share the "
-                f"{join_words(shared)} on hosts, but not in the simulator; set concurrent = 1 "
+                f"warning: concurrent = {cell.run.concurrent}: concurrent runs share the "
+                f"{join_words(shared)} in emulation, but not in the simulator; set concurrent = 1 "
                 'or "auto"',
                 Notice,
                 stacklevel=2,

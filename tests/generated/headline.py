@@ -787,8 +787,8 @@ class Headline:
         "a load was counted in a single run.*; raise repeats": _lone_run,
         "the load changed during the runs.*; raise warmup_rounds or rounds": _changing_load,
         "runs lasted under 100 rounds.*, measure it again with at least 100 rounds": _short_runs,
-        r'the timer ".+" fires every ([\d.]+) rounds, and the load.* was not counted over two or '
-        r"more whole periods; measure it again with rounds = (\d+)": _slow_timer,
+        'the timer ".+" fires every ([\\d.]+) rounds, and the load.* was not measured over at '
+        r"least two full periods; measure it again with rounds = (\d+)": _slow_timer,
         r"the load is (?:the mean of ([\d,]+) runs|that of a single run) "
         r"of ([\d,]+) rounds?": _run_length,
         "runs shared their random faults.*; set concurrent = 1": _shared_faults,

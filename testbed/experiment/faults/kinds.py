@@ -398,8 +398,8 @@ KINDS: dict[str, Kind] = {
         needs=("leave_ratio", "away_rounds"),
         course=generate_churn_steps,
         needs_time=False,
-        words="{hosts} crash{es} with a chance of {leave_ratio} a round, and restart{s} after a "
-        "mean of {away_rounds} rounds, {during}",
+        words="{hosts} crash{es} with a probability of {leave_ratio} per round, and restart{s} "
+        "after a mean of {away_rounds} rounds, {during}",
     ),
     "weather": Kind(
         ("weather",),
@@ -408,6 +408,6 @@ KINDS: dict[str, Kind] = {
         course=generate_weather_steps,
         together=True,
         spares_source=False,
-        words="a weather changes {changes}, {during}",
+        words="a weather profile changes {changes}, {during}",
     ),
 }

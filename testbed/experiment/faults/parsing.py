@@ -123,7 +123,9 @@ def _parse_field(where: str, name: str, value: Any) -> Any:
             raise UsageError(f"{where}: {name} = {value!r}: write two rounds, [1, 5]")
         low, high = (_parse_number(where, name, each, DOMAINS["at_round"]) for each in value)
         if low >= high:
-            raise UsageError(f"{where}: {name} = {value}: the second must be the later one")
+            raise UsageError(
+                f"{where}: {name} = {value}: the second round must come after the first"
+            )
         return low, high
     if name == "nodes":
         is_nobody = type(value) in (int, float) and value == 0
@@ -163,8 +165,8 @@ def _parse_selector(where: str, name: str, value: Any) -> Selector:
     elif (type(value) is int and value > 0) or (isinstance(value, float) and 0 < value <= 1):
         return value
     raise UsageError(
-        f"{where}: {name} = {value!r}: give a fraction (0.5), how many (3), different node numbers"
-        ' ([0, 7]), a subnet or router, "all", "source" or "source+1"'
+        f"{where}: {name} = {value!r}: give a fraction (0.5), a count (3), distinct node numbers "
+        '([0, 7]), a subnet or router, "all", "source" or "source+1"'
     )
 
 
@@ -175,7 +177,7 @@ def _check_times(where: str, kind: Kind, values: Mapping[str, Any]) -> None:
         times = " and ".join(given) or "no time"
         raise UsageError(f"{where}: has {times}; give one of {', '.join(choices)}")
     if "for_s" in values and "for_rounds" in values:
-        raise UsageError(f"{where}: has for_s and for_rounds; leave one out")
+        raise UsageError(f"{where}: has both for_s and for_rounds; remove one")
 
 
 def _check_targets(where: str, kind: Kind, values: Mapping[str, Any]) -> None:
@@ -184,7 +186,7 @@ def _check_targets(where: str, kind: Kind, values: Mapping[str, Any]) -> None:
     if place := next((name for name in ("link", "router") if name in values), None):
         for name in ("router", "nodes", "within", "source", "each_round"):
             if name in values and name != place:
-                raise UsageError(f"{where}: has {place} and {name}; leave {name} out")
+                raise UsageError(f"{where}: has both {place} and {name}; remove {name}")
         return
     for_all = kind.lifts and "each_round" not in values
     if "nodes" in kind.fields and "nodes" not in values and not for_all:

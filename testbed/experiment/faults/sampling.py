@@ -54,7 +54,8 @@ class FaultSampler:
             seed = derive_seed(seed, "again")
         words = "; ".join(str(fault) for fault in self.faults)
         raise UsageError(
-            f'faults {words}: no node is left to multicast; say source = "any", or hit fewer'
+            f'faults {words}: no node is left to multicast; set source = "any", or select fewer '
+            "nodes"
         )
 
     def _draw_dead_hosts(self, seed: int) -> frozenset[int]:
@@ -166,14 +167,14 @@ class FaultSampler:
         if fault.record.of_links and self.graph.has_cycles:
             link, *_ = self.graph.adjacent(name).values()
             raise UsageError(
-                f"fault {fault}: in a network with cycles no link is above {name}; name one, as in "
-                f'link = "{link.name}"'
+                f"fault {fault}: {name} has no unique uplink in a network with cycles; name a "
+                f'link, as in link = "{link.name}"'
             )
         if fault.record.of_links and name == self.graph.core.name:
             role = "core" if name in self.graph.cores else "root of the tree"
             raise UsageError(
-                f"fault {fault}: {name} is the {role}, which has no link above it; "
-                f"{suggest_names('', routers - {name})} below it"
+                f"fault {fault}: {name} is the {role}, which has no uplink; choose another router "
+                f"({suggest_names('', routers - {name})})"
             )
 
     def _convert_to_seconds(self, seconds: float | None, rounds: float | None) -> float:
@@ -188,12 +189,12 @@ class FaultSampler:
             side = self._select_nodes(fault, selector, rng, source, dead, taken)
             if twice := sorted(taken & set(side)):
                 raise UsageError(
-                    f"fault {fault}: node {twice[0]} is in two of the sets; take it out of one"
+                    f"fault {fault}: node {twice[0]} is in two of the sets; remove it from one"
                 )
             taken |= set(side)
             sides.append(frozenset(side))
         if len(taken) == self.graph.nodes and len(sides) == 1:
-            raise UsageError(f"fault {fault}: the only set has all nodes; leave some out")
+            raise UsageError(f"fault {fault}: the only set contains all nodes; remove some")
         return tuple(sides)
 
     def _select_nodes(
@@ -220,15 +221,15 @@ class FaultSampler:
         if isinstance(selector, tuple):
             if wrong := [node for node in selector if node not in everyone]:
                 raise UsageError(
-                    f"fault {fault}: no node {wrong[0]}; there are 0..{self.graph.nodes - 1}"
+                    f"fault {fault}: no node {wrong[0]}; the nodes are 0..{self.graph.nodes - 1}"
                 )
             return tuple(sorted(selector))
         free = [node for node in pool if node not in taken]
         count = _count_nodes(selector, len(pool))
         if not 0 < count <= len(free):
             raise UsageError(
-                f"fault {fault}: {selector} is {count} nodes, to be drawn from {len(free)}; "
-                f"choose a number or fraction that gives 1..{len(free)}"
+                f"fault {fault}: {selector} selects {count} of {len(free)} eligible nodes; choose "
+                f"a number or fraction that gives 1..{len(free)}"
             )
         living = [node for node in free if node not in dead]
         if len(living) in (0, len(free)):
@@ -260,7 +261,9 @@ class FaultSampler:
         if not graph.has_cycles:
             return list(graph.below(name))
         if not graph.subnets_of(name):
-            raise UsageError(f"fault {fault}: router {name} has no hosts; name one that has")
+            raise UsageError(
+                f"fault {fault}: router {name} has no hosts; choose a router with hosts"
+            )
         return sorted(node for each in graph.subnets_of(name) for node in graph.span(each.name))
 
 
@@ -311,7 +314,8 @@ def check(
     if round_s is None:
         if timed := [fault for fault in faults if not _is_permanent(fault)]:
             raise UsageError(
-                f'faults {timed[0]}: round_s = "auto" does not fix the length of a round; give one'
+                f'faults {timed[0]}: round_s = "auto" does not fix the length of a round; set '
+                "round_s to a number"
             )
         round_s = 1.0  # any length gives the same timeline
     for fault in faults:
@@ -342,8 +346,7 @@ def check(
         ):
             warnings.warn(
                 f"warning: fault {fault}: never happens, because a run ends after "
-                f"{drawing.horizon_s:g} s, so the results are without it; "
-                f"choose an earlier time, or raise run.{length_key}",
+                f"{drawing.horizon_s:g} s; choose an earlier time, or raise run.{length_key}",
                 Notice,
                 stacklevel=2,
             )
@@ -354,8 +357,9 @@ def _check_saturated_faults(faults: Sequence[Fault]) -> None:
     unfit = [fault for fault in faults if fault.link is None or not _is_permanent(fault)]
     if unfit:
         raise UsageError(
-            f"faults {unfit[0]}: no faults in runs of kind saturated; choose dissemination or "
-            "stream. Only a `link` may be down, from at_s = 0 and with reroute_s = 0 or none"
+            f"faults {unfit[0]}: saturated runs do not support faults; set kind to dissemination "
+            "or stream. The only exception is a `link` that is down from at_s = 0, with reroute_s "
+            "= 0 or unset"
         )
 
 
@@ -372,7 +376,7 @@ def _check_fault_fits_run(fault: Fault, graph: Graph, kind: str, concurrent: int
             f"fault {fault}: {what} refers to a single multicast; set run.concurrent = 1"
         )
     if graph.lan != "routed" and "down" in fault.record.steps and not (fault.router or fault.link):
-        raise UsageError(f'fault {fault}: links of hosts need lan = "routed"')
+        raise UsageError(f'fault {fault}: faults on host links need lan = "routed"')
 
 
 def _warn_of_static_routes(fault: Fault, graph: Graph) -> None:
@@ -390,8 +394,8 @@ def _warn_of_static_routes(fault: Fault, graph: Graph) -> None:
 def _warn_of_unused_within(fault: Fault) -> None:
     if fault.within is not None and not any(map(_is_drawn, fault.sets or [fault.nodes])):
         warnings.warn(
-            f"warning: fault {fault}: within has no effect on nodes that are named; leave it "
-            'out, or give a fraction, a number of nodes or "all"',
+            f"warning: fault {fault}: `within` has no effect on explicitly named nodes; remove "
+            'it, or give a fraction, a number of nodes or "all"',
             Notice,
             stacklevel=3,
         )
@@ -405,7 +409,7 @@ def _check_detour(fault: Fault, graph: Graph, *, in_time: bool) -> None:
         not graph.has_cycles
         or len(set(graph.islands(frozenset([graph.link_named(fault.link)])))) > 1
     ):
-        why = "no path leads around this link; leave it out"
+        why = "there is no alternative path around this link; remove the setting"
     elif not in_time:
         why = "the link is up again or the run is over by then; choose a shorter time"
     else:

@@ -76,7 +76,7 @@ def load(where: str, path: Path) -> tuple[Row, ...]:
         _check_row_count(len(tables))
     except (OSError, csv.Error) as error:
         reason = error.strerror if isinstance(error, OSError) else error
-        raise UsageError(f"{where}: profile {path}: {reason}; is it the file you mean?") from error
+        raise UsageError(f"{where}: profile {path}: {reason}; is this the right file?") from error
     except ValueError as error:
         raise UsageError(f"{where}: profile {path}: {error}") from error
     if not tables:
@@ -88,8 +88,7 @@ def load(where: str, path: Path) -> tuple[Row, ...]:
 def _check_row_count(rows: int) -> None:
     if rows > MOST_ROWS:
         raise ValueError(
-            f"{rows:,} rows; at most {MOST_ROWS:,} are possible; leave out those after the end of "
-            "a run"
+            f"{rows:,} rows; the limit is {MOST_ROWS:,}; remove the rows after the end of the run"
         )
 
 
@@ -97,7 +96,7 @@ def _parse_toml_rows(source: str) -> list[tuple[int, Any]]:
     try:
         tables = toml.loads(source)
     except ValueError as error:
-        raise ValueError(f"{error}; is it the file you mean?") from error
+        raise ValueError(f"{error}; is this the right file?") from error
     for name in tables:
         if name != "at":
             raise ValueError(f"{name}: unknown; write each row below [[at]]")
@@ -130,7 +129,7 @@ def _parse_row(where: str, table: Any) -> Row:
     except (TypeError, ValueError):
         time_s = math.nan
     if not 0 <= time_s < math.inf:
-        raise UsageError(f"{where}: time_s = {when!r}: give seconds from 0")
+        raise UsageError(f"{where}: time_s = {when!r}: give a non-negative number of seconds")
     link = str(given.pop("link")).strip()
     if not link.isprintable():  # errors quote it, and have one line
         raise UsageError(f"{where}: link = {link!r}: give access, core, or a port like h1 or r1>r0")
@@ -261,7 +260,7 @@ class Weather:
             each.values.update(row.fields)
             try:
                 now, overrides = combine(
-                    [each.own, Layer("the fault weather", each.values)], each.added_loss
+                    [each.own, Layer("the weather fault", each.values)], each.added_loss
                 )
             except GraphError as error:
                 raise UsageError(f"{row}: {error}") from error
@@ -291,8 +290,8 @@ def check(graph: Graph, traces: Mapping[int, Sequence[Row]]) -> None:
             other = owners.setdefault(name, number)
             if other != number:
                 raise UsageError(
-                    f"[[faults]] numbers {other} and {number}: both profiles change {name}; write "
-                    "their rows into one"
+                    f"[[faults]] numbers {other} and {number}: both profiles change {name}; merge "
+                    "them into one profile"
                 )
 
 

@@ -25,7 +25,7 @@ MOST_LINES = 2_500_000
 """More different edges do not fit into `text.MOST_BYTES`."""
 _MOST_VALUES = 4
 """Two nodes, a weight and a time."""
-_WEIGHTS = "weights and other values of edges are left out; delays come from the topology"
+_WEIGHTS = "edge weights and other edge attributes are ignored; delays come from the topology"
 _NUMBER = re.compile(r"[-+]?[\d.,]+(e[-+]?\d+)?")
 _HEADING = re.compile(r"[uv]|(peer|node|neighbou?r|vertex|host)(_?id)?(_?[12ab])?")
 
@@ -51,12 +51,12 @@ def read_overlay(path: Path) -> Overlay:
 def _read_cached(path: Path, _changed_ns: int, _reading: int) -> Overlay:
     source = text.read(path)
     if max(source.count("\n"), source.count("\r")) > MOST_LINES:
-        raise ValueError(f"has more than {MOST_LINES:,} lines; leave some out")
+        raise ValueError(f"has more than {MOST_LINES:,} lines; use a smaller file")
     notes: set[str] = set()
     edges = [*_parse_edges(source, notes)]
     names = [*dict.fromkeys(name for edge in edges for name in edge)]
     if not names:
-        raise ValueError("has no edge between two nodes; write two names in each line")
+        raise ValueError("has no edge between two nodes; write two names on each line")
     _report_size(path, edges)
     with suppress(OptionError):  # stored runs are compared by this text, so a plain one stays
         _edge_list.parse(source, len(names))
@@ -65,9 +65,7 @@ def _read_cached(path: Path, _changed_ns: int, _reading: int) -> Overlay:
         names.sort(key=int)
     numbers = {name: str(number) for number, name in enumerate(names)}
     if [*numbers.values()] != names:
-        notes.add(
-            f"the nodes are numbered anew: {names[0]!r} is 0, {names[-1]!r} is {len(names) - 1}"
-        )
+        notes.add(f"the nodes are renumbered: {names[0]!r} is 0, {names[-1]!r} is {len(names) - 1}")
     for note in sorted(notes):
         warnings.warn(f"{path.name}: {note}", Notice, stacklevel=1)
     return Overlay(len(names), "".join(f"{numbers[a]} {numbers[b]}\n" for a, b in edges))
@@ -80,7 +78,7 @@ def _report_size(path: Path, edges: list[tuple[str, str]]) -> None:
 
     graph = nx.from_edgelist(edges)
     parts = nx.number_connected_components(graph)
-    split = f", in {parts:,} parts that are not connected" if parts > 1 else ""
+    split = f", in {parts:,} disconnected components" if parts > 1 else ""
     noun = "edge" if len(graph.edges) == 1 else "edges"
     size = f"{len(graph):,} nodes and {len(graph.edges):,} {noun}{split}"
     warnings.warn(f"{path.name}: an overlay of {size}", Notice, stacklevel=1)
@@ -99,23 +97,23 @@ def _parse_edges(source: str, notes: set[str]) -> Iterator[tuple[str, str]]:
     header = _find_node_columns(head[0][1], head[-1][1] if head[1:] else [])
     ends = header or (0, 1)
     if header:
-        notes.add(f"line {head.pop(0)[0]} is taken for a header")
+        notes.add(f"line {head.pop(0)[0]} is treated as a header")
     rows = [*head, *lines]
     if not header and width > 2 and _is_adjacency_list([words for _, words in rows]):
-        raise ValueError("lists the neighbours of each node; write one edge a line")
+        raise ValueError("lists the neighbours of each node; write one edge per line")
     for number, words in rows:
         # Otherwise these are lists of neighbours, or names with spaces.
         is_edge = header or (width <= _MOST_VALUES and all(map(_NUMBER.fullmatch, words[2:])))
         if not (is_edge and 2 <= len(words) == width and all(words[end] for end in ends)):
             raise ValueError(
-                f"line {number}, {' '.join(words)[:40]!r}: write one edge a line: two nodes, and "
-                "a weight in all lines or in none"
+                f"line {number}, {' '.join(words)[:40]!r}: write one edge per line: two nodes, "
+                "and a weight in all lines or in none"
             )
         if width > 2:
             notes.add(_WEIGHTS)
         a, b = (re.sub(r"^0*(\d+?)(\.0*)?$", r"\1", words[end]) for end in ends)
         if a == b:
-            notes.add("edges from a node to itself are left out")
+            notes.add("edges from a node to itself are ignored")
         else:
             yield a, b
 
@@ -135,7 +133,9 @@ def _find_node_columns(first: list[str], second: list[str]) -> tuple[int, int] |
     if not any(map(_NUMBER.fullmatch, second)):
         return None
     if len(first) > 2:
-        raise ValueError("its header names no two columns of nodes; call them source and target")
+        raise ValueError(
+            "its header does not identify two node columns; name them source and target"
+        )
     return 0, 1
 
 

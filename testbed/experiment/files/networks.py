@@ -101,15 +101,15 @@ def _make_builder(mesh: Mesh, notes: Sequence[str], file: str = "") -> Callable[
     def build(weights: _Weights = "", routing: Routing = mesh.routing) -> Mesh:
         if mesh.routing == "direct" and routing == "delay":
             raise GraphError(
-                f"routing = 'delay': {mesh.name} has the times of whole paths between regions; "
-                "leave routing out"
+                f"routing = 'delay': {mesh.name} already specifies end-to-end delays between "
+                "regions; remove the routing setting"
             )
         return replace(mesh, sites=_apply_weights(mesh, weights), routing=routing)
 
     @wraps(build)
     def check_and_build(**values: Any) -> Graph:
         if values.get("weights") and values.get("hosts_per_subnet"):
-            raise GraphError("weights and hosts_per_subnet both place the hosts; leave one out")
+            raise GraphError("weights and hosts_per_subnet both place the hosts; remove one")
         return build(**values)
 
     return check_and_build
@@ -120,7 +120,7 @@ def _apply_weights(mesh: Mesh, weights: str) -> list[Site]:
     for part in filter(str.strip, re.split("[,;]", weights)):
         match = re.fullmatch(r"\s*(.+?)\s*=\s*(\d*\.?\d+)\s*", part)
         if not match:
-            raise GraphError(f"weights: {part.strip()!r}: write router=number, joined by commas")
+            raise GraphError(f"weights: {part.strip()!r}: write router=number, separated by commas")
         chosen = [
             router.name
             for router in mesh.routers

@@ -54,8 +54,8 @@ def parse(text: str, needed: Sequence[str]) -> list[tuple[int, dict[str, str]]]:
     separator = max(separators, key=lambda each: _count_needed_columns(first, each, needed))
     if first and not _count_needed_columns(first, separator, needed):
         raise ValueError(
-            f"its first line, {first.strip()[:40]!r}, names no column {' or '.join(needed)}; begin "
-            "with the names of the columns"
+            f"its first line, {first.strip()[:40]!r}, has no column named {' or '.join(needed)}; "
+            "start the file with a header row"
         )
     lines.seek(0)
     read = map(_strip_cells, csv.reader(lines, delimiter=separator, strict=True))
@@ -149,7 +149,7 @@ def _check_columns(header: Sequence[str], rows: Sequence[Row]) -> None:
     named = sorted(filter(None, header))
     for one, other in pairwise(named):
         if one == other:
-            raise ValueError(f"has two columns {one}; leave one out")
+            raise ValueError(f"has two columns named {one}; remove one")
     # pandas and R write row numbers into a first column without a name.
     numbered = header[:1] == [""] and all(cells[0].isdecimal() for _, cells in rows)
     for number, cells in rows:
@@ -180,7 +180,7 @@ def _replace_decimal_commas(rows: Iterable[Row], separator: str) -> Iterator[Row
                     )
                     raise ValueError(
                         f"{', '.join(dict.fromkeys(examples))}; write all decimals with a point, "
-                        "and thousands without a mark"
+                        "and omit thousands separators"
                     )
                 surely_decimal = surely_decimal or not _THOUSANDS.fullmatch(cell)
                 cells[at] = cell.replace(",", ".")
@@ -188,6 +188,6 @@ def _replace_decimal_commas(rows: Iterable[Row], separator: str) -> Iterator[Row
     if doubtful in first and not surely_decimal:
         number, cell = first[doubtful]
         raise ValueError(
-            f"row {number}: {cell!r}: the {word} could separate thousands or decimals; write "
-            f"thousands without a mark, and decimals with a {other}"
+            f"row {number}: {cell!r}: the {word} could separate thousands or decimals; omit "
+            f"thousands separators, and write decimals with a {other}"
         )

@@ -44,7 +44,7 @@ def read(path: Path) -> str:
         data = _unpack(data)
     if len(data) > MOST_BYTES:
         raise ValueError(
-            f"is over {MOST_BYTES // 1_000_000} MB long; leave out what a run does not need"
+            f"is larger than {MOST_BYTES // 1000000} MB; remove any data that the run does not need"
         )
     return decode(data)
 
@@ -65,7 +65,7 @@ def _unpack(data: bytes) -> bytes:
         with opener(io.BytesIO(data), "rb") as file:
             return file.read(MOST_BYTES + 1)
     except (OSError, EOFError, zlib.error, lzma.LZMAError) as error:
-        raise ValueError(f"cannot be unpacked: {error}; download or pack it again") from None
+        raise ValueError(f"cannot be unpacked: {error}; download or compress it again") from None
 
 
 def decode(data: bytes) -> str:

@@ -12,7 +12,7 @@ import unicodedata
 from typing import Any
 
 _LOW, _HIGH = -(2**63), 2**63 - 1
-_TOO_LONG = "a whole number beyond 64 bits"
+_TOO_LONG = "an integer exceeds 64 bits"
 
 
 def loads(text: str) -> dict[str, Any]:
@@ -25,7 +25,7 @@ def loads(text: str) -> dict[str, Any]:
     except ValueError:  # int() refuses more than 4,300 digits
         raise ValueError(_TOO_LONG) from None
     except RecursionError:
-        raise ValueError("nested too deep") from None
+        raise ValueError("nested too deeply") from None
     inner: list[Any] = [tables]
     while inner:
         value = inner.pop()
@@ -46,10 +46,10 @@ def _explain_pasted_text(text: str, error: str) -> str:
     number = int(place[1]) if place else len(lines)
     line = lines[number - 1] if number <= len(lines) else ""
     if line.lstrip().startswith(("```", "~~~")):
-        return f"; line {number} is the mark of a code block, remove it"
+        return f"; line {number} is a Markdown code fence, so remove it"
     for letter in line:
         # Spaces, invisible characters, dashes and quotation marks beyond those of a keyboard.
         if not letter.isascii() and unicodedata.category(letter) in ("Zs", "Cf", "Pd", "Pi", "Pf"):
             name = unicodedata.name(letter, "unknown character").lower()
-            return f"; line {number} has a {name}, type a plain one"
+            return f"; line {number} has a {name}, so replace it with its ASCII equivalent"
     return ""

@@ -59,7 +59,7 @@ def suggest_description(name: str) -> str:
     interpreter = [INTERPRETERS[path.suffix]] if path.suffix in INTERPRETERS else []
     if b"broadcast_ok" in path.read_bytes():
         command = shlex.join([*interpreter, name])
-        return f'write "maelstrom:{command}" for this node of Maelstrom'
+        return f'write "maelstrom:{command}" to run it as a Maelstrom node'
     words = [*interpreter, f"{{here}}/{path.name}", "{port}", "{peers}"]
     return (
         f"save these lines as {name.removesuffix(path.suffix)}.toml, adapt them, and "

@@ -204,8 +204,8 @@ def _unload_module(name: str, edited: set[str]) -> None:
         delattr(sys.modules[package], attribute)  # or `from package import module` would find it
     if variables or any(value is module for value in vars(sys.modules["__main__"]).values()):
         warnings.warn(
-            f"warning: {name} is imported anew after an edit of {', '.join(sorted(edited))}, "
-            f"without any variables that you have set in it; to set some, import {name} again",
+            f"warning: {name} was reloaded because {', '.join(sorted(edited))} changed, so any "
+            f"variables that you set in it are lost; import {name} again before setting them",
             Notice,
             stacklevel=1,
         )

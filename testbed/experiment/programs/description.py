@@ -363,14 +363,14 @@ class Program:
         """Raises `UsageError` if the command `multicast` cannot hold a payload."""
         if any(size * word.count("{payload}") > _LONGEST_WORD for word in self.multicast):
             raise UsageError(
-                f"program {self.name}: payload_bytes = {size}, but a word of a command holds at "
-                f"most {_LONGEST_WORD} bytes; choose fewer, or replace {{payload}} by "
-                f"{{payload_file}} or {{payload_bytes}} in {self.path}"
+                f"program {self.name}: payload_bytes = {size}, but a command-line argument is "
+                f"limited to {_LONGEST_WORD} bytes; use a smaller payload, or replace {{payload}} "
+                f"by {{payload_file}} or {{payload_bytes}} in {self.path}"
             )
 
     def unused_payload(self, size: int) -> Iterator[str]:
         """Yields a warning's text if `payload_bytes` does not reach the program."""
-        unused = f"payload_bytes = {size} is unused, because"
+        unused = f"payload_bytes = {size} is ignored, because"
         if any(map(self.uses, {"payload", *_OF_THE_PAYLOAD} - self.options.keys())):
             return
         if self.speaks:
@@ -384,7 +384,7 @@ class Program:
             is_ours = self.speaks and name == NEIGHBOURS
             if value != self.options[name] and not is_ours and not self.uses(name):
                 yield (
-                    f"the description has no {{{name}}}, so that option is unused unless the "
+                    f"the description has no {{{name}}}, so that option is ignored unless the "
                     f"program reads TESTBED_{name.upper()}"
                 )
 
@@ -413,7 +413,7 @@ def parse(source: str) -> Program:
     try:
         words = shlex.split(command)
     except ValueError as error:
-        raise UsageError(f"protocol {source!r}: {error}; close the quotation") from None
+        raise UsageError(f"protocol {source!r}: {error}; add the closing quote") from None
     if not words:
         raise UsageError(f"protocol {source!r}: no command; write {MAELSTROM}:./my-node")
     installed = "/" not in words[0] and shutil.which(words[0])
@@ -475,7 +475,7 @@ def _check_keys(source: str, tables: Mapping[str, Any]) -> None:
             raise UsageError(f"{source}: unknown key {key}; {suggest_names(key, KINDS)}")
         _check_value_type(source, key, value)
     if not tables.get("start"):
-        raise UsageError(f"{source}: no start; write {KINDS['start'][1]}")
+        raise UsageError(f"{source}: the key start is missing; write {KINDS['start'][1]}")
     ways = [key for key in ("speaks", "multicast", "tell") if key in tables]
     if len(ways) > 1:
         raise UsageError(
@@ -497,7 +497,7 @@ def _check_events_and_counts(source: str, program: Program) -> None:
     for key, pattern in program.events.items():
         if key in GROUPS or not 0 < len(key.encode()) <= LONGEST_NAME:
             raise UsageError(
-                f"{source}: [events] {key!r}: give another name, of 1..{LONGEST_NAME} letters"
+                f"{source}: [events] {key!r}: give another name, of 1..{LONGEST_NAME} characters"
             )
         _check_pattern(source, f"[events] {key}", pattern, "")
     for key, pattern in program.counts.items():
@@ -524,7 +524,7 @@ def check_commands(program: Program) -> None:
                     f"type chmod +x {shlex.quote(command)}"
                 )
             remedy = f"install {program.package}" if program.package else "install it"
-            raise UsageError(f"program {program.name}: no command {command} here; {remedy}")
+            raise UsageError(f"program {program.name}: command {command} not found; {remedy}")
     try:
         pwd.getpwnam(program.user or "root")
     except KeyError:
@@ -540,9 +540,9 @@ def _read_toml(path: Path, source: str) -> dict[str, Any]:
     except FileNotFoundError:
         raise UsageError(f"program {source}: no such file; give the path of a TOML file") from None
     except OSError as error:
-        raise UsageError(f"{source}: {error.strerror}; give a file that can be read") from error
+        raise UsageError(f"{source}: {error.strerror}; specify a readable file") from error
     except ValueError as error:
-        raise UsageError(f"{source}: not TOML: {error}; correct that place") from error
+        raise UsageError(f"{source}: invalid TOML: {error}; fix the syntax") from error
 
 
 def _convert_lists_to_tuples(value: Any) -> Any:
@@ -582,7 +582,7 @@ def _check_placeholders(source: str, program: Program) -> None:
     for name in program.options:
         if name in {**PLACEHOLDERS, **OF_A_MULTICAST} or not OPTION.fullmatch(name):
             raise UsageError(
-                f"{source}: [options] {name}: give another name, of small letters, digits and _"
+                f"{source}: [options] {name}: use a name made of lowercase letters, digits and _"
             )
     known = {**PLACEHOLDERS, **_OF_OTHER_PORTS, **_OF_THE_PAYLOAD, **program.options}
     further = {"multicast": OF_A_MULTICAST, "tell": OF_A_MULTICAST, "each_peer": _OF_A_PEER}
@@ -591,8 +591,8 @@ def _check_placeholders(source: str, program: Program) -> None:
         for wrong, right in PEERS_BY_PORT.items() if program.base_port else ():
             if wrong in each:
                 raise UsageError(
-                    f"{source}: {key}: {wrong} names the node itself, because base_port gives "
-                    f"each node another port; write {right}"
+                    f"{source}: {key}: {wrong} refers to the node itself, because base_port gives "
+                    f"each node a different port; write {right}"
                 )
     names = any("{id}" in each for each in program.multicast or (program.tell,))
     if not names and "sent" not in program.patterns:
@@ -612,8 +612,8 @@ def _check_template(source: str, key: str, words: str, known: Mapping[str, objec
             continue
         if name in _OF_A_PEER and name not in known:
             raise UsageError(
-                f"{source}: {key}: unknown placeholder {{{name}}}; write {{peers}} for a list with "
-                f"commas, or {KINDS['each_peer'][1]}"
+                f"{source}: {key}: unknown placeholder {{{name}}}; write {{peers}} for a "
+                f"comma-separated list, or {KINDS['each_peer'][1]}"
             )
         if name not in known:
             raise UsageError(
@@ -626,15 +626,17 @@ def _check_template(source: str, key: str, words: str, known: Mapping[str, objec
 def _check_pattern(source: str, key: str, pattern: str, group: str) -> None:
     """Refuses an invalid pattern, or one without the group that it must have."""
     if len(pattern) > LONGEST:
-        raise UsageError(f"{source}: {key}: {len(pattern)} letters; shorten it")
+        raise UsageError(f"{source}: {key}: the pattern has {len(pattern)} characters; shorten it")
     try:
         groups = re.compile(pattern).groupindex
     except re.error as error:
-        raise UsageError(f"{source}: {key} = {pattern!r}: {error}; correct that") from None
+        raise UsageError(
+            f"{source}: {key} = {pattern!r}: {error}; fix the regular expression"
+        ) from None
     if group and group not in groups:
         raise UsageError(
-            f"{source}: {key} = {pattern!r}: no group {group}; put (?P<{group}>\\S+) where the "
-            f"{group} stands"
+            rf"{source}: {key} = {pattern!r}: no group {group}; put (?P<{group}>\S+) where the "
+            f"{group} appears"
         )
 
 
@@ -649,11 +651,11 @@ def _check_hosts(source: str, program: Program) -> None:
                     "but the first"
                 )
             if not words:
-                raise UsageError(f"{source}: [{name}] {key} has no words; add some")
+                raise UsageError(f"{source}: [{name}] {key} is empty; add at least one argument")
     if isinstance(program.ask, str) and not ADDRESS.fullmatch(program.ask):
         raise UsageError(
             f"{source}: ask = {program.ask!r}: write an address of the host itself, such as "
-            "http://{address}:8080/members, or the words of a command"
+            "http://{address}:8080/members, or a command as a list of arguments"
         )
 
 
@@ -667,14 +669,14 @@ def _check_hostnames(source: str, program: Program) -> None:
     for number, name in enumerate([program.hostname(0)] if isinstance(given, str) else given):
         if not _HOSTNAME.fullmatch(name):
             raise UsageError(
-                f"{source}: hostnames: {name!r} is no host name; use up to 64 letters, digits, "
-                "dashes and dots"
+                f"{source}: hostnames: {name!r} is not a valid host name; use up to 64 letters, "
+                "digits, dashes and dots"
             )
         ours = re.fullmatch(r"h(0|[1-9]\d*)(\.test)?", name.lower())
         if name.lower() in taken or (ours and int(ours[1]) != number + 1):
             raise UsageError(
-                f"{source}: hostnames: {name!r} cannot name h{number + 1}; give each host a name "
-                "of its own, other than localhost, h1, h2 and so on"
+                f"{source}: hostnames: {name!r} cannot name h{number + 1}; give each host a "
+                "unique name, other than localhost, h1, h2 and so on"
             )
         taken.add(name.lower())
 
@@ -688,11 +690,12 @@ def _check_ports_signal_and_files(source: str, program: Program) -> None:
     if program.stop not in signal.Signals.__members__:
         known = [name for name in signal.Signals.__members__ if name in _ENDING]
         raise UsageError(
-            f"{source}: stop = {program.stop!r}: no signal; {suggest_names(program.stop, known)}"
+            f"{source}: stop = {program.stop!r}: unknown signal; "
+            f"{suggest_names(program.stop, known)}"
         )
     for name in program.files:
         if not name or name.startswith("/") or ".." in Path(name).parts:
-            raise UsageError(f"{source}: [files] {name!r}: give a name below the host's folder")
+            raise UsageError(f"{source}: [files] {name!r}: give a path inside the host's folder")
 
 
 _ENDING = ("SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGKILL")

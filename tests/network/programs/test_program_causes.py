@@ -14,7 +14,7 @@ pytestmark = [
     pytest.mark.long,
     pytest.mark.network,
     pytest.mark.in_lab,
-    pytest.mark.filterwarnings("ignore:.*round_s = 0.2 is unused"),
+    pytest.mark.filterwarnings("ignore:.*round_s = 0.2 is ignored"),
 ]
 
 

@@ -24,7 +24,7 @@ pytestmark = [
     pytest.mark.long,
     pytest.mark.network,
     pytest.mark.in_lab,
-    pytest.mark.filterwarnings("ignore:.*round_s = 0.2 is unused"),
+    pytest.mark.filterwarnings("ignore:.*round_s = 0.2 is ignored"),
     pytest.mark.filterwarnings("error:.*(in blocks|pseudo-terminal|broadcasts)"),
     pytest.mark.filterwarnings("error:.*only with its next output"),
 ]

@@ -28,7 +28,7 @@ pytestmark = [
     pytest.mark.long,
     pytest.mark.network,
     pytest.mark.in_lab,
-    pytest.mark.filterwarnings("ignore:.*round_s = 0.2 is unused"),
+    pytest.mark.filterwarnings("ignore:.*round_s = 0.2 is ignored"),
 ]
 
 EXAMPLES = Path(__file__).parents[3] / "docs" / "programs"

@@ -24,7 +24,9 @@ def serve(name: str, address: str, port: int, peers: dict[str, str]) -> None:
     """Writes the configuration, and replaces this process by the server."""
     executable = shutil.which("innd")
     if executable is None:
-        sys.exit("no innd on the PATH that the user news may run; open its folder to everybody")
+        sys.exit(
+            "the user news cannot run any innd on the PATH; make its folder accessible to all users"
+        )
     innd = Path(executable).resolve()
     news, root = innd.parents[1], innd.parents[4]
     if root != Path("/"):  # INN was unpacked, so the loader does not find its libraries

@@ -43,5 +43,7 @@ def test_swim_leaves_its_helpers_the_same_share_of_any_round(round_s) -> None:
 
 
 def test_a_given_timeout_that_does_not_fit_is_named() -> None:
-    with pytest.warns(Notice, match=r"timeout_s = 0\.3 does not fit a round of 0\.1 s.* 0\.05 s"):
+    with pytest.warns(
+        Notice, match=r"timeout_s = 0\.3 is incompatible with a round of 0\.1 s.* 0\.05 s"
+    ):
         experiment.load("latency", protocols=["swim"], settings=["round_s=0.1", "timeout_s=0.3"])

@@ -113,7 +113,7 @@ def test_faults_that_leave_no_source_by_chance_are_drawn_again(tmp_path: Path) -
 @pytest.mark.parametrize(
     ("name", "setting", "cause", "smallest"),
     [
-        ("latency", "dead_ratio=0,0.1,0.2", "dead_ratio = 0.1, which is none of 8 hosts", 16),
+        ("latency", "dead_ratio=0,0.1,0.2", "dead_ratio = 0.1, which selects none of 8 hosts", 16),
         ("half_the_nodes_die", "faults.0.nodes=0.02", "the fault kill 0.02", 64),
     ],
 )
@@ -168,9 +168,9 @@ def test_a_manifest_omits_dead_ratio_if_it_is_not_set() -> None:
 @pytest.mark.parametrize(
     ("name", "value", "words"),
     [
-        ("core_load", "0.5", "dead_ratio = 0.5: .* no faults in runs of kind saturated"),
+        ("core_load", "0.5", "dead_ratio = 0.5: .* saturated runs do not support faults"),
         ("latency", "0.1", "dead_ratio = 0.1: .* is 0 nodes"),
-        ("latency", "1", "the source must live"),
+        ("latency", "1", "the source must stay alive"),
         ("latency", "25", "dead_ratio = 25: give a number from 0 to 1"),
         ("latency", "half", "dead_ratio = 'half'"),
         ("latency", "[]", "name at least one"),

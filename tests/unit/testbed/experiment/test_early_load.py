@@ -147,4 +147,4 @@ def test_the_printed_command_refutes_a_law_by_first_copies(tmp_path, monkeypatch
     (line,) = (each for each in capfd.readouterr().out.splitlines() if ": testbed simulate" in each)
     assert cli.main([*shlex.split(line.partition(": testbed")[2]), *effort]) == 3
     printed = capfd.readouterr()
-    assert "refuted" in printed.out and "left out" not in printed.err
+    assert "refuted" in printed.out and "is ignored" not in printed.err

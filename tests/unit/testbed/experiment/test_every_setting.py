@@ -123,7 +123,9 @@ def test_a_link_keeps_the_fields_that_it_sets():
 def test_an_impairment_that_changes_no_link_is_named(settings, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "own.py").write_text(OWN_DELAYS)
-    with pytest.warns(Notice, match=f"{settings[-1].partition('=')[0]} = .*changes no link"):
+    with pytest.warns(
+        Notice, match=f"{settings[-1].partition('=')[0]} = .*has no effect on any link"
+    ):
         experiment.load("latency", settings=["nodes=8", "loss_ratio=0", *settings])
 
 
@@ -278,6 +280,6 @@ def test_cells_that_differ_in_the_topology_have_names_of_their_own(tmp_path, cap
 
 
 def test_a_field_that_is_set_twice_gets_a_list_as_its_remedy() -> None:
-    remedy = r"""only delay_ms=5 counts; .* 'core=\["delay_ms=1","delay_ms=5"\]'"""
+    remedy = r"""only delay_ms=5 is used; .* 'core=\["delay_ms=1","delay_ms=5"\]'"""
     with pytest.warns(Notice, match=remedy):
         experiment.load("latency", settings=["nodes=4", 'core="delay_ms=1,delay_ms=5"'])

@@ -252,7 +252,7 @@ def test_an_option_of_a_protocol_is_not_offered_auto() -> None:
 @pytest.mark.parametrize(
     ("old", "new", "words"),
     [
-        ("[grid]", "[grid", ["not TOML", "line 6"]),
+        ("[grid]", "[grid", ["invalid TOML", "line 6"]),
         ("[grid]", "[gird]", ["[gird]", "did you mean grid?"]),
         ("nodes = [8", "noodles = [8", ["[grid] unknown key noodles", "did you mean nodes?"]),
         ("nodes = [8, 16, 32]", 'nodes = ["8", 16, 32]', ["nodes = '8'", "whole number"]),
@@ -390,7 +390,7 @@ def test_a_number_may_be_typed_short(text: str, value: object) -> None:
 def test_a_file_that_is_no_text_is_named(tmp_path: Path) -> None:
     path = tmp_path / "picture.toml"
     path.write_bytes(b"\x89PNG\xff\xfe")
-    assert "not TOML" in refusal(path)
+    assert "invalid TOML" in refusal(path)
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
@@ -411,7 +411,7 @@ def test_a_file_that_says_nothing_is_no_default_experiment(tmp_path: Path, text:
 
 
 def test_a_directory_is_refused_as_an_experiment_file(tmp_path: Path) -> None:
-    assert "Is a directory; give a file" in refusal(tmp_path)
+    assert "Is a directory; specify a readable file" in refusal(tmp_path)
 
 
 def test_a_file_named_without_its_folder_or_suffix_is_pointed_to(
@@ -564,7 +564,7 @@ def test_an_option_that_cannot_take_effect_is_refused(tables: str, words: str) -
 @pytest.mark.usefixtures("own_push")
 def test_options_for_a_replaced_protocol_of_the_same_name_are_named_as_left_out() -> None:
     Path("mine.toml").write_text("[grid]\nnodes = 8\n[protocol.push]\nfan_out = 3\n")
-    with pytest.warns(Notice, match=r"sets fan_out for push, and not for \./push\.py"):
+    with pytest.warns(Notice, match=r"sets fan_out for push, but not for \./push\.py"):
         (cell,) = experiment.load("./mine.toml", protocols=["./push.py"]).cells
     assert cell.options["fan_out"] == 2
     with warnings.catch_warnings(action="error", category=Notice):

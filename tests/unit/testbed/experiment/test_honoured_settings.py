@@ -41,7 +41,7 @@ def test_a_setting_names_its_engines(info):
 def test_a_simulator_refuses_a_new_setting_of_hosts(engine, tmp_path):
     plan = with_new_setting(loaded("timing=sync"), "hosts")
     _engines.check_engine(plan.cells, "hosts")
-    with pytest.raises(UsageError, match=f"{engine}: nap_ms = 5 cannot .* on hosts; leave it out"):
+    with pytest.raises(UsageError, match=f"{engine}: nap_ms = 5 cannot .* on hosts; remove it"):
         simulation.run(plan, folder=tmp_path, progress=Progress(), engine=engine)
 
 
@@ -81,7 +81,7 @@ def test_a_time_that_no_run_has_is_named(name, setting, needs, recwarn):
     experiment.load(name, settings=["nodes=4", setting, *needs])
     experiment.load(name, settings=["nodes=4", setting], network=False)  # its engine names it
     assert not recwarn
-    with pytest.warns(Notice, match=f"{setting.partition('=')[0]} is left out of {name}"):
+    with pytest.warns(Notice, match=f"{setting.partition('=')[0]} is ignored in {name}"):
         experiment.load(name, settings=["nodes=4", setting])
 
 
@@ -96,7 +96,7 @@ def test_a_program_refuses_a_setting_of_protocols_even_beside_one():
 )
 def test_a_setting_that_released_commands_ignored_is_named_once(engine, setting):
     cells = loaded("loss_ratio=0,0.1", setting).cells
-    with pytest.warns(Notice, match=f"{setting.replace('=', ' = ')} is unused") as caught:
+    with pytest.warns(Notice, match=f"{setting.replace('=', ' = ')} is ignored") as caught:
         _engines.check_engine(cells, engine)
     assert len(caught) == 1
 

@@ -57,7 +57,7 @@ def test_multicasts_of_a_program_follow_each_other_unless_it_says_how_far_apart(
     ("name", "said"),
     [
         ("nested_subnets", "program serf: kind = "),
-        ("flipped_bit", "program serf: leave out the fault of the kind flip"),
+        ("flipped_bit", "program serf: remove the flip fault"),
     ],
 )
 def test_an_experiment_that_needs_a_protocol_is_refused_for_a_program(name: str, said: str) -> None:
@@ -72,10 +72,10 @@ def test_virtual_time_has_no_programs() -> None:
 
 def test_a_program_that_is_missing_is_left_out_of_a_shipped_experiment(monkeypatch) -> None:
     monkeypatch.setenv("PATH", "")
-    with pytest.warns(PluginWarning, match="no command serf here; install .*; it is left out"):
+    with pytest.warns(PluginWarning, match="command serf not found; install .*; it is skipped"):
         left = experiment.installed(experiment.load("membership"))
     assert {cell.protocol for cell in left.cells} == {"swim", "cassandra"}
-    with pytest.raises(UsageError, match="program inn: no command"):
+    with pytest.raises(UsageError, match=r"program inn: command .* not found"):
         experiment.installed(experiment.load("news"))
     with pytest.warns(PluginWarning, match="install .*; news is left out"):
         plan = _plans.make(["membership", "usenet"], "full", (), {})
@@ -91,17 +91,17 @@ def test_a_claim_that_only_simulations_judge_cannot_judge_a_program() -> None:
 @pytest.mark.parametrize(
     ("line", "setting", "warning"),
     [
-        ("", "payload_bytes=131072", "payload_bytes = 131072 is unused"),
+        ("", "payload_bytes=131072", "payload_bytes = 131072 is ignored"),
         ('speaks = "maelstrom"', "payload_bytes=8", "Maelstrom broadcasts numbers"),
         ('tell = "{id} {payload}"', "payload_bytes=131072", ""),
         ('join = ["{payload_file}"]', "payload_bytes=131072", ""),
         ("options = { pace = 1 }", "pace=2,3", "has no {pace}"),
         ("options = { mood = 1 }", "mood=2", ""),
         ('speaks = "maelstrom"', "neighbours=line", ""),
-        ("", "payloads=put a=1", "payloads = put a=1 is unused"),
-        ("", "round_s=2", "round_s = 2 is unused"),
+        ("", "payloads=put a=1", "payloads = put a=1 is ignored"),
+        ("", "round_s=2", "round_s = 2 is ignored"),
         ("period_s = 2", "round_s=2", ""),
-        ("", "timing=free", "timing is unused"),
+        ("", "timing=free", "timing is ignored"),
     ],
 )
 def test_a_setting_that_misses_a_program_is_named(

@@ -108,11 +108,23 @@ def test_a_near_miss_leads_to_the_right_spelling(setting: str, message: str) -> 
 @pytest.mark.parametrize(
     ("settings", "message"),
     [
-        (["branches=2,3"], "makes 2 stars; for one tree, write 2x3"),
-        (["level1.delay_ms=1", "links=r1 delay_ms=2; r2 delay_ms=2"], "level1 .* changes no link"),
-        (["branches=1x1x2", "level2.loss_ratio=0.5"], "level2 .* no link between the hosts"),
-        (["topology=grid", "level1.loss_ratio=0.5"], "level1 .* no link between the hosts"),
-        (["topology=grid", "link_loss_ratio=0.5"], "link_loss_ratio .* no link between the hosts"),
+        (["branches=2,3"], "creates 2 separate star networks; for a single tree, write 2x3"),
+        (
+            ["level1.delay_ms=1", "links=r1 delay_ms=2; r2 delay_ms=2"],
+            "level1 .* has no effect on any link",
+        ),
+        (
+            ["branches=1x1x2", "level2.loss_ratio=0.5"],
+            "level2 .* no effect on any link between the hosts",
+        ),
+        (
+            ["topology=grid", "level1.loss_ratio=0.5"],
+            "level1 .* no effect on any link between the hosts",
+        ),
+        (
+            ["topology=grid", "link_loss_ratio=0.5"],
+            "link_loss_ratio .* no effect on any link between the hosts",
+        ),
     ],
 )
 @pytest.mark.filterwarnings("ignore:.*overrides")

@@ -69,7 +69,7 @@ def load(folder: Path, name: str, *settings: str) -> experiment.Cell:
 
 @pytest.mark.parametrize("name", NEWER)
 def test_a_bare_name_means_the_option_of_the_user(name: str, tmp_path: Path) -> None:
-    with pytest.warns(Notice, match=f"{name} means the option of mine.py"):
+    with pytest.warns(Notice, match=f"{name} refers to the option defined in mine.py"):
         cell = load(tmp_path, name, f"{name}=7")
     usual = load(tmp_path, name)
     assert (cell.options[name], cell.run, cell.parameters) == (7, usual.run, usual.parameters)
@@ -127,7 +127,7 @@ def write_text_option(folder: Path, owner: str, name: str) -> Path:
 @pytest.mark.parametrize(("function", "name"), NEWER_KEYWORDS)
 def test_a_keyword_means_the_option_of_the_user(function, name, owner, plan, tmp_path) -> None:
     keywords = {name: VALUES[name], owner: write_text_option(tmp_path, owner, name)}
-    with pytest.warns(Notice, match=f"{name} means the option of mine.py"):
+    with pytest.warns(Notice, match=f"{name} refers to the option defined in mine.py"):
         asked = plan(function, **keywords)
     argument = "result_name" if name == "name" else name
     assert f'{name}="{VALUES[name]}"' in asked["settings"] and not asked.get(argument)
@@ -154,7 +154,7 @@ def test_the_axes_have_the_order_of_the_arguments(order, tmp_path: Path) -> None
 
 def test_a_swept_protocol_keeps_its_keyword(plan, tmp_path: Path) -> None:
     file = write_text_option(tmp_path, "protocol", "metrics")
-    with pytest.warns(Notice, match="metrics means the option"):
+    with pytest.warns(Notice, match="metrics refers to the option"):
         assert "metrics" not in plan("sweep", over={"protocol": [file]}, metrics="traffic")
 
 
@@ -168,7 +168,7 @@ def test_a_keyword_keeps_a_value_that_the_option_refuses(plan, tmp_path: Path) -
 def test_a_keyword_means_the_option_although_only_the_swept_values_load(plan, tmp_path) -> None:
     file = write_text_option(tmp_path, "protocol", "expect")
     stream = {"sources": "2", "over": {"kind": ["stream"]}}  # no other kind takes two sources
-    with pytest.warns(Notice, match="expect means the option"):
+    with pytest.warns(Notice, match="expect refers to the option"):
         assert "expect" not in plan("sweep", protocols=file, expect="acks", **stream)
 
 

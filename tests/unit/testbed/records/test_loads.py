@@ -125,7 +125,7 @@ def test_hyphenated_labels_stay_apart_and_no_idle_link_is_the_busiest(simulate, 
     ("name", "given", "said"),
     [
         ("core_load", {"repeats": 5, "settings": ["rounds=3"]}, "rounds is raised from 3 to 5"),
-        ("latency", {"settings": ["nodes=8", "run.rounds=3"]}, "rounds = 3 is left out.*--repeats"),
+        ("latency", {"settings": ["nodes=8", "run.rounds=3"]}, "rounds = 3 is ignored.*--repeats"),
     ],
 )
 def test_a_length_that_does_not_apply_is_named(name, given, said, recwarn):
@@ -185,10 +185,13 @@ def test_a_packet_loads_the_links_before_the_fault_that_drops_it(simulate, fault
         (f'{DOWN}router = "E"', 'as in link = "C-E"'),
         (f'{DOWN}link = "A-B"\nnodes = 2', "has link and nodes"),
         (f"{DOWN}nodes = 2\nreroute_s = 1", "needs a link between routers"),
-        (f'{DOWN}link = "C-E"\nreroute_s = 1', "no path leads around"),
+        (f'{DOWN}link = "C-E"\nreroute_s = 1', "no alternative path around"),
         (f'{DOWN}link = "A-B"\nreroute_s = 2\nfor_s = 1', "up again"),
-        (f'{SATURATED}{DOWN}link = "A-B"\nreroute_s = 1', "reroute_s = 0 or none"),
-        ("[expect]\nbusiest_link_packets_per_round = {most = 1, share = 0.5}", "leave share out"),
+        (f'{SATURATED}{DOWN}link = "A-B"\nreroute_s = 1', "reroute_s = 0 or unset"),
+        (
+            "[expect]\nbusiest_link_packets_per_round = {most = 1, share = 0.5}",
+            "remove the key share",
+        ),
     ],
 )
 def test_a_setting_without_effect_is_refused_or_named(written, text, words):

@@ -65,7 +65,9 @@ def cores_of(*settings: str, name: str = "latency") -> list[frozenset[str]]:
 class TestNetworksOfMininet:
     def test_routers_that_cannot_be_one_core_get_a_cell_each(self, tmp_path: Path) -> None:
         assert cores_of(chain(tmp_path), "core=r1,r2") == [{"r1", "r2"}]
-        with pytest.warns(Notice, match="each router gets a cell of its own"):
+        with pytest.warns(
+            Notice, match="each router is used as the core in a separate configuration"
+        ):
             assert cores_of(chain(tmp_path), "core=r1,r3") == [{"r1"}, {"r3"}]
         with pytest.raises(UsageError, match="'r9': no such router"):
             cores_of(chain(tmp_path), "core=r1,r9")

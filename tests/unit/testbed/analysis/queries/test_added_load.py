@@ -117,7 +117,7 @@ def test_the_headline_of_core_load_is_about_the_load() -> None:
 
 
 def test_core_load_gives_a_program_and_push_the_same_task() -> None:
-    with pytest.warns(Notice, match="whole multicasts") as notices:
+    with pytest.warns(Notice, match="total load per multicast") as notices:
         cells = experiment.load("core_load", protocols=["serf"]).cells
     assert len(notices) == 1
     assert {(cell.run.kind, cell.run.sources) for cell in cells} == {("dissemination", "one")}

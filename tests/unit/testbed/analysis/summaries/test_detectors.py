@@ -53,7 +53,7 @@ def test_false_convictions_are_shown_beside_a_stream_without_a_death(tmp_path) -
 
 
 def test_a_duration_is_the_same_for_all_periods_or_is_refused() -> None:
-    with pytest.warns(Notice, match="horizon_rounds is left out"):
+    with pytest.warns(Notice, match="horizon_rounds is ignored"):
         loaded = experiment.load(
             "failure_detection", protocols=["serf"], settings=["horizon_rounds=9"]
         )

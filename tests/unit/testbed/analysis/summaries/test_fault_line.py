@@ -51,9 +51,9 @@ SENTENCES = {
     "30% of the packets at r0 are lost, from 1 s": Fault(
         "loss", at_s=1, router="r0", loss_ratio=0.3
     ),
-    "all hosts crash with a chance of 5% a round, and restart after a mean of 2 rounds, "
+    "all hosts crash with a probability of 5% per round, and restart after a mean of 2 rounds, "
     "from the start": Fault("churn", nodes="all", leave_ratio=0.05, away_rounds=2),
-    "a weather changes delay_ms of the links core, from the start": Fault(
+    "a weather profile changes delay_ms of the links core, from the start": Fault(
         "weather", at_s=0, profile=(Row(0, "core", (("delay_ms", 5),)),)
     ),
 }

@@ -178,17 +178,21 @@ def test_an_experiment_carries_its_bounds(tmp_path) -> None:
         ({"residu": {"most": 0}}, "no such metric; did you mean residue?"),
         (
             {"core_bytes_per_node": {"most": 1}},
-            "this load takes no bound on single runs; bound its mean, or choose one of busiest",
+            "this load cannot be bounded for individual runs; bound its mean, or choose one of "
+            "busiest",
         ),
         ({"seconds_to_p999": {"most": 1}}, "write seconds_to_reach = { hosts = 0.999, most = 1 }"),
         ({"rounds_to_all": {"most": 1, "hosts": 0.9}}, "write rounds_to_reach = { hosts"),
-        ({"seconds_to_reach": {"most": 1}}, "the share of the hosts is missing"),
-        ({"seconds_to_reach": {"most": 1, "hosts": 99.9}}, "choose a share above 0 and up to 1"),
+        ({"seconds_to_reach": {"most": 1}}, "the fraction of hosts is missing"),
+        (
+            {"seconds_to_reach": {"most": 1, "hosts": 99.9}},
+            "choose a fraction above 0 and at most 1",
+        ),
         ({"residue": 0}, "write residue = { most = 10 }"),
         ({"residue": {"share": 0.9}}, "write residue = { most = 10 }"),
         ({"residue": {"most": "0"}}, "most = '0': write a number"),
         ({"residue": {"most": 0, "leest": 0}}, "unknown key leest; did you mean least?"),
-        ({"residue": {"most": 0, "least": 1}}, "least is above most"),
+        ({"residue": {"most": 0, "least": 1}}, "`least` is greater than `most`"),
         ({"residue": {"most": 0, "share": 1}}, "no number of runs can show"),
     ],
 )

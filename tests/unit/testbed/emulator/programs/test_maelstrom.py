@@ -249,7 +249,7 @@ def test_a_maelstrom_command_alone_describes_a_program(tmp_path, monkeypatch) ->
     [
         ("maelstrom:", "no command; write maelstrom:./my-node"),
         ("maelstrom:./missing", "no such file"),
-        ("maelstrom:'./x", "close the quotation"),
+        ("maelstrom:'./x", "add the closing quote"),
     ],
 )
 def test_a_command_with_a_slip_is_refused(source, said) -> None:

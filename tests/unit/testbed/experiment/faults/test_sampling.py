@@ -124,7 +124,9 @@ def test_a_fault_that_can_never_happen_is_a_warning(when: dict[str, Any], happen
         with warnings.catch_warnings(action="error"):
             checked()
         return
-    with pytest.warns(Notice, match="never happens, because a run ends after 10 s, so the results"):
+    with pytest.warns(
+        Notice, match="never happens, because a run ends after 10 s; choose an earlier time"
+    ):
         checked()
 
 

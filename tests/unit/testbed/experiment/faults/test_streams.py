@@ -74,5 +74,8 @@ def test_at_infected_is_refused_for_a_stream(tmp_path: Path) -> None:
 
 def test_a_saturated_run_has_no_faults(tmp_path: Path) -> None:
     fault = 'kind = "kill"\nnodes = 2\nat_s = 0.6'
-    with pytest.raises(UsageError, match="kind saturated; choose dissemination or stream"):
+    with pytest.raises(
+        UsageError,
+        match="saturated runs do not support faults; set kind to dissemination or stream",
+    ):
         run(tmp_path, fault, kind="saturated", messages=1)

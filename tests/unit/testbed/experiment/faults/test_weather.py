@@ -59,9 +59,18 @@ def test_csv_and_toml_say_the_same_in_the_order_of_time(tmp_path: Path) -> None:
     [
         ("time_s,link\n", "has no rows"),
         ("time_s,delay_ms\n0,20\n", r"day.csv, row 1: link is missing; add it"),
-        ("time_s,link,delay_ms\n-1,core,20\n", r"time_s = '-1': give seconds from 0"),
-        ("time_s,link,delay_ms\nsoon,core,20\n", r"time_s = 'soon': give seconds from 0"),
-        (" time_s,link,delay_ms\nsoon,core,20\n", r"time_s = 'soon': give seconds from 0"),
+        (
+            "time_s,link,delay_ms\n-1,core,20\n",
+            r"time_s = '-1': give a non-negative number of seconds",
+        ),
+        (
+            "time_s,link,delay_ms\nsoon,core,20\n",
+            r"time_s = 'soon': give a non-negative number of seconds",
+        ),
+        (
+            " time_s,link,delay_ms\nsoon,core,20\n",
+            r"time_s = 'soon': give a non-negative number of seconds",
+        ),
         ("time_s,link,delay\n0,core,20\n", r"unknown impairment 'delay'; did you mean delay_ms"),
         ("time_s,link,delay_ms\n0,core,\n", "changes nothing; add a field"),
         ("time_s,link,delay_ms\n0,core,none\n", r"delay_ms = 'none': give a number$"),
@@ -82,8 +91,8 @@ def test_a_trace_that_makes_no_sense_is_refused(tmp_path: Path, text: str, messa
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("at = " + "[" * 5000, "day.toml: .*is it the file you mean"),
-        (f"[[at]]\nlink = 'core'\ntime_s = 1{'0' * 400}", "a whole number beyond 64 bits"),
+        ("at = " + "[" * 5000, "day.toml: .*is this the right file"),
+        (f"[[at]]\nlink = 'core'\ntime_s = 1{'0' * 400}", "an integer exceeds 64 bits"),
         (
             '[[at]]\nlink = "co\\nre"\ntime_s = 0\ndelay_ms = 1',
             r"row 1: link = 'co\\nre': give access",
@@ -121,7 +130,7 @@ def test_a_profile_may_be_in_the_home_folder(
 
 
 def test_a_missing_file_and_another_kind_of_file_are_refused(tmp_path: Path) -> None:
-    with pytest.raises(UsageError, match="is it the file you mean"):
+    with pytest.raises(UsageError, match="is this the right file"):
         load("x", tmp_path / "none.csv")
     with pytest.raises(UsageError, match=r"give a \.csv or a \.toml file"):
         load("x", trace(tmp_path, CSV, "day.txt"))
@@ -197,7 +206,7 @@ def test_a_trace_that_is_too_long_is_refused(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(weather, "MOST_ROWS", 2)
-    with pytest.raises(UsageError, match="3 rows; at most 2 are possible"):
+    with pytest.raises(UsageError, match="3 rows; the limit is 2"):
         load("x", trace(tmp_path, CSV))
 
 
@@ -211,7 +220,7 @@ def test_rows_beyond_the_horizon_give_no_steps() -> None:
 def test_weather_that_changes_nothing_before_the_horizon_is_a_warning() -> None:
     rows = (Row(3600.0, "core", (("delay_ms", 1.0),)),)
     fault = faults.Fault("weather", at_s=0, profile=rows)
-    words = "fault weather at_s 0 1 rows: never happens, because a run ends after 10 s, so"
+    words = "fault weather at_s 0 1 rows: never happens, because a run ends after 10 s; choose"
     with pytest.warns(Notice, match=words):
         check(
             [fault],

@@ -97,7 +97,7 @@ def test_regions_have_weights_rates_and_long_names(read):
         assert [host.send.rate_mbit for host in graph.hosts].count(50) == slow
     with pytest.raises(GraphError, match="weights: no router 'eu'"):
         read("csv", table, weights="eu=2")
-    with pytest.raises(GraphError, match="leave one out"):
+    with pytest.raises(GraphError, match="remove one"):
         read("csv", table, weights="*1=2", hosts_per_subnet=2)
 
 

@@ -51,8 +51,11 @@ def test_rows_keep_their_numbers_behind_empty_ones() -> None:
         ("time_s,link,delay_ms\n0,core,20,0.9\n", r"row 1: '0.9' is in column 4, which has no"),
         ("time_s,link,delay_ms,\n0,core,20,0.9\n", r"row 1: '0.9' is in column 4, which has no"),
         (",time_s,link\n0.5,0,core\n", r"row 1: '0.5' is in column 1, which has no name"),
-        ("time_s,link,link\n0,core,h1\n", "has two columns link; leave one out"),
-        ("Weather of May\ntime_s,link\n0,core\n", "first line, 'Weather of May', names no column"),
+        ("time_s,link,link\n0,core,h1\n", "has two columns named link; remove one"),
+        (
+            "Weather of May\ntime_s,link\n0,core\n",
+            "first line, 'Weather of May', has no column named",
+        ),
         (
             'time_s,link,delay_ms\n0,core,"1,250"\n',
             "row 1: '1,250': the comma could separate thousands",

@@ -17,12 +17,12 @@ def test_whole_numbers_of_64_bits_are_taken() -> None:
 @pytest.mark.parametrize("number", [str(2**63), str(-(2**63) - 1), "0x" + "f" * 5000, "9" * 5000])
 @pytest.mark.parametrize("text", ["a = {}", "[[b]]\na = [1, [{}]]", "a = {{ c = {} }}"])
 def test_integers_beyond_64_bits_are_refused(text: str, number: str) -> None:
-    with pytest.raises(ValueError, match="beyond 64 bits"):
+    with pytest.raises(ValueError, match="exceeds 64 bits"):
         toml.loads(text.format(number))
 
 
 def test_nesting_beyond_the_parser_is_an_error_of_the_text() -> None:
-    with pytest.raises(ValueError, match="nested too deep"):
+    with pytest.raises(ValueError, match="nested too deeply"):
         toml.loads("a = " + "[" * 10_000)
 
 
@@ -34,10 +34,16 @@ def test_lines_end_as_on_any_system() -> None:
 @pytest.mark.parametrize(
     ("text", "cause"),
     [
-        ("[a]\nb\u00a0= 1\n", "line 2 has a no-break space, type a plain one"),
-        ("a = \u201cb\u201d\n", "line 1 has a left double quotation mark, type a plain one"),
-        ("```toml\na = 1\n```\n", "line 1 is the mark of a code block, remove it"),
-        ("a = 1\n```\n", "line 2 is the mark of a code block, remove it"),
+        (
+            "[a]\nb\u00a0= 1\n",
+            "line 2 has a no-break space, so replace it with its ASCII equivalent",
+        ),
+        (
+            "a = \u201cb\u201d\n",
+            "line 1 has a left double quotation mark, so replace it with its ASCII equivalent",
+        ),
+        ("```toml\na = 1\n```\n", "line 1 is a Markdown code fence, so remove it"),
+        ("a = 1\n```\n", "line 2 is a Markdown code fence, so remove it"),
     ],
 )
 def test_the_error_names_stray_characters_from_pasting(text: str, cause: str) -> None:

@@ -62,7 +62,7 @@ def test_a_shipped_program_is_described_and_names_its_package(name: str) -> None
 @pytest.mark.parametrize(
     ("text", "error"),
     [
-        ("", "no start; write start = "),
+        ("", "the key start is missing; write start = "),
         (START + "base_port = 8000.5", "write base_port = 8000"),
         (START + "base_port = 0", "base_port"),
         (START + 'base_port = 8000\nspeaks = "maelstrom"', "speaks and base_port"),
@@ -82,11 +82,11 @@ def test_a_shipped_program_is_described_and_names_its_package(name: str) -> None
         (START + "ports = [0]", "give whole numbers from 1 to 65535"),
         (START + "ports = []", "give whole numbers from 1 to 65535"),
         (START + "period_s = 0", "period_s = 0: give a number from 0.01 to 3600"),
-        (START + 'stop = "TERM"', "stop = 'TERM': no signal; did you mean SIGTERM?"),
-        (START + '[files]\n"../x" = ""', "give a name below the host's folder"),
-        (START + "start = 1", "not TOML"),
+        (START + 'stop = "TERM"', "stop = 'TERM': unknown signal; did you mean SIGTERM?"),
+        (START + '[files]\n"../x" = ""', "give a path inside the host's folder"),
+        (START + "start = 1", "invalid TOML"),
         (START + '[roles]\nall = ["-x"]', "[roles] all: no such hosts; write h1, h1-h3, or h2-"),
-        (START + "[once_up]\nh1 = []", "[once_up] h1 has no words"),
+        (START + "[once_up]\nh1 = []", "[once_up] h1 is empty"),
         (START + 'ask = "http://example.org/"', "write an address of the host itself"),
         (START + "ask = 3", "ask = 3: write ask = "),
         (START + "speaks = 'maelstrom'\npatterns.sent = '(?P<id>x)'", "remove one"),
@@ -104,7 +104,7 @@ def test_a_slip_is_named_with_its_remedy(tmp_path, text: str, error: str) -> Non
 
 def test_a_missing_command_names_the_package_that_has_it(tmp_path) -> None:
     program = read(tmp_path, 'start = ["no-such"]\npackage = "npm: no-such"')
-    with pytest.raises(UsageError, match="no command no-such here; install npm: no-such"):
+    with pytest.raises(UsageError, match="command no-such not found; install npm: no-such"):
         description.check_commands(program)
 
 

@@ -162,7 +162,7 @@ def test_an_edit_renews_only_the_module_and_its_importers(monkeypatch):
     knobs = sys.modules["knobs"]
     monkeypatch.setattr("__main__.shapes", sys.modules["shapes"], raising=False)
     Path("kit/sizes.py").write_text("SIZE = 2")
-    with pytest.warns(Notice, match=r"shapes is imported anew after an edit of kit.sizes"):
+    with pytest.warns(Notice, match=r"shapes was reloaded because kit.sizes changed"):
         load()
     assert sys.modules["shapes"].sizes.SIZE == 2 and sys.modules["knobs"] is knobs
 
@@ -175,7 +175,7 @@ def test_a_module_that_the_user_has_reloaded_keeps_its_variables_until_the_next_
     assert sys.modules["shapes"].SIDES == 4
     importlib.reload(sys.modules["shapes"]).SIDES = 5
     Path("shapes.py").write_text("SIDES = 6")
-    with pytest.warns(Notice, match="shapes is imported anew"):
+    with pytest.warns(Notice, match="shapes was reloaded"):
         load()
     assert sys.modules["shapes"].SIDES == 6
 

@@ -259,7 +259,7 @@ def test_arrow_keys_move_through_time_and_the_numbers_agree(stored: Path) -> Non
 @pytest.mark.browser
 def test_a_validation_opens_with_two_maps_of_three_levels_side_by_side(tmp_path: Path) -> None:
     small = {"rounds": 10, "repeats": 3, "seed": 1, "results": tmp_path}
-    with pytest.warns(Notice, match="rounds = 10 is left out of three_levels"):
+    with pytest.warns(Notice, match="rounds = 10 is ignored in three_levels"):
         found = testbed.validate("C22", variant="quick", simulate=True, **small)
     with chromium.opened(f"file://{html.write(found.run_dir)}", tmp_path / "browser") as page:
         maps, presented = page.do("""

@@ -72,14 +72,14 @@ def test_hosts_and_models_refuse_a_tcp_that_they_lack(tmp_path: Path) -> None:
         over_tcp(tmp_path, "latency", "congestion_control=bbr")
 
 
-@pytest.mark.filterwarnings("ignore:.*remain datagrams")
+@pytest.mark.filterwarnings("ignore:.*still sent as datagrams")
 @pytest.mark.parametrize(
     ("protocol", "settings", "words"),
     [
-        ("push", ["congestion_control=bbr"], "bbr is unused"),
-        ("srm", ["transport=tcp"], "remain datagrams"),
+        ("push", ["congestion_control=bbr"], "bbr is ignored"),
+        ("srm", ["transport=tcp"], "still sent as datagrams"),
         ("srm", ["transport=tcp", "payload_bytes=9000", "loss_ratio=0.1"], "these messages$"),
-        ("serf", ["transport=tcp"], "transport = tcp is unused"),
+        ("serf", ["transport=tcp"], "transport = tcp is ignored"),
         ("push", ["payload_bytes=9000", "loss_ratio=0.1"], "simulate with transport = tcp"),
     ],
 )

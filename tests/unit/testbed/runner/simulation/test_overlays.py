@@ -85,7 +85,7 @@ def test_a_flood_keeps_to_an_edge_list(tmp_path: Path, protocol: str) -> None:
     ("edges", "protocol", "words"),
     [
         (TWO_SQUARES + "7 8", "gossipsub", "join 9 nodes, but nodes = 8"),
-        ("0 1 2\n1 2", "gossipsub", "line 2, '1 2': write one edge a line"),
+        ("0 1 2\n1 2", "gossipsub", "line 2, '1 2': write one edge per line"),
         ("0 1 2\n1 0 2\n2 0 1", "gossipsub", "lists the neighbours"),
         ("3 3", "gossipsub", "has no edge between two nodes"),
         ("0 1", "gossipsub", "join 2 nodes, but nodes = 8"),

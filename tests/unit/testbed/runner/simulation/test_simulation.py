@@ -269,7 +269,7 @@ def test_every_shipped_protocol_can_be_simulated(tmp_path: Path) -> None:
 
 
 def test_a_program_is_left_out_beside_protocols_and_refused_alone(tmp_path: Path) -> None:
-    with pytest.warns(PluginWarning, match=r"program serf: .*left out"):
+    with pytest.warns(PluginWarning, match=r"program serf: .*skipped"):
         tables = simulate(small(tmp_path, "nodes=4", protocols=["push", "serf"]), tmp_path)
     assert set(tables.runs["protocol"]) == {"push"}
     with pytest.raises(UsageError, match=r"program serf: .*use `testbed run`"):
