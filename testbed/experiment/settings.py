@@ -32,10 +32,10 @@ run on hosts that needs it all takes five minutes."""
 KINDS = ("dissemination", "saturated", "stream")
 
 ENGINE_DESCRIPTIONS = {
-    "hosts": "protocols on hosts",
+    "hosts": "emulated protocols",
     "programs": "programs",
     "event": "the event simulator",
-    "rounds": "the models of rounds",
+    "rounds": "the round-based models",
 }
 """What may carry a run out. A setting is `honoured_by` those whose results are as it asks: a
 simulator honours any `concurrent`, since its runs are independent. An engine that honours only

@@ -258,7 +258,7 @@ def _describe_partly_judged_claims(
     yield BLANK
     if counted:
         count = f"{len(standings)} {'were' if len(standings) > 1 else 'was'}"
-        yield ScreenLine(f"{count} judged in part, and only this much is shown", "bold")
+        yield ScreenLine(f"{count} partly tested, with these results", "bold")
     elif of_code:
         yield ScreenLine(_IN_PART, "bold")
     for each in of_code:
@@ -313,7 +313,9 @@ def _describe_failed_claims(failed: Sequence[Standing]) -> Iterator[ScreenLine]:
 
 
 def _describe_status(standing: Standing) -> str:
-    return _standing.describe_standing(standing) if standing.own else standing.word
+    if standing.own:
+        return _standing.describe_standing(standing)
+    return _standing.LABELS.get(standing.word, standing.word)
 
 
 def _list_findings(standing: Standing) -> list[str]:

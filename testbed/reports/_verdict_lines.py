@@ -118,7 +118,7 @@ def _list_verdict_names(claim_by_name: Mapping[str, str]) -> list[str]:
 
 def _summarize_standings(standings: Sequence[Standing]) -> str:
     """Joins the standings of claims into one sentence, such as `C1 ("push reaches ...") is open; C2
-    was judged in part`. Each claim has its title once, because its id means nothing to a new
+    was partly tested`. Each claim has its title once, because its id means nothing to a new
     user."""
     titles = {each.id: f' ("{each.claim.title}")' for each in standings if each.claim}
     clauses = []

@@ -159,8 +159,8 @@ KINDS = (
 """The claim, the laws of time and load, and what is special. Seeds take them in turn, so that a few
 seeds have several kinds."""
 
-HOLDS = re.compile(r"\bC\d+\*? holds(?! in part)|\bdoes what C\d+ says|These hold")
-STATED_LAW = re.compile(r"the (time|core's load) (is constant|grows like (?:log N|N)) over")
+HOLDS = re.compile(r"\bC\d+\*? holds(?! in part)|\b(?<!partly )satisfies C\d+|These hold")
+STATED_LAW = re.compile(r"the (time|core load) (is constant|grows like (?:log N|N)) over")
 
 
 @dataclass(frozen=True)
@@ -232,7 +232,7 @@ def check(case: Case, folder: Path) -> Report:
     """Runs a case in this folder, and lists the false statements of its output."""
     screen, status = _validate(case, folder)
     text = " ".join(screen.split())
-    holds = bool(HOLDS.search(re.sub(r"whether your \w+ does", "", text)))
+    holds = bool(HOLDS.search(re.sub(r"whether your \w+ satisfies", "", text)))
     findings = []
     if holds and not case.may_hold:
         findings.append("a title holds that is false, or that these runs cannot show")
@@ -240,11 +240,11 @@ def check(case: Case, folder: Path) -> Report:
         findings.append("the exit status is 0")
     if status == 3 and (case.may_hold or case.special == ONE_SIZE):
         findings.append("a true title is refuted")
-    if status not in (0, 3, 4) or re.search(r"Error\b|its file failed", text):
+    if status not in (0, 3, 4) or re.search(r"Error\b|its claim file raised an error", text):
         findings.append("the validation failed")
     true_laws = {
         "time": case.time,
-        "core's load": LINEAR if case.special == MORE_SUBNETS else case.load,
+        "core load": LINEAR if case.special == MORE_SUBNETS else case.load,
     }
     for subject, words in STATED_LAW.findall(text):
         if words not in (f"is {true_laws[subject]}", f"grows like {true_laws[subject]}"):

@@ -39,7 +39,7 @@ from tests.mutants.slips import HARMLESS, SLIPS
 KEPT = Path(__file__).with_name("trials.json")
 EDITED = {"push": 3, "pull": 3, "push_pull": 3, "topology_aware": 2, "srm": 2}
 """The number of random edits of each protocol."""
-FEW = ("not shown to be", "more repeats", "raise the repeats", "not run", "is not passed")
+FEW = ("not shown to be", "more repeats", "not run", "did not pass")
 """Words of reasons that speak of too few runs, or of another part."""
 
 TRIALS: dict[str, tuple[str, ...]] = {

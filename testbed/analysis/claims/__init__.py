@@ -1,10 +1,10 @@
-"""The claims that the testbed judges. Each file is a claim.
+"""The built-in claims. Each public module defines one claim.
 
-A claim file has `CLAIM`, a `testbed.analysis.verdicts.claim.Claim` with everything that is
-fixed before each validation. `judge(tables, stand_in)` returns findings on runs, and
-`model(engines)` returns findings on samples of the simulation engines. A file has one of them or
-both. `predict(conditions)`, with the expected value of each part, is optional. `judge` of this
-package turns the findings of several claims into verdicts.
+A claim module defines `CLAIM`, a `testbed.analysis.verdicts.claim.Claim` with everything that is
+fixed before a validation. It also defines `judge(tables, stand_in)`, which returns findings from
+runs, or `model(engines)`, which returns findings from samples of the simulation engines, or both.
+The optional `predict(conditions)` returns the expected value of each part. This package's `judge`
+turns the findings of several claims into verdicts.
 
 docs/internals/statistics.md describes the tests. Claims also follow these conventions:
 

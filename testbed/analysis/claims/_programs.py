@@ -30,7 +30,7 @@ from testbed.analysis.verdicts.selection import Arm
 from testbed.analysis.verdicts.verdict import ALPHA, Finding
 from testbed.records.tables import RunTables
 
-NO_MODEL = "a program need not send like push, so the model of push does not apply"
+NO_MODEL = "a program may send differently from push, so the push model does not apply"
 
 HORIZON = 20
 """The rounds that a program has in `latency`. In a shorter run it may miss a host without blame."""
@@ -82,7 +82,7 @@ def _describe_wait(tables: Sequence[RunTables], arm: Arm) -> str:
         waits = _polling.find_waits(tables[int(str(place))], "seconds_to_all", finished["run"])
         if waits.sum() > TOLERANCE * finished["seconds_to_all"].sum():
             return (
-                f"the times include a wait for ask of up to {waits.max():.2g} s; {_polling.REMEDY}"
+                f"the times include a polling delay of up to {waits.max():.2g} s; {_polling.REMEDY}"
             )
     return ""
 
@@ -121,7 +121,7 @@ def _judge_core_load(tables: Sequence[RunTables], program: str) -> list[Finding]
             blocks = [*dict.fromkeys(_explain_missing_totals(tables, whole)), *blocks]
         loads = {} if blocks else {n: estimates.mean(arm.values(metric, n)) for n in arm.sizes}
         growth = Growth(loads)
-        shown = growth.describe("the core's load") if growth.has_enough_sizes else ""
+        shown = growth.describe("the core load") if growth.has_enough_sizes else ""
         blocks += list_size_blocks(arm)
         if blocks:
             findings.append(claim.finding("form", arm, blocks=tuple(blocks), shown=shown))
@@ -136,7 +136,10 @@ def _judge_core_load(tables: Sequence[RunTables], program: str) -> list[Finding]
             unit=f"exponent of packets per {unit} in N",
             notes=(", ".join(f"N={n}: {load.value:.1f}" for n, load in loads.items()),),
         )
-        words = f"The packets of {program} that cross the core in a {unit} grow in proportion to N."
+        words = (
+            f"The number of packets per {unit} that {program} sends through the core grows in "
+            "proportion to N."
+        )
         findings.append(replace(finding, statement=words, plot="core_traffic"))
     return findings
 
@@ -150,7 +153,9 @@ def _explain_missing_totals(tables: Sequence[RunTables], arm: Arm) -> Iterator[s
             why = _added_load.explain_reason(reason, has_period)
             yield f"N={nodes}: the load is not measurable: {why}"
         elif not _costs.is_total(runs[runs["cell"] == cell]).all():
-            yield f"N={nodes}: the count of packets was cut short; raise horizon_rounds"
+            yield (
+                f"N={nodes}: the runs ended before all packets were counted; raise horizon_rounds"
+            )
 
 
 JUDGES: Mapping[str, Judge] = {

@@ -134,14 +134,14 @@ def on_runs(
         return []
     claim: Claim = module.CLAIM
     missing = [name for name in claim.experiments if name in left_out]
-    because = f"its runs on hosts take longer than this: {', '.join(missing)}"
+    because = f"it needs longer emulated experiments: {', '.join(missing)}"
     if missing and len(missing) == len(claim.experiments):
         return [] if hasattr(module, "model") else claim.skipped(because=because)
     stand_in = stand_in or {}
     own = _select_judging_tables(claim, tables)
     program = next((new for new in stand_in.values() if new in programs(own)), "")
     if program and not claim.about_programs:
-        unfit = f"it has no rule for these runs of the program {program}"
+        unfit = f"it does not apply to these runs of the program {program}"
         return _judge_programs(own, program, claim.id) or claim.skipped(because=unfit)
     try:
         with np.errstate(invalid="ignore"):  # a run that never finishes has infinite times
@@ -338,9 +338,9 @@ def on_samples(
         return []
     claim: Claim = module.CLAIM
     if engines is None:
-        return claim.skipped(because="it takes samples of the engines, see `testbed validate`")
+        return claim.skipped(because="it is tested on a model, not on runs; use `testbed validate`")
     if stand_in:
-        return claim.skipped(because=f"the engines do not know {', '.join(stand_in.values())}")
+        return claim.skipped(because=f"there is no model of {', '.join(stand_in.values())}")
     try:
         findings: list[verdict.Finding] = module.model(engines)
     except Exception as error:
@@ -353,7 +353,10 @@ def _report_claim_error(module: ModuleType, error: Exception) -> list[verdict.Fi
     It gets no verdict, and the other claims are not affected."""
     claim: Claim = module.CLAIM
     reason = warn_plugin_failed(f"claim {claim.id} is", error, module.__file__)
-    return [claim.finding(part, blocks=(f"its file failed: {reason}",)) for part in claim.parts]
+    return [
+        claim.finding(part, blocks=(f"its claim file raised an error: {reason}",))
+        for part in claim.parts
+    ]
 
 
 def decide_claims(

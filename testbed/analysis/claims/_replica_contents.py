@@ -25,8 +25,8 @@ from testbed.records.tables import RunTables
 Writes: TypeAlias = Mapping[MessageId, bytes]
 """The payload of each write of a run."""
 UNKNOWN = (
-    "its notes of `STATE` are not checksums of `agents.parts.replicas.Replica`, so nobody can tell "
-    "what the data are; take its `state`"
+    "its `STATE` notes are not checksums from `agents.parts.replicas.Replica`, so its data cannot "
+    "be verified; record `Replica.state` in these notes"
 )
 
 

@@ -149,7 +149,7 @@ def assess_load(part: str, arm: Arm, rows: Sequence[Mapping[str, Any]] = ()) -> 
         arm,
         predicted=predict({"sizes": arm.sizes})[part],
         measured=_estimate_load_growth(arm).exponent,
-        shown=_estimate_load_growth(arm).describe(f"the load of {arm.protocol}'s busiest host"),
+        shown=_estimate_load_growth(arm).describe(f"the load on {arm.protocol}'s busiest host"),
         unit="exponent in N of the datagrams of the busiest node for a multicast",
         notes=(each,),
         details=tuple(rows),
@@ -169,7 +169,7 @@ def _make_load_curve(part: str, arm: Arm) -> Curve:
         arm.sizes[0],
     )
     return make_curve(
-        "datagrams of the busiest host for a multicast",
+        "datagrams per multicast at the busiest host",
         means,
         f"growth like {'ln N' if part == LOAD else 'N'} from the first point",
         lambda n: means[first].value * evaluate_law(n) / evaluate_law(first),

@@ -33,7 +33,7 @@ PROTOCOL = "push"
 
 CLAIM = Claim(
     id="C20",
-    title="gossip for c ln n rounds reaches everybody",
+    title="gossip for c ln n rounds reaches every node",
     rests_on=(WHOLE,),
     statement=(
         "If each node gossips a multicast for c ln n of its own rounds and then stops, the "
@@ -82,7 +82,7 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     arms = select_dissemination_arms(tables, stand_in.get(PROTOCOL, PROTOCOL))
     findings = CLAIM.each([arm for arm in arms if arm.conditions["retention"] == "rounds"], assess)
-    because = "no runs of push that stops after some rounds"
+    because = "no runs of push with a limited number of gossip rounds"
     return findings or CLAIM.not_run(WHOLE, because=because)
 
 
@@ -108,6 +108,6 @@ def model(engines: ModelSampler) -> list[Finding]:
 def assess(arm: Arm) -> Finding:
     """Returns the finding on the share of an arm's runs that reach every node."""
     reach = _each_size.Reach.from_arm(arm)
-    y = "share of the runs that reach all hosts"
+    y = "fraction of runs that reach all hosts"
     curves = (make_curve(y, reach.shares, "predicted", lambda _: 1),)
     return CLAIM.finding(WHOLE, arm, blocks=arm.blocks(), curves=curves, **reach.report())

@@ -30,7 +30,7 @@ from topologies.graph import Graph
 
 LINKS, UNIFORM, AWARE = "every link", "uniform", "topology-aware"
 PROTOCOLS = {UNIFORM: "push", AWARE: "topology_aware"}
-BY_SIZE = "packets a round on the busiest link"
+BY_SIZE = "packets per round on the busiest link"
 
 _CYCLES = assume.Assumption(
     "the network has cycles, and hosts at several routers",
@@ -56,7 +56,7 @@ CLAIM = Claim(
     requires=(_CYCLES, *_predicted_load.KNOWN_LOAD, assume.CONNECTED),
     parts={
         LINKS: Part(
-            says="the link farthest from its prediction carried {} times as much",
+            says="the link with the largest deviation carried {} times its predicted load",
             margin=Interval(0.9, 1.1),
             reason="packets in each direction of each link, divided by the prediction. A link that "
             "is on no route must carry no packets. Rationale: on a ring of six, equal paths that "
@@ -119,7 +119,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         for arm in arms:
             findings += assess(arm, choice, _collect_link_counts(arm, choice, tables))
         if not arms:
-            because = f"no saturated run of {protocol} with the counts of its links"
+            because = f"no saturated run of {protocol} with per-link counters"
             findings += CLAIM.not_run(LINKS, choice, because=because)
     return findings
 
@@ -204,12 +204,12 @@ def _assess_busiest_link_growth(arm: Arm, choice: str, counts: pd.DataFrame) -> 
     margin = CLAIM.parts[choice].margin
     if not margin.low < exponent < margin.high:
         uneven = (
-            f"sizes {arm.sizes}: the routes themselves give the exponent {exponent:.2f}, because "
-            "few hosts are spread unevenly; choose larger multiples of the number of subnets"
+            f"sizes {arm.sizes}: the routes alone predict an exponent of {exponent:.2f}, because "
+            "the hosts are spread unevenly; choose larger multiples of the number of subnets"
         )
         return CLAIM.finding(choice, arm, blocks=(uneven,))
     if not all(each.value for each in measured.values()):
-        return CLAIM.finding(choice, arm, blocks=("the link carried no packet; add rounds",))
+        return CLAIM.finding(choice, arm, blocks=("the link carried no packets; raise rounds",))
     return CLAIM.finding(
         choice,
         arm,

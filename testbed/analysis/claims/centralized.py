@@ -64,7 +64,7 @@ _NO_TIMEOUT = assume.Assumption(
     ),
 )
 _ONE_BOTTLENECK = assume.Assumption(
-    "all hosts have the same uplink, no other link has a rate, and none has jitter",
+    "all hosts have the same uplink, no other link has a rate limit, and none has jitter",
     _has_one_bottleneck,
 )
 
@@ -168,7 +168,7 @@ def assess(arm: Arm) -> list[Finding]:
     ]
     if math.isfinite(arm.rows["link_mbit"].iloc[0]) and not arm.options.get("rate_mbit"):
         return [*findings, _assess_latency_slope(arm)]
-    because = "the sender's link has no rate in effect, or the sender a pace of its own"
+    because = "the sender's link has no effective rate limit, or the sender paces its own packets"
     return findings + CLAIM.not_run(LATENCY, because=because)
 
 
@@ -177,7 +177,7 @@ def _assess_source_packets(arm: Arm, part: str, column: str, words: str) -> Find
     ratios = {f"N={n}": mean.scaled(1 / (n - 1)) for n, mean in means.items()}
     measured, unit = rules.pooled_ratio([*ratios.values()]), f"{words} a multicast, over N-1"
     finding = _make_ratio_finding(arm, part, measured, unit, means, each_size=ratios)
-    y = "packets at the source for a multicast"
+    y = "packets per multicast at the source"
     packets = make_curve(y, means, "predicted: N-1", lambda n: n - 1, name=words, log="xy")
     return replace(finding, curves=(packets,))
 

@@ -152,7 +152,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         *_assess_long_distance_link(tables, protocol),
     ]
     missing = [part for part in CLAIM.parts if part not in {finding.part for finding in findings}]
-    return [*findings, *CLAIM.not_run(*missing, because=f"no such runs of {protocol}")]
+    return [*findings, *CLAIM.not_run(*missing, because=f"no suitable runs of {protocol}")]
 
 
 def _assess_mail(arms: Sequence[Arm]) -> list[Finding]:
@@ -193,7 +193,7 @@ def _assess_long_distance_link(tables: Sequence[RunTables], protocol: str) -> li
         ratio = estimates.ratio(load(uniform), load(near)).scaled(1 / expected)
         words = ", ".join(f"a = {a:g}: {load(arm).value:.1f}" for a, arm in powers.items())
         unit = "factor over the formula's"
-        notes = (f"packets a round: {words}",)
+        notes = (f"packets per round: {words}",)
         findings.append(_make_ratio_finding(LINK, near, ratio, unit, *notes))
     return findings
 

@@ -54,9 +54,9 @@ SMALL = 0.1
 half."""
 RUNS, DECAY_RUNS = 4000, 8000
 
-_SAYS_STOPPING = "if each host gossips only once, at 50% loss, {:.1%} of the epidemics died out"
+_SAYS_STOPPING = "with 50% loss and one gossip round per host, {:.1%} of the epidemics died out"
 _BRANCHING = (
-    assume.setting("replacement", False, text="the targets of a round differ"),
+    assume.setting("replacement", False, text="a node's targets within a round are distinct"),
     assume.at_least("nodes", 64),  # so that an epidemic that dies out stays below `SMALL`
     assume.FREE_TIMING,
     assume.watched(rounds=8),
@@ -76,7 +76,7 @@ _CRASHES = (
 
 CLAIM = Claim(
     id="C7",
-    title="dying out is possible, improbable, and early",
+    title="epidemics can die out, but only rarely and early",
     rests_on=(SELDOM, ESTABLISHED),
     statement=(
         "Failures can make an epidemic die out, but this is unlikely. If it dies out with "
@@ -110,8 +110,8 @@ CLAIM = Claim(
         ),
         NEVER: Part(
             requires=(assume.LONG_HORIZON,),
-            summary="packet loss alone ends no epidemic while hosts go on gossiping",
-            says="if hosts go on gossiping, at 50% loss, {:.1%} of the epidemics died out",
+            summary="packet loss alone never ends an epidemic while hosts keep gossiping",
+            says="with 50% loss and hosts that keep gossiping, {:.1%} of the epidemics died out",
             margin=Interval(-math.inf, 0.005),
             reason="fraction of runs that miss a node if nodes gossip forever. Rationale: the true "
             "value is 0, and 4000 runs can show this bound at the family's level",
@@ -218,7 +218,7 @@ def add_missing_parts(findings: list[Finding]) -> list[Finding]:
     """Returns the findings, and a "not run" finding for each part on hosts that has none."""
     on_hosts = {SELDOM, ESTABLISHED, STOPPING_HOSTS, CRASHING_HOSTS, DECAY_HOSTS}
     missing = on_hosts - {f.part for f in findings}
-    because = "no such runs of push"
+    because = "no suitable runs of push"
     return findings + CLAIM.not_run(*(p for p in CLAIM.parts if p in missing), because=because)
 
 
@@ -311,7 +311,7 @@ def _assess_decay_in_runs(arm: Arm, shares: Mapping[int, Proportion]) -> Finding
     if blocks:
         return CLAIM.finding(DECAY_HOSTS, arm, predicted=1.0, unit=unit, blocks=blocks)
     if any(share.successes == 0 for share in shares.values()):
-        few = ("too few runs die out to tell their fall; more repeats",)
+        few = ("too few runs died out to estimate the decrease; use more repeats",)
         return CLAIM.finding(DECAY_HOSTS, arm, predicted=1.0, unit=unit, doubts=few)
     fall = estimates.combine(
         [1.0, -1.0], [_estimate_log_share(shares[2]), _estimate_log_share(shares[1])]
@@ -395,7 +395,7 @@ def _assess_decay_in_model(engines: ModelSampler) -> Finding:
     ) | {"replacement": False}
     shares = [_count_died_out_in_model(outcome) for outcome in outcomes]
     if any(share.successes == 0 for share in shares):
-        return CLAIM.not_run(DECAY, because="too few runs die out to fit their fall")[0]
+        return CLAIM.not_run(DECAY, because="too few runs died out to fit the decrease")[0]
     fall = estimates.slope(starts, [_estimate_log_share(share) for share in shares])
     step = math.log(infect_and_die_extinction(fan_out, LOSS))
     return CLAIM.modelled(
@@ -412,12 +412,12 @@ def _assess_decay_in_model(engines: ModelSampler) -> Finding:
 
 def _make_decay_curve(shares: Mapping[int, Proportion], log_q0: float) -> Curve:
     return make_curve(
-        "share of the epidemics that die out",
+        "fraction of epidemics that die out",
         shares,
         f"predicted: {math.exp(log_q0):.3f}^m",
         lambda infected: math.exp(log_q0 * infected),
         name="each host gossips once, b = 3, 50% loss",
-        x="hosts m that are infected at first",
+        x="initially infected hosts m",
         log="y",
     )
 
@@ -430,8 +430,8 @@ def _describe_reach_gap(outcome: InfectionCurves) -> str:
     reach = 1.0 - outcome.residue
     small, large = reach[reach < SMALL], reach[reach >= SMALL]
     return (
-        f"reach: at most {small.max() if len(small) else 0:.3f} where it died out, at least "
-        f"{large.min() if len(large) else 1:.3f} elsewhere"
+        f"fraction of hosts reached: at most {small.max() if len(small) else 0:.3f} in runs that "
+        f"died out, and at least {large.min() if len(large) else 1:.3f} in the others"
     )
 
 

@@ -61,7 +61,7 @@ CLAIM = Claim(
             "0.26",
         ),
         EXACT: Part(
-            says="half of the hosts had the multicast after {:.2f} times the rounds of theory",
+            says="reaching half of the hosts took {:.2f} times the predicted number of rounds",
             margin=Interval(0.9, 1.1),
             reason="mean number of rounds, divided by the exact theoretical mean. Rationale: one "
             "round more or less would change it by at least 12%",
@@ -136,7 +136,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     findings += several if stand_in else [*several, *_report_missing_forms(tables)]
     missing = [part for part in CLAIM.parts if part not in {each.part for each in findings}]
     missing = [part for part in missing if part not in (BOUND, target_check.CHECK) or not findings]
-    because = "no runs in synchronous rounds, with one contact a round"
+    because = "no runs with synchronous rounds and one contact per round"
     return findings + CLAIM.not_run(*missing, because=because)
 
 
@@ -148,7 +148,7 @@ def _report_missing_forms(tables: Sequence[RunTables]) -> list[Finding]:
     ran = next((arm for form in CHAINS for arm in arms[form]), None)
     if not (absent and ran):
         return []
-    assumed, here = "push, pull and push_pull all run", f"no runs of {' or '.join(absent)}"
+    assumed, here = "the runs include push, pull and push_pull", f"no runs of {' or '.join(absent)}"
     return [_size_series.report_unmet_assumption(CLAIM, FORM, ran, assumed, here)]
 
 
@@ -156,7 +156,7 @@ def assess(form: str, arm: Arm) -> list[Finding]:
     """The findings on one form of gossip: push, pull or push_pull."""
     predicted = predict({"protocol": form, "sizes": arm.sizes})
     grown = rules.assess_log_growth(
-        arm, HALF, subject=f"{arm.protocol}'s time to half of the hosts"
+        arm, HALF, subject=f"{arm.protocol}'s time to reach half of the hosts"
     )
     times = {n: arm.values(HALF, n) for n in arm.sizes}
     findings = [
@@ -189,7 +189,7 @@ def _compare_with_exact_chain(part: str, form: str, arm: Arm) -> Finding:
         for n, each in means.items()
     }
     unit = "mean rounds to half, over the exact chain's"
-    y = "rounds to half of the hosts"
+    y = "rounds to reach half of the hosts"
     rounds = make_curve(
         y,
         means,

@@ -56,7 +56,8 @@ CLAIM = Claim(
     parts={
         RISE: Part(
             summary="the number of infected hosts follows the logistic curve",
-            says="from 10% to 50% of the hosts took {:.2f} times as long as on the logistic curve",
+            says="spreading from 10% to 50% of the hosts took {:.2f} times as long as on the "
+            "logistic curve",
             margin=Interval(0.9, 1.1),
             reason="rounds needed to go from 10% to 50% of the nodes, divided by (ln 9)/b. "
             "Rationale: synchronous rounds, whose rate is ln(1+b), would take 1.4 to 1.8 times as "
@@ -88,7 +89,7 @@ def predict(conditions: Mapping[str, Any]) -> dict[str, float]:
 def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
     arms = select_dissemination_arms(tables, stand_in.get(PROTOCOL, PROTOCOL))
     findings = CLAIM.each([arm for arm in arms if max(arm.sizes) >= FROM], assess)
-    because = f"no runs of push in free timing, with {FROM} nodes or more"
+    because = f"no runs of push with free timing and at least {FROM} nodes"
     return findings or CLAIM.not_run(RISE, FALL, because=because)
 
 

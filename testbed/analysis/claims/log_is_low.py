@@ -42,8 +42,8 @@ CLAIM = Claim(
         ADDRESSES: Part(
             summary="log N is low: with fan-out 1, {value:.0f} rounds reach all 2^32 IPv4 "
             "addresses",
-            says="push with b = 1 needs log2 N = 32 rounds and about ln N = 22 more. All IPv4 "
-            "addresses had the multicast after {} rounds",
+            says="push with b = 1 needs log2 N = 32 rounds and about ln N = 22 more. It reached "
+            "all IPv4 addresses in {} rounds",
             margin=Interval(*push_rounds_bounds(IPV4)),
             reason="mean number of rounds to reach 2^32 nodes, compared with the proven bounds",
         ),
@@ -72,7 +72,7 @@ def _compute_midpoint_of_bounds(nodes: int) -> float:
 def model(engines: ModelSampler, table: Mapping[int, float] = TABLE) -> list[Finding]:
     rounds = engines.rounds(RUNS, nodes=IPV4).rounds_to_all
     sizes = dict.fromkeys(2**power for power in range(8, 33, 8))
-    means, y = sizes | {IPV4: estimates.mean(rounds)}, "rounds until all hosts have the multicast"
+    means, y = sizes | {IPV4: estimates.mean(rounds)}, "rounds to reach all hosts"
     curves = (
         make_curve(
             y,
@@ -93,8 +93,7 @@ def model(engines: ModelSampler, table: Mapping[int, float] = TABLE) -> list[Fin
             runs=len(rounds),
             curves=curves,
             notes=(
-                f"by arithmetic, the lecture's {FIGURES} are within "
-                f"{_max_relative_error(table):.2%} of log2 N",
+                f"the lecture's {FIGURES} are within {_max_relative_error(table):.2%} of log2 N",
             ),
         ),
     ]

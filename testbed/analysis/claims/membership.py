@@ -65,7 +65,7 @@ def _outlasts_death(cell: Conditions) -> bool:
 
 CLAIM = Claim(
     id="membership",
-    title="all members detect a failure; probes cost each O(1), digests O(N)",
+    title="all members detect a failure; probes cost O(1) per member, digests O(N)",
     rests_on=(KNOWN, CONSTANT, LINEAR),
     statement=(
         "All members detect a failed member, and they rarely declare a live one dead. With SWIM, "
@@ -92,7 +92,9 @@ CLAIM = Claim(
     ),
     parts={
         KNOWN: Part(
-            requires=(assume.Assumption("a run lasts for 45 s after the death", _outlasts_death),),
+            requires=(
+                assume.Assumption("a run lasts for 45 s after the failure", _outlasts_death),
+            ),
             margin=Interval(0.75, math.inf),
             reason="fraction of failures that all members detect before the failed member returns. "
             "Rationale: it should be 1, and 11 to 15 runs can show this bound",
@@ -157,7 +159,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
             if len(arm.sizes) > 1
         ]
     missing = [part for part in CLAIM.parts if part not in {finding.part for finding in findings}]
-    because = "no runs of several sizes in which a member dies; `testbed run membership` makes them"
+    because = "no runs at several sizes in which a member fails; use `testbed run membership`"
     return [*findings, *CLAIM.not_run(*missing, because=because)]
 
 

@@ -217,14 +217,14 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         if srm_arms.has_standard_mechanisms(arm)
     ]
     if not findings:
-        missing = "no run of srm, nothing switched off, in which all lost a packet"
+        missing = "no run of srm with all mechanisms enabled in which all receivers lost a packet"
         findings += CLAIM.not_run(SIZED, because=missing)
     chance = [
         arm
         for arm in srm_arms.select_lossy_link_arms(tables, srm)
         if srm_arms.has_standard_mechanisms(arm)
     ]
-    missing = "no run of srm in which each receiver loses packets by itself"
+    missing = "no run of srm in which receivers lose packets independently"
     for part, assess in (
         (PROVOKED, assess_requested_share),
         (HEARD, assess_listeners),
@@ -258,7 +258,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         for name in (srm, rmtp, tree)
         for arm in selection.group_into_arms(lossy, name)
     ]
-    because = "no stream of srm, rmtp or tree with losses"
+    because = "no stream of srm, rmtp or tree with packet loss"
     return findings + (repaired or CLAIM.not_run(ARRIVES, because=because))
 
 
@@ -285,7 +285,7 @@ def assess_requested_share(arm: Arm) -> Finding:
         "asked",
         formula,
         "share of multicasts asked for over 1 - (1-p)^(N-1)",
-        f"copies of requests and repairs heard, all members, per multicast: {words}",
+        f"requests and repairs received per multicast, summed over all members: {words}",
     )
 
 
@@ -335,7 +335,9 @@ def assess_repairs(arm: Arm) -> Finding:
     """Returns the finding on the share of the repairs that come from the nearest designated
     receiver."""
     shares = arm.healthy["designated_repairs"].dropna()
-    blocks = arm.blocks() or (() if len(shares) > 1 else ("nothing was lost, so nothing repaired",))
+    blocks = arm.blocks() or (
+        () if len(shares) > 1 else ("no packets were lost, so there were no repairs",)
+    )
     if blocks:
         return CLAIM.finding(REPAIRS, arm, blocks=blocks)
     unit = "share of the repairs that come from the nearest designated receiver"
@@ -381,9 +383,7 @@ def assess_growth(part: str, arm: Arm, column: str) -> Finding:
         return CLAIM.finding(part, arm, blocks=blocks)
     predicted = predict({**arm.conditions, "sizes": arm.sizes})[part]
     if predicted >= CLAIM.parts[part].margin.high:
-        small = (
-            f"sizes {arm.sizes}: N-1 itself has the exponent {predicted:.2f}; take larger groups"
-        )
+        small = f"sizes {arm.sizes}: N-1 itself has the exponent {predicted:.2f}; use larger groups"
         return CLAIM.finding(part, arm, blocks=(small,))
     means = {n: estimates.mean(arm.values(column, n)) for n in arm.sizes}
     return CLAIM.finding(
@@ -403,7 +403,7 @@ def model(engines: ModelSampler) -> list[Finding]:
     predicted = predict(stated)
     ratios = [mean.scaled(1 / srm_star.expected_requests(n, C2)) for n, mean in sent.items()]
     requests = make_curve(
-        "SRM's requests for a packet that all lost",
+        "SRM requests per packet lost by all receivers",
         sent,
         "predicted: about 1 + (N-1)/C2",
         lambda n: srm_star.expected_requests(n, C2),

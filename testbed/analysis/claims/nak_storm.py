@@ -63,7 +63,7 @@ CLAIM = Claim(
             reason="peak in the model with C2 = 0, divided by G-1",
         ),
         SPREAD: Part(
-            says="with random delays there were {:.2f} times the requests of theory",
+            says="with random delays, the peak number of requests was {:.2f} times the prediction",
             margin=Interval(0.95, 1.05),
             reason="peak in the model, divided by 1 + (G-1)/C2",
         ),
@@ -87,7 +87,7 @@ CLAIM = Claim(
             experiments=("nak_storm",),
         ),
         RUN_SPREAD: Part(
-            says="with random delays there were {:.2f} times the requests of theory",
+            says="with random delays, the peak number of requests was {:.2f} times the prediction",
             summary="with random delays, about half of SRM's receivers send a NAK at once",
             margin=Interval(0.9, 1.1),
             reason="peak in protocol runs, divided by 1 + (G-1)/C2. Rationale: single losses "
@@ -112,7 +112,7 @@ CLAIM = Claim(
             experiments=("nak_implosion",),
         ),
         RUN_BACKOFF: Part(
-            summary="exponential backoff leaves {value:.0%} of SRM's repeated NAKs",
+            summary="exponential backoff cuts SRM's repeated NAKs to {value:.0%}",
             requires=(assume.setting("c1", 2),),
             margin=Interval(-math.inf, 0.25),
             reason="requests with backoff, divided by requests without it, from the second backoff "
@@ -200,7 +200,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     return [
         *findings,
         *outside,
-        *CLAIM.not_run(*missing, because="no run of srm in which all lost a packet"),
+        *CLAIM.not_run(*missing, because="no run of srm in which all receivers lost a packet"),
     ]
 
 
@@ -314,7 +314,7 @@ def model(engines: ModelSampler) -> list[Finding]:
     stated = {"protocol": "srm", "topology": "star", "c2": C2, "sizes": [GROUP]}
     words = ", ".join(f"i={i}: {p.value:.1f}" for i, p in peaks.items())
     by_backoff = make_curve(
-        f"peak of the requests of {receivers:,} receivers",
+        f"peak requests from {receivers:,} receivers",
         peaks,
         "predicted: 1 + (N-1)/(C2 2^i)",
         dict(zip(BACKOFFS, formula, strict=True)).__getitem__,
@@ -338,7 +338,9 @@ def model(engines: ModelSampler) -> list[Finding]:
             predicted=1.0,
             unit=unit,
             runs=engines.runs(RUNS),
-            notes=(f"peak of {receivers} receivers: {words}",) if part == BACKOFF else (),
+            notes=(f"peak requests from {receivers} receivers: {words}",)
+            if part == BACKOFF
+            else (),
             curves=(by_backoff,) if part == BACKOFF else (),
         )
         for part, (value, unit) in measured.items()

@@ -72,8 +72,8 @@ CLAIM = Claim(
     ),
     parts={
         LOAD: Part(
-            summary="nested subnets: about b packets a round for each branch of the core",
-            says="each branch of the core router carried up to {} b packets a round",
+            summary="nested subnets: about b packets per round for each branch of the core",
+            says="each branch of the core router carried up to {} b packets per round",
             margin=Interval(0.9, 1.1),
             reason="core packets per round, divided by m b for a core with m branches, at every "
             "size. Rationale: one branch more or less of 8 would change it by 12%",

@@ -83,8 +83,8 @@ CLAIM = Claim(
         ),
         RELIABILITY: Part(
             requires=(assume.LONG_HORIZON,),
-            summary="half the hosts dead: {value:.1f} times the rounds, the lecture says 2",
-            says="with half of the hosts dead, the same reliability took {} times the rounds",
+            summary="half the hosts dead: {value:.1f} times as many rounds (lecture: 2)",
+            says="with half of the hosts dead, the same reliability took {} times as many rounds",
             margin=Interval(1.5, 2.5),
             reason="factor by which the failures increase the number of rounds until, on average, "
             "a fraction 1/N of the nodes is missing. Rationale: as for C5, the nearest whole "
@@ -152,7 +152,7 @@ def assess(failed: Arm, lossy: Arm | None, clean: Arm | None) -> list[Finding]:
     reach = _each_size.Reach.from_arm(failed).report("share of runs that reach every survivor")
     findings = [CLAIM.finding(REACH, failed, blocks=failed.blocks(), **reach)]
     if lossy is None or clean is None:
-        because = "no runs without dead nodes, with and without 50% loss"
+        because = "no failure-free runs with and without 50% loss"
         return findings + CLAIM.not_run(HALVED, RELIABILITY, because=because)
     factors = (
         _compare_with_half_size(failed, lossy),
@@ -182,9 +182,12 @@ def _report_missing_half_size(failed: Arm) -> Finding:
     """Returns a skipped finding, for an arm that has no runs of half its size to be compared
     with."""
     if len(failed.sizes) == 1:
-        why = "one size cannot be compared with a group of half the size"
+        why = "the comparison needs a second group of half the size"
         return CLAIM.finding(HALVED, failed, skipped=why, shown=why)
-    assumed, here = "one size is half of another", f"{', '.join(map(str, failed.sizes))} hosts"
+    assumed, here = (
+        "one group size is half of another",
+        f"{', '.join(map(str, failed.sizes))} hosts",
+    )
     return _size_series.report_unmet_assumption(CLAIM, HALVED, failed, assumed, here)
 
 

@@ -40,7 +40,7 @@ _DEATHS = (
     assume.only_faults("kill"),
     assume.NO_LOSS,
     assume.Assumption(
-        "multicasts go on for more than 30 rounds",
+        "multicasts continue for more than 30 rounds",
         lambda cell: cell.run.sending_s() > 30 * cell.run.planned_round_s,
     ),
 )
@@ -152,7 +152,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
                     )
                 )
     missing = [part for part in (REPAIR, TREE, ARRIVES) if all(f.part != part for f in findings)]
-    because = "no runs in which a share of the nodes dies before the first multicast"
+    because = "no runs in which a fraction of the nodes dies before the first multicast"
     findings += CLAIM.not_run(*missing, because=because)
     for part, (protocol, loss) in UNDER_LOSS.items():
         findings += _assess_deliveries_under_loss(

@@ -94,8 +94,8 @@ CLAIM = Claim(
             plot="half_the_packets_die",
         ),
         RELIABILITY: Part(
-            summary="{loss} the packets lost: {value:.1f} times the rounds, the lecture says 2",
-            says="with half of the packets lost, the same reliability took {} times the rounds",
+            summary="{loss} the packets lost: {value:.1f} times as many rounds (lecture: 2)",
+            says="with half of the packets lost, the same reliability took {} times as many rounds",
             margin=Interval(1.5, 2.5),
             reason="factor by which loss increases the number of rounds until an average of one "
             "node is missing. Rationale: the nearest whole number must be 2. Theory says 1.82 to "
@@ -160,7 +160,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         for alike in selection.group_comparable_arms(arms, but=("fan_out", "loss_ratio", "network"))
         for finding in _add_achieved_loss(assess(alike, quick=quick), tables, alike)
     ]
-    because = "no runs of push that spread for ever, with and without 50% loss on every path"
+    because = "no runs of push with retention = forever, with and without 50% loss on every path"
     return findings + outside or CLAIM.not_run(RELIABILITY, because=because)
 
 
@@ -199,7 +199,9 @@ def assess(arms: Sequence[Arm], *, quick: bool = False) -> list[Finding]:
         unit = "mean T at 2b and 50% loss over that at b without"
         findings.append(_assess_factor(HALVED, unit, (lossy[2 * b], clean[b])))
     if quick:
-        findings += CLAIM.skipped(MESSAGES, because="its margin needs more runs than --quick makes")
+        findings += CLAIM.skipped(
+            MESSAGES, because="this part needs more runs than --quick provides"
+        )
     elif "sends_to_last_infection" in lossy[b].rows:
         unit = "messages to the last infection, over those without"
         findings.append(
@@ -257,7 +259,10 @@ def _assess_factor(part: str, unit: str, *pairs: tuple[Arm, Arm]) -> Finding:
     if part == RELIABILITY and cases:
         largest = max(nodes for *_, nodes in cases)
         if largest < _MIN_HOSTS:
-            assumed = f"there are {_MIN_HOSTS} hosts or more, so that one missing host is few"
+            assumed = (
+                f"there are at least {_MIN_HOSTS} hosts, so that one missed host is a small "
+                "fraction"
+            )
             return _size_series.report_unmet_assumption(
                 CLAIM, part, pairs[0][0], assumed, f"{largest} hosts"
             )

@@ -138,7 +138,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         findings += outside
         if selected:
             findings += _assess_histograms(protocol, evidence, selected)
-    because = f"no runs of {protocol} in step; `testbed validate {CLAIM.id}` makes them"
+    because = f"no runs of {protocol} with synchronous rounds; use `testbed validate {CLAIM.id}`"
     return findings or CLAIM.not_run(*CLAIM.parts, because=because)
 
 
@@ -168,7 +168,7 @@ def _assess_histograms(
     worst = min(cells, key=lambda cell: cell.p)
     p_differ = min(1.0, len(cells) * worst.p)
     at = f"{worst.cell['options']['buffer_rounds']} rounds, N={worst.nodes}"
-    fails = f"not the exact distribution at {at}"
+    fails = f"the results differ from the exact distribution at {at}"
     return [
         CLAIM.finding(
             BETWEEN,
@@ -188,7 +188,7 @@ def _assess_histograms(
             p_support=means.p_within(*CLAIM.parts[DISTRIBUTION].margin),
             p_refute=p_differ,
             refutation=fails,
-            notes=(f"the least likely to be the exact law: {at}, p = {p_differ:.2g} (Bonferroni)",),
+            notes=(f"worst fit to the exact distribution: {at}, p = {p_differ:.2g} (Bonferroni)",),
         ),
     ]
 

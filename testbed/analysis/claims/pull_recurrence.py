@@ -57,7 +57,7 @@ CLAIM = Claim(
     requires=(*assume.IN_STEP, HAS_FAN_OUT),
     parts={
         RECURRENCE: Part(
-            summary="a round of pull shrinks the uninfected share from p to p^(k+1)",
+            summary="a round of pull shrinks the uninfected fraction from p to p^(k+1)",
             says="the measured exponent of p was {:.2f} times k + 1",
             margin=Interval(0.93, 1.07),
             reason="fitted exponent of p, divided by k + 1. Protocol runs use k = 1, and the model "
@@ -130,12 +130,12 @@ def _make_recurrence_curve(steps: pd.DataFrame, k: int) -> Curve:
     shares = steps.loc[steps["nodes"] == nodes, ["before", "after"]] / nodes
     groups = [rows for _, rows in shares.groupby(shares["before"].round(1)) if len(rows) > 2]
     return make_curve(
-        f"uninfected share of {nodes:,} hosts after a round",
+        f"uninfected fraction of {nodes:,} hosts after a round",
         {rows["before"].mean(): estimates.mean(rows["after"]) for rows in groups},
         f"predicted: p^{k + 1}",
         lambda share: share ** (k + 1),
         name=f"k = {k}",
-        x="uninfected share p before the round",
+        x="uninfected fraction p before the round",
         log="",
     )
 

@@ -38,7 +38,7 @@ PROTOCOLS = ("pull", "push")
 SIZES = tuple(2**power for power in range(10, 31, 4))
 RUNS, LOSSY_RUNS = 200, 100
 LOSS = 0.5
-_ROUNDS = "rounds from half of the hosts to all"
+_ROUNDS = "rounds to reach the second half of the hosts"
 FROM = 16
 """The smallest size of runs. With 8 nodes, a single round is half of the time."""
 
@@ -71,8 +71,8 @@ CLAIM = Claim(
             "the exact theoretical mean. Rationale: `form` judges how that grows",
         ),
         FASTER: Part(
-            summary="for the second half, pull needs {value:.2f} times the rounds of push",
-            says="the second half took {} times as long by pull as by push",
+            summary="for the second half, pull needs {value:.2f} times as many rounds as push",
+            says="the second half took {} times as long with pull as with push",
             margin=Interval(-math.inf, 1.0),
             reason="rounds that pull needs for the second half, divided by those that push needs. "
             "Rationale: theory says 0.60 at 16 nodes and 0.49 at 128",
@@ -203,7 +203,9 @@ def _assess_log_log_growth(engines: ModelSampler) -> Finding:
     tails = {n: _sample_second_half(engines, RUNS, n, "pull") for n in SIZES}
     lead = _compute_log_log_aic_lead(tails)
     stated = make_conditions("pull", sizes=list(SIZES))
-    ranking = "log log N beats log N" if lead >= 0 else "log N beats log log N"
+    ranking = (
+        "log log N fits better than log N" if lead >= 0 else "log N fits better than log log N"
+    )
     doubt = "these runs do not show that log log N fits better than log N"
     return CLAIM.modelled(
         FORM,
@@ -213,10 +215,8 @@ def _assess_log_log_growth(engines: ModelSampler) -> Finding:
         unit="rounds of the second half per log2 ln N",
         runs=engines.runs(RUNS) * len(SIZES),
         doubts=() if lead > rules.DELTA_AIC else (doubt,),
-        notes=(f"{ranking} by dAIC {abs(lead):.0f}", _describe_means(tails)),
-        curves=(
-            make_curve(_ROUNDS, tails, "log2 ln N: predicts the slope", _log_log, name="pull"),
-        ),
+        notes=(f"{ranking} (AIC difference: {abs(lead):.0f})", _describe_means(tails)),
+        curves=(make_curve(_ROUNDS, tails, "predicted slope: log2 ln N", _log_log, name="pull"),),
     )
 
 

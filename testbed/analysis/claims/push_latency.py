@@ -156,7 +156,7 @@ def model(engines: ModelSampler) -> list[Finding]:
         n: estimates.mean(engines.rounds(runs, nodes=n).rounds_to_all) for n, runs in SIZES.items()
     }
     growth = Growth(times)
-    untold = (f"these runs do not tell log N from {law}" for law in growth.not_ruled_out)
+    untold = (f"these runs cannot distinguish log N from {law}" for law in growth.not_ruled_out)
     return [
         CLAIM.modelled(
             LARGE,
@@ -167,7 +167,7 @@ def model(engines: ModelSampler) -> list[Finding]:
             runs=sum(map(engines.runs, SIZES.values())),
             doubts=(*_log_law.list_doubts(growth), *untold)[:1],
             notes=tuple(_log_law.list_notes(growth)),
-            shown=_log_law.describe_growth(growth, "in a model of rounds, the time"),
+            shown=_log_law.describe_growth(growth, "in the round-based model, the time"),
         )
     ]
 
@@ -178,7 +178,7 @@ def assess(arm: Arm) -> list[Finding]:
     blocks = form.blocks or arm.blocks()
     checks = [_check_sends(arm, blocks), _check_time(arm, blocks)]
     failed = tuple(
-        f"{check.part} is not passed"
+        f"{check.part} did not pass"
         for check in checks
         if check and not check.skipped and check.p_support > ALPHA
     )

@@ -60,8 +60,8 @@ CLAIM = Claim(
         ),
         WITHIN: Part(
             requires=(assume.FREE_TIMING, assume.KEEP_GOSSIPING, *_COUNTED),
-            summary="in the first ln N rounds, no host sent more than b messages a round",
-            says="in the first ln N rounds, the busiest host sent {note} that it may send",
+            summary="in the first ln N rounds, no host sent more than b messages per round",
+            says="in the first ln N rounds, the busiest host sent {note} allowed by the bound",
             margin=Interval(-math.inf, 1.0 + 1e-9),
             reason="largest number of messages that any host sends in any run during those rounds, "
             "divided by b ceil(c ln n). Rationale: the bound always holds, so one message too many "
@@ -109,7 +109,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
                 assess(WITHIN, arm, 1.0),
             ]
     missing = [part for part in COLUMNS if part not in {each.part for each in findings}]
-    return findings + CLAIM.not_run(*missing, because="no such runs of push")
+    return findings + CLAIM.not_run(*missing, because="no suitable runs of push")
 
 
 def assess_busiest_host_growth(arm: Arm) -> Finding:
@@ -132,7 +132,7 @@ def assess(part: str, arm: Arm, c: float) -> Finding:
     allowed = {n: int(arm.conditions["fan_out"]) * round_limit(c, n) for n in arm.sizes}
     worst = max(sent, key=lambda n: sent[n] / allowed[n])
     busiest = make_curve(
-        f"most messages of any host {'in the first ln N rounds' if part == WITHIN else 'in all'}",
+        f"maximum messages per host {'in the first ln N rounds' if part == WITHIN else 'in total'}",
         {n: Estimate(most, 0.0) for n, most in sent.items() if most},
         f"bound: b ceil(c ln n) with c = {c:g}",
         allowed.__getitem__,

@@ -61,7 +61,7 @@ CLAIM = Claim(
             "and pull 1.6",
         ),
         CONSTANT: Part(
-            says="all hosts had the multicast after {:.2f} times (log3 N + log2 ln N) rounds",
+            says="reaching all hosts took {:.2f} times (log3 N + log2 ln N) rounds",
             margin=Interval(0.9, 1.1),
             reason="mean number of rounds, divided by log3 N + log2 ln N. Rationale: the exact "
             "mean is 4% larger at 16 nodes and 2% at 128. Pull alone would take 1.5 times as long",
@@ -170,7 +170,7 @@ def _assess_transmissions(engines: ModelSampler) -> Finding:
         predicted=Interval(-math.inf, 1.0),
         unit="exponent of the transmissions a node over ln ln N",
         runs=runs,
-        notes=(f"transmissions a node: {words}",),
+        notes=(f"transmissions per node: {words}",),
     )
     return replace(
         finding,

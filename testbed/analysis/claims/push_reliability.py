@@ -55,7 +55,7 @@ CLAIM = Claim(
     ),
     parts={
         FORM: Part(
-            summary="the number of hosts left out falls by a constant factor in each round",
+            summary="the number of missed hosts falls by a constant factor in each round",
             says="the number of missing hosts fell at {:.2f} times the lecture's rate",
             margin=Interval(0.75, 1.25),
             reason="decrease in ln(missing nodes) per round, divided by b, while the number of "
@@ -147,7 +147,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         for timing in (assume.FREE_TIMING, assume.SYNC_TIMING)
     )
     findings = [finding for arm in free for finding in assess(arm)]
-    findings = findings or CLAIM.not_run(FORM, CONSTANT, because="no runs of push in free timing")
+    findings = findings or CLAIM.not_run(FORM, CONSTANT, because="no runs of push with free timing")
     steps = [assess_synchronous(arm) for arm in synchronous]
     because = "no runs of push in synchronous rounds"
     return [*findings, *(steps or CLAIM.not_run(SYNCHRONOUS, because=because)), *outside]
@@ -203,7 +203,9 @@ def _assess_mean_over_sizes(
 ) -> Finding:
     """Returns a part's finding on the unweighted mean of the estimates for `each` size."""
     if missing := [n for n, estimate in each.items() if not math.isfinite(estimate.value)]:
-        because = f"N={missing[0]}: no run left a node out at that time; more repeats"
+        because = (
+            f"N={missing[0]}: every run had already reached all nodes by then; use more repeats"
+        )
         return CLAIM.finding(part, arm, doubts=(because,))
     low, high = CLAIM.parts[part].margin  # theory itself may put a small group outside
     return CLAIM.finding(
@@ -237,7 +239,7 @@ def _make_missing_curve(arm: Arm, nodes: int, synchronous: bool) -> Curve:
         return n**power if power <= 1 else math.nan
 
     return make_curve(
-        f"hosts of {nodes:,} without the multicast",
+        f"hosts not yet reached, out of {nodes:,}",
         {t: estimates.mean(each) for t, each in zip(times, left.T, strict=True)},
         f"predicted: n^({exponent:.3g} - cb) after c ln n rounds",
         predict_missing,

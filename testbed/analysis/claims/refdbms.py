@@ -27,7 +27,7 @@ ORDER, APPLIED, GROWS, PURGED = "one order", "applied", "dead replica", "returne
 PROTOCOL = "refdbms"
 
 _ONE_KILL = assume.Assumption(
-    "the only fault is one kill, at a time in seconds before the last update",
+    "the only fault is a single kill, scheduled in seconds and before the last update",
     lambda cell: (
         len(cell.faults) == 1
         and cell.faults[0].at_s is not None

@@ -69,8 +69,8 @@ CLAIM = Claim(
             "The next value of k would change it by 25% or more",
         ),
         CYCLES: Part(
-            summary="rumor mongering misses a few hosts: {value:.2f} times as many as in theory",
-            says="the share of missed nodes was {:.2f} times that of theory",
+            summary="rumor mongering misses a few hosts: {value:.2f} times the prediction",
+            says="the fraction of missed nodes was {:.2f} times the prediction",
             margin=Interval(0.95, 1.05),
             reason="s, divided by the prediction for synchronous cycles (0.175, 0.050 and 0.016 "
             "for k = 1, 2 and 3). Rationale: the equations for single contacts give 0.203, 0.060 "
@@ -90,7 +90,7 @@ CLAIM = Claim(
             reason="-ln s, divided by (k+1)(1-s). Rationale: in cycles it would be above 1.05",
         ),
         FREE_CONSTANT: Part(
-            says="the share of missed nodes was {:.2f} times that of theory",
+            says="the fraction of missed nodes was {:.2f} times the prediction",
             margin=Interval(0.9, 1.1),
             reason="s, divided by the solution of the equation above. Rationale: in cycles it "
             "would be 0.87, 0.82 and 0.81",
@@ -138,7 +138,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
                 findings += _assess_residues(
                     {k: arm.at_size(size) for k, arm in arms.items()}, size
                 )
-    because = f"no runs of push, feedback and coin for k {PATIENCE}"
+    because = f"no runs of push with feedback and interest = coin for k in {PATIENCE}"
     return findings or CLAIM.not_run(FREE_FORM, FREE_CONSTANT, FREE_TRAFFIC, because=because)
 
 
@@ -155,7 +155,7 @@ def _assess_residues(arms: Mapping[int, Arm], size: int) -> list[Finding]:
     residue = {k: estimates.mean(arm.values("residue", size)) for k, arm in arms.items()}
     traffic = {k: estimates.mean(arm.values("updates", size)) for k, arm in arms.items()}
     if whole := [k for k in PATIENCE if residue[k].value <= 0]:
-        because = "no run left a node out; take more nodes or runs"
+        because = "no run missed a node; use more nodes or more runs"
         unjudged = CLAIM.not_run(FREE_FORM, FREE_TRAFFIC, because=because)
         return [_assess_zero_residue(arms[whole[0]], whole[0], size), *unjudged]
     ratios = {
@@ -198,7 +198,7 @@ def _assess_zero_residue(arm: Arm, k: int, size: int) -> Finding:
         predicted=1.0,
         p_support=1.0,
         p_refute=min(1.0, len(PATIENCE) * (1 - least) ** runs),
-        refutation=f"none of {runs} runs with k = {k} left a node out",
+        refutation=f"none of {runs} runs with k = {k} missed a node",
     )
 
 
@@ -240,9 +240,7 @@ def model(engines: ModelSampler) -> list[Finding]:
 
 def _make_residue_curve(residue: Mapping[int, Estimate], theory: Callable[[int], float]) -> Curve:
     x = "k (a host stops with probability 1/k)"
-    return make_curve(
-        "share of the hosts that are missed", residue, "predicted", theory, x=x, log="y"
-    )
+    return make_curve("fraction of hosts missed", residue, "predicted", theory, x=x, log="y")
 
 
 def _estimate_exponent_ratio(residue: Estimate, k: int) -> Estimate:

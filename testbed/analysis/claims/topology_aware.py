@@ -76,7 +76,7 @@ distinguished."""
 _GROWTH = "load: form"
 
 _SUBNETS = assume.Assumption(
-    "there are two subnets or more", lambda cell: len(cell.subnet_sizes) > 1, lambda cell: "one"
+    "there are at least two subnets", lambda cell: len(cell.subnet_sizes) > 1, lambda cell: "one"
 )
 _AT_CORE = (_predicted_load.USED_CORE, _predicted_load.INDEPENDENT_TARGETS)
 _BOUNDED_BY_SATURATION = (
@@ -112,7 +112,7 @@ CLAIM = Claim(
             any_targets=True,
             requires=(*assume.SATURATED, _predicted_load.USED_CORE),
             by_size=rules.CORE_BY_SIZE,
-            says="the load of the core router has the exponent {:.2f} in N",
+            says="the load on the core router grew like N^{:.2f}",
             margin=Interval(-math.inf, 0.125),
             reason="growth exponent of core packets per round. The limit is half the exponent of "
             "log N over the tested sizes, and is shown for 16 to 256 nodes. The part stays open if "
@@ -124,9 +124,9 @@ CLAIM = Claim(
             constant=True,
             set_by_targets=True,
             requires=(*_predicted_load.KNOWN_LOAD, _predicted_load.HAS_FAN_OUT, *_AT_CORE),
-            summary="topology-aware choice: O(1), theory says {predicted:.3g}",
+            summary="topology-aware choice: O(1), predicted {predicted:.3g}",
             by_size=rules.CORE_BY_SIZE,
-            says="the core router carried {} packets a round, whatever the size",
+            says="the core router carried {} packets per round, regardless of the group size",
             margin=Interval(0.95, 1.05),
             reason="core packets per round over all sizes, divided by the prediction, which is 2b "
             "for two subnets. Each size must also be within 20% of the prediction. Rationale: on "
@@ -307,8 +307,9 @@ def assess_load(arm: Arm) -> Finding:
         LOAD,
         arm,
         summary="" if is_flat else "the load is as predicted",
-        refutation=f"{place}, the load is {figure.value:.3g} packets a round, and the lecture's "
-        f"protocol has {predicted:.3g} (allowed: {margin.low:.3g} to {margin.high:.3g})",
+        refutation=f"{place}, the load is {figure.value:.3g} packets per round, but the "
+        f"lecture's protocol should give {predicted:.3g} (allowed: {margin.low:.3g} to "
+        f"{margin.high:.3g})",
         predicted=predicted,
         measured=figure,
         unit=f"core packets per round, {'all sizes together' if figure is pooled else place}",
@@ -361,7 +362,7 @@ def _assess_spreading_from_counters(arm: Arm, counted: Arm | None, own_load: flo
     do not tell which datagrams get to the core of another network, or past a loss before the core.
     A shorter run counts as one round."""
     if any(cell.run.kind == "saturated" for cell in arm.cells):
-        because = 'saturated runs count only after the warm-up; set kind = "dissemination"'
+        because = 'saturated runs count packets only after the warm-up; set kind = "dissemination"'
         return CLAIM.finding(SPREADING, arm, skipped=because)
     if blocks := arm.blocks():
         return CLAIM.finding(SPREADING, arm, blocks=blocks)
@@ -371,7 +372,7 @@ def _assess_spreading_from_counters(arm: Arm, counted: Arm | None, own_load: flo
         rows = rows.assign(rounds=rows["rounds"].mask(is_short & (rows["rounds"] < 1), 1.0))
         counted = replace(counted, rows=rows[is_short | rows["core_packets_per_round"].notna()])
     if counted is None or counted.sizes != arm.sizes:
-        return CLAIM.finding(SPREADING, arm, skipped="the core's load is missing at some size")
+        return CLAIM.finding(SPREADING, arm, skipped="the core load was not measured at every size")
     loads = {n: counted.core_load(n) for n in arm.sizes}
     predicted = _predicted_load.predict_core_load_by_size(arm, target_laws.NESTED)
     has_fan_out = arm.meets(_predicted_load.HAS_FAN_OUT)
@@ -398,11 +399,13 @@ def _compare_with_saturation(
             finding = _constant_load.assess_exponent(CLAIM, SPREADING, arm, growth, predicted=0.0)
             shown = (
                 f"while the multicast spreads, the core carries {loads[min(loads)].value:.3g} to "
-                f"{loads[max(loads)].value:.3g} packets a round over {growth.size_range}"
+                f"{loads[max(loads)].value:.3g} packets per round over {growth.size_range}"
             )
             return replace(finding, unit=f"{finding.unit}, until all are infected", shown=shown)
         if not all(saturation.values()):
-            return CLAIM.finding(SPREADING, arm, skipped="it needs a fan_out, or three sizes")
+            return CLAIM.finding(
+                SPREADING, arm, skipped="it needs a protocol with a fan_out, or three group sizes"
+            )
         if outside := CLAIM.outside(SPREADING, arm, also=_BOUNDED_BY_SATURATION):
             return outside
     most = max(loads, key=lambda n: loads[n].value / saturation[n])
@@ -433,7 +436,7 @@ def assess_slowdown(arm: Arm, baseline: Arm | None) -> Finding:
     if outside := CLAIM.outside(SLOWDOWN, arm, baseline):
         return outside
     if max(arm.sizes) < SLOWDOWN_FROM:
-        assumed = f"there are {SLOWDOWN_FROM} hosts or more, so that the slowdown shows"
+        assumed = f"there are at least {SLOWDOWN_FROM} hosts, so that the slowdown is measurable"
         return _size_series.report_unmet_assumption(
             CLAIM, SLOWDOWN, arm, assumed, f"{max(arm.sizes)} hosts"
         )
@@ -454,7 +457,9 @@ def assess_slowdown(arm: Arm, baseline: Arm | None) -> Finding:
         ]
     )
     if math.isnan(predicted):
-        return CLAIM.finding(SLOWDOWN, arm, blocks=("the reference does not reach every node",))
+        return CLAIM.finding(
+            SLOWDOWN, arm, blocks=("the reference model does not reach every node",)
+        )
     return CLAIM.finding(
         SLOWDOWN,
         arm,

@@ -171,7 +171,7 @@ def _assess_worst_run(
     name = f"repair = {arm.options.get('repair')}"
     curves = {
         DEPTH_RUNS: make_curve(
-            "most hops of a copy", worst, "bound: ceil(log_K N)", bound, name=name
+            "maximum hop count", worst, "bound: ceil(log_K N)", bound, name=name
         ),
         CUT_RUNS: make_curve(
             "hosts cut off", worst, "predicted: the subtree", lambda n: below[n], name=name

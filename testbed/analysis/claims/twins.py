@@ -135,7 +135,7 @@ def _name_part(protocol: str, statistic: str) -> str:
 
 CLAIM = Claim(
     id="twins",
-    title="hosts and simulator draw from the same distributions",
+    title="emulation and simulation give the same distributions",
     statement=(
         "Emulation and simulation run the same protocol code over the same paths. They give the "
         "same distributions for the time to reach all nodes, the messages sent until then, and the "
@@ -207,7 +207,10 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         return [*findings, records]
     # The other parts may decide without it, as on a network whose hosts cannot skip.
     leave_out = CLAIM.skipped if any(each.runs for each in findings) else CLAIM.not_run
-    because = "`testbed validate twins` compares them, if hosts can skip and have nft_hash"
+    because = (
+        "`testbed validate twins` runs this comparison on machines that support clock = skip and "
+        "nft_hash"
+    )
     return [*findings, *leave_out(_RECORDS, because=because)]
 
 
@@ -297,7 +300,10 @@ def _assess_statistic(
 ) -> Finding:
     if not pairs:
         protocol = part.partition(":")[0]
-        because = f"no runs of {protocol} with simulated twins; `testbed validate twins` makes them"
+        because = (
+            f"no emulated runs of {protocol} with matching simulations; use `testbed validate "
+            "twins`"
+        )
         return CLAIM.not_run(part, because=because)[0]
     first, _ = pairs[0]
     frame = CLAIM.finding(part, first, runs=sum(arm.runs for arm, _ in pairs))
@@ -313,7 +319,9 @@ def _assess_statistic(
     if blocks:
         return replace(frame, blocks=tuple(blocks))
     missed = [sum(len(pair[side].unfinished) for pair in pairs) for side in (0, 1)]
-    left_out = f"left out: {missed[0]} runs on hosts and {missed[1]} twins that missed a node"
+    left_out = (
+        f"excluded because they missed a node: {missed[0]} emulated and {missed[1]} simulated runs"
+    )
     pooled = rules.pooled_ratio([cell.ratio for cell in cells])
     worst = min(cells, key=lambda cell: cell.p)
     at = f"N={worst.nodes}, loss {worst.loss_ratio:.0%}"
@@ -324,9 +332,9 @@ def _assess_statistic(
         unit=f"mean {statistic.metric} over the twin's, all sizes and losses",
         p_support=pooled.p_within(*statistic.margin),
         p_refute=worst.p,
-        refutation=f"not the twin's distribution at {at}",
+        refutation=f"the emulated and simulated distributions differ at {at}",
         notes=(
-            f"the least likely to be one distribution: {at}, p = {worst.p:.2g} (Holm)",
+            f"worst agreement between the distributions: {at}, p = {worst.p:.2g} (Holm)",
             *([left_out] if any(missed) else []),
         ),
     )
@@ -336,8 +344,8 @@ def _assess_replays(part: str, every_arm: Sequence[Arm]) -> Finding:
     arms = [arm for arm in every_arm if "replay" in arm.rows and arm.rows["replay_rounds"].count()]
     if not arms:
         because = (
-            "no replays; `testbed validate twins` makes them of shipped protocols on hosts, with "
-            "free timing and small payloads, if links only lose packets"
+            "no replays; `testbed validate twins` replays emulated runs of built-in protocols "
+            "with free timing, small payloads and no impairment other than loss"
         )
         return CLAIM.not_run(part, because=because)[0]
     runs = pd.concat([arm.healthy for arm in arms]).dropna(subset="replay_rounds")
@@ -360,7 +368,7 @@ def _assess_replays(part: str, every_arm: Sequence[Arm]) -> Finding:
         unit="mean rounds_to_all over the replays', all sizes and losses",
         notes=(
             f"{same} of {len(runs)} runs agree with their replay at every host, and {late} more "
-            "with the recorded lateness",
+            "agree when the recorded timer delays are replayed too",
         ),
     )
     finding = replace(finding, conditions=_pool_conditions(finding, arms))
@@ -389,7 +397,8 @@ def _assess_records(tables: Sequence[RunTables]) -> Finding | None:
         p_support=0.0,
         blocks=tuple(reason for each in hosts for reason in each.health["reasons"]),
         notes=(
-            f"{runs - len(differences)} of {runs} runs are equal; they have {records:,} records",
+            f"{runs - len(differences)} of {runs} runs are identical to their simulation "
+            f"({records:,} records compared)",
         ),
     )
     if not differences:
@@ -400,7 +409,7 @@ def _assess_records(tables: Sequence[RunTables]) -> Finding | None:
 
 
 def _fail_for_differing_runs(finding: Finding, runs: Sequence[int]) -> Finding:
-    why = f"lateness does not explain {len(runs)} of the runs, such as run {runs[0]}"
+    why = f"late timers do not explain {len(runs)} of the runs, such as run {runs[0]}"
     return replace(finding, p_support=1.0, p_refute=0.0, refutation=why)
 
 

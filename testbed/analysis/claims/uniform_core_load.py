@@ -1,13 +1,13 @@
 """C11: uniform target choice loads the core router in proportion to N.
 
 The core router's kernel counts the packets in both directions while every node spreads the
-multicast. With two equal subnets, N/2 of the N-1 possible targets are across the core. So b N^2 /
-(2 (N-1)) datagrams cross it in a round, slightly more than b N/2. For the same reason the log-log
-slope is 0.979 over 16..256 nodes and not 1.
+multicast. With two equal subnets, N/2 of the N-1 possible targets are across the core, so
+b N^2 / (2 (N-1)) datagrams cross it per round. This is slightly more than b N/2, which is why the
+log-log slope from 16 to 256 nodes is 0.979 instead of 1.
 
-On any other network, the load and its exponent follow from the routes and the losses, see
-`theory._network_load`. If one side of the core does not grow with N, the exponent is far below 1,
-and only the constant is judged. The growth needs no fan-out, so it is judged for any protocol.
+On other networks, `theory._network_load` predicts the load and its exponent from the routes and
+losses. If one side of the core does not grow with N, the exponent is far below 1, and only the
+constant is tested. The growth rate does not depend on a fan-out, so it is tested for any protocol.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ FORM, CONSTANT = "form", "constant"
 
 CLAIM = Claim(
     id="C11",
-    title="uniform choice loads the core router O(N)",
+    title="uniform choice puts O(N) load on the core router",
     rests_on=(FORM,),
     statement=(
         "If targets are chosen uniformly from the whole group, the number of packets per round "
@@ -51,7 +51,7 @@ CLAIM = Claim(
             needs_sizes=True,
             summary="uniform choice: O(N)",
             by_size=rules.CORE_BY_SIZE,
-            says="the load of the core router grew like N^{}",
+            says="the load on the core router grew like N^{}",
             margin=Interval(0.9, 1.1),
             reason="growth exponent of core packets per round. Unless the network has two equal "
             "subnets, the range is centred on the exponent that its routes predict. A load of a + "
@@ -141,8 +141,8 @@ def _assess_growth(arm: Arm, growth: Growth) -> Finding:
     predicted, margin = round(routes.exponent.value, 9), CLAIM.parts[FORM].margin
     low, high = LINEAR_EXPONENTS
     if growth.law != LINEAR and not low < routes.larger_sizes().exponent.value < high:
-        assumed = "a fixed share of the hosts is on each side of the core"
-        here = f"the routes predict a load like N^{predicted:.2f}"
+        assumed = "a fixed fraction of the hosts is on each side of the core"
+        here = f"the routes predict a load that grows like N^{predicted:.2f}"
         return _size_series.report_unmet_assumption(CLAIM, FORM, arm, assumed, here)
     if not (margin.low < predicted < margin.high and arm.meets(*_predicted_load.LECTURES_NETWORK)):
         margin = Interval(*(predicted + bound - 1 for bound in margin))

@@ -58,8 +58,8 @@ CLAIM = Claim(
             "Rationale: log N has the exponent 0.24 over 8..1024 nodes",
         ),
         PERIODS: Part(
-            summary="unsynchronised push takes {value:.2f} of the rounds of the synchronous model",
-            says="without synchronised rounds, the last host took {} times as long",
+            summary="unsynchronised push takes {value:.2f} times as long as synchronous push",
+            says="without synchronised rounds, reaching all hosts took {} times as long",
             margin=Interval(-math.inf, 1.0),
             reason="mean time, divided by the exact mean for synchronous rounds. Rationale: for "
             "large groups this is 2/b over 1/ln(1+b) + 1/b, which is 0.82 for b = 1 and 0.71 for b "
@@ -110,7 +110,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
     findings = CLAIM.each(
         select_dissemination_arms(tables, stand_in.get(PROTOCOL, PROTOCOL)), assess
     )
-    because = "no runs of push in free timing that spread for ever"
+    because = "no runs of push with free timing and retention = forever"
     return findings or CLAIM.not_run(FORM, PERIODS, MESSAGES, because=because)
 
 

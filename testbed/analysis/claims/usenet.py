@@ -116,7 +116,7 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
             unit = "bytes through the core for each article, over those without CHECK"
             findings.append(CLAIM.compared(SAVED, [one, other], ratios, predicted=0.5, unit=unit))
     missing = [part for part in CLAIM.parts if part not in {finding.part for finding in findings}]
-    because = "no runs of news servers with and without CHECK; `testbed run news_check` makes them"
+    because = "no runs of news servers with and without CHECK; use `testbed run news_check`"
     return [*findings, *CLAIM.not_run(*missing, because=because)]
 
 

@@ -1,13 +1,13 @@
-"""Counts in the tables of runs that several metrics, claims and plots share. One subject a file.
+"""Queries on the tables of runs, shared by metrics, claims and plots. Each module has one subject.
 
-Most readers begin with one of three modules:
+Start with these three modules:
 
-- `cell_conditions` has the one record of a cell: its settings, and the loss, delay and subnets that
-  they amount to. Runs are grouped by it, and each `Assumption` of a claim or plot tests it.
-- `outcomes` has the one record of a run: the hosts that were reached, missed, dead or cut off, why
-  the run ended, and the window of its rates. It is computed, so old run directories have it too.
-- `_independent_runs` gives tables, bounds and `compare` one sample of a load for each run. Runs
-  that share one of the `_fault_draws` are one sample.
+- `cell_conditions` describes a cell: its settings, and the resulting loss, delay and subnets. Runs
+  are grouped by this record, and each `Assumption` of a claim or plot is tested against it.
+- `outcomes` describes a run: the hosts that were reached, missed, dead or cut off, why the run
+  ended, and the period over which rates are measured. It is computed, so it works for old results.
+- `_independent_runs` provides one load sample per run to tables, bounds and `compare`. Runs that
+  share their random faults (see `_fault_draws`) count as one sample.
 
 The others, by subject:
 

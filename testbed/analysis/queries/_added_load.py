@@ -24,8 +24,10 @@ Floats = npt.NDArray[np.float64]
 METRIC = "added_core_packets"
 NOT_MEASURABLE = "not measurable"
 REASONS = {
-    "noise": "it drowns in the idle traffic; raise repeats, or set {period}settle_s to the length "
-    "of the program's start",
+    "noise": (
+        "it is too small compared with the idle traffic; raise repeats, or set {period}settle_s "
+        "to the program's startup time"
+    ),
     "faults": "faults change the idle traffic; measure it without faults",
     "no_idle_count": "the idle traffic was not counted; use `testbed run core_load`",
 }
@@ -124,7 +126,7 @@ def get_unmeasurable_reason(tables: RunTables, cell: int) -> str:
 def explain_reason(reason: str, has_period: bool) -> str:
     """Returns why a program's load is not measurable, and the remedy. `reason` is a key of
     `REASONS`. With `has_period`, the remedy does not ask to set `period_s`."""
-    period = "period_s to the period of the heartbeats and "
+    period = "period_s to the heartbeat interval and "
     return REASONS[reason].format(period="" if has_period else period)
 
 

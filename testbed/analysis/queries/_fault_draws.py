@@ -39,7 +39,7 @@ def count_shared(tables: RunTables, runs: Iterable[int]) -> int:
 
 def describe_shortage(runs: int, draws: int) -> str:
     """Says that the runs had too few draws of their faults, and names the remedy."""
-    shared = f"{draws} draws" if draws > 1 else "one draw"
+    shared = f"{draws} draws" if draws > 1 else "one random draw"
     return f"the {runs} runs had only {shared} of their faults; set concurrent = 1"
 
 

@@ -10,7 +10,7 @@ from testbed.analysis.queries.by_run import get_run_column
 from testbed.experiment.programs._wait_notes import DELIVERED, WAITS
 from testbed.records.tables import RunTables
 
-REMEDY = "lower ask_s, or let the program print what it is asked for"
+REMEDY = "lower ask_s, or let the program print its deliveries without being polled"
 
 _IN_ROUNDS = ("rounds_to_all", "rounds_to_half", "rounds_to_reach", "t_ave", "t_last")
 _EVENTS = {

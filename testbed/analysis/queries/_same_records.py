@@ -44,7 +44,7 @@ def compare_records(hosts: RunTables, simulated: RunTables) -> RecordComparison:
         both = pd.concat([ours.assign(surplus=1), theirs.assign(surplus=-1)])
         sums = both.groupby([*ours], dropna=False, observed=True)["surplus"].sum().reset_index()
         for row in sums[sums["surplus"] != 0].drop_duplicates("run").to_dict("records"):
-            side = "on hosts" if row.pop("surplus") > 0 else "in the simulator"
+            side = "in emulation" if row.pop("surplus") > 0 else "in simulation"
             run, fields = row.pop("run"), ", ".join(f"{k} {v}" for k, v in row.items())
             differences.setdefault(int(run), f"only {side}: {fields}")
     return RecordComparison(len(valid), records, dict(sorted(differences.items())))

@@ -578,7 +578,7 @@ def describe_loss(cells: Sequence[Conditions], *, name_faults: bool = True) -> s
         words += ["in bursts"] if any(cell.has_bursts for cell in cells) else []
     if others := _list_other_losses(cells, name_faults=name_faults):
         words.append(f"{'more ' if high else ''}packets lost by {' and '.join(others)}")
-    return ", ".join(words) or "nothing is lost"
+    return ", ".join(words) or "no loss"
 
 
 def _list_other_losses(cells: Sequence[Conditions], *, name_faults: bool = True) -> list[str]:

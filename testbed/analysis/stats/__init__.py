@@ -1,6 +1,6 @@
-"""Statistics.
+"""Statistical methods.
 
-`estimates` has confidence intervals and tests, `_growth` names the law by which a mean grows with
-the group, `growth_fit` has the coefficients of such laws, and `alpha_spending` divides an error
-rate among interim analyses. `_laws` judges a law that a user has claimed.
+`estimates` provides confidence intervals and tests. `_growth` identifies how a mean grows with the
+group size, `growth_fit` fits the coefficients, and `_laws` tests a growth rate that a user claims.
+`alpha_spending` divides an error rate among interim analyses.
 """

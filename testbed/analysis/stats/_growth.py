@@ -94,7 +94,7 @@ class Growth:
         if self.law in (LOG, LINEAR):
             return f"grows like {self.law}"
         if not self.has_enough_sizes:
-            return "follows no law that these sizes can show"
+            return "has no growth rate that these sizes can identify"
         low, high = self.exponent.interval(LEVEL)
         if self.law == POWER:
             power = f"N^{self.exponent.value:.2f} [{low:.2f}, {high:.2f}]"
@@ -102,7 +102,7 @@ class Growth:
         if low > 0 and self.exceeds_log:
             return f"{'grows' if self.surely_exceeds_log else 'may grow'} faster than log N"
         if low > 0:
-            return "grows by an undecided law"
+            return "grows at an undetermined rate"
         return "falls" if high < 0 else "may or may not grow"
 
     @property

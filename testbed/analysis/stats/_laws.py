@@ -140,12 +140,14 @@ def _judge_single_law(means: Means, law: str) -> Decision:
     if p_refute < _REFUTE_ALPHA:
         if _keeps_rising(means, law):
             return Decision(REFUTED, p_refute)
-        return Decision(OPEN, reason="the rise may be a step, or level off")
+        return Decision(OPEN, reason="the increase may be a single step, or may level off")
     if is_above:
-        return Decision(OPEN, reason="above the law, but not clearly enough to refute it")
+        return Decision(
+            OPEN, reason="above the claimed growth rate, but not by enough to refute it"
+        )
     if p_hold < _HOLD_ALPHA:
         return Decision(HOLDS, p_hold)
-    return Decision(OPEN, reason="a faster law is not ruled out")
+    return Decision(OPEN, reason="faster growth is not ruled out")
 
 
 def _evaluate_law(law: str, sizes: Any, *, next_faster: bool = False) -> Any:

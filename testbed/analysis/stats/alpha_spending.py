@@ -33,7 +33,9 @@ def allocate_error_rate(looks: Sequence[float], alpha: float, power: float = POW
     """
     before = (0.0, *looks[:-1])
     if not looks or looks[-1] != 1 or any(b >= a for b, a in zip(before, looks, strict=True)):
-        raise ValueError(f"looks {tuple(looks)}: give rising shares of the runs that end with 1")
+        raise ValueError(
+            f"looks {tuple(looks)}: give increasing fractions of the runs, ending with 1"
+        )
     return [alpha * (a**power - b**power) for b, a in zip(before, looks, strict=True)]
 
 

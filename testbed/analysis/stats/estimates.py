@@ -195,7 +195,7 @@ def mean(sample: ArrayLike) -> Estimate:
     has the error nan."""
     x = np.asarray(sample, dtype=float)
     if len(x) < 2:
-        raise ValueError(f"a mean needs two runs or more to have an error, not {len(x)}")
+        raise ValueError(f"the standard error of a mean needs at least two runs, not {len(x)}")
     if np.isinf(x).any():
         return Estimate(math.inf, math.nan, len(x) - 1)
     return Estimate(float(x.mean()), float(x.std(ddof=1) / math.sqrt(len(x))), len(x) - 1)

@@ -55,7 +55,9 @@ def fit_laws(
     three sizes, each at least 2 (log log N). The power law imports SciPy's optimizers, which takes
     half a second."""
     if len(sizes) < 3 or min(sizes) < 2:
-        raise ValueError(f"laws of growth need three sizes of 2 or more, not {list(sizes)}")
+        raise ValueError(
+            f"fitting a growth rate needs three sizes of at least 2, not {list(sizes)}"
+        )
     n = np.asarray(sizes, dtype=float)
     y = np.array([m.value for m in means])
     # If all runs take the same whole number of rounds, they have no scatter. They are not exact

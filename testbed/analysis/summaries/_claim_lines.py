@@ -10,6 +10,7 @@ from testbed import _spelling
 from testbed.analysis.summaries import wording
 from testbed.analysis.verdicts import _more_runs_advice, _size_series, _standing
 from testbed.analysis.verdicts._standing import Standing
+from testbed.analysis.verdicts._unit_labels import label_unit
 from testbed.analysis.verdicts.claim import ALL
 from testbed.analysis.verdicts.verdict import NOT_RUN, REFUTED, Verdict
 
@@ -194,9 +195,8 @@ def make_json_entry(standing: Standing) -> dict[str, Any]:
 
 
 def _format_measurement(row: Verdict) -> str:
-    return (
-        f"{row.unit}{', in a model' if row.from_model else ''}: {wording.format_measurement(row)}"
-    )
+    origin = ", in a model" if row.from_model else ""
+    return f"{label_unit(row)}{origin}: {wording.format_measurement(row)}"
 
 
 def _append_conditions(standing: Standing, row: Verdict, text: str) -> str:

@@ -12,6 +12,7 @@ from testbed.analysis.queries import _costs
 from testbed.analysis.stats.estimates import Interval
 from testbed.analysis.verdicts import _standing
 from testbed.analysis.verdicts._standing import Standing
+from testbed.analysis.verdicts._unit_labels import label_unit
 from testbed.analysis.verdicts.claim import Part
 from testbed.analysis.verdicts.selection import distinguishing_conditions
 from testbed.analysis.verdicts.verdict import (
@@ -40,9 +41,9 @@ STANDINGS = {
     _standing.HOLDS_IN_PART: "hold in part",
     _standing.IS_REFUTED: "are refuted",
     _standing.IS_OPEN: "are still open",
-    _standing.JUDGED_IN_PART: "were judged in part",
-    _standing.ONLY_IN_MODEL: "were judged only in a model",
-    _standing.NOT_JUDGED: "were not judged",
+    _standing.JUDGED_IN_PART: "were partly tested",
+    _standing.ONLY_IN_MODEL: "were tested only in a model",
+    _standing.NOT_JUDGED: "were not tested",
     _standing.WAS_NOT_RUN: "were not run",
 }
 """The summary of the verdicts on all parts of a claim, in words for one claim and for several."""
@@ -134,7 +135,7 @@ def describe_measurement(row: Verdict, words: str) -> str:
         text = words.format(note=row.notes[0])
     else:
         own = words and "{note}" not in words
-        text = words.replace("{}", "{:.3g}") if own else f"{row.unit}: {{:.3g}}"
+        text = words.replace("{}", "{:.3g}") if own else f"{label_unit(row)}: {{:.3g}}"
         place = text[text.index("{") : text.index("}") + 1]
         text = text.format(row.measured) + _describe_allowed_values(row.margin, place)
     return f"{text[0].upper()}{text[1:]}."
@@ -285,14 +286,15 @@ def _is_too_sparse_to_show(standing: Standing) -> bool:
 
 
 def summarize_claims(rows: Sequence[Verdict]) -> str:
-    """Returns one sentence on all claims: `12 claims hold; C2 and C5 were judged in part; C7 is
+    """Returns one sentence on all claims: `12 claims hold; C2 and C5 were partly tested; C7 is
     still open.` If there is only one claim, it also says what the runs showed against its title."""
     standings = _registry.standings(rows)
     bounds = [row for row in rows if row.claim == BOUND]
     clauses = [_summarize_bounds(bounds)] if bounds else []
     for one, several in STANDINGS.items():
         if names := [each.id for each in standings if each.word == one and not each.own]:
-            clauses.append(f"{join_or_count(names)} {several if len(names) > 1 else one}")
+            status = several if len(names) > 1 else _standing.LABELS.get(one, one)
+            clauses.append(f"{join_or_count(names)} {status}")
     clauses += [_standing.describe_standing(each) for each in standings if each.own]
     against = _standing.explain_standing(standings[0]) if len(standings) == 1 else []
     return f"{'; '.join(clauses)}{': ' if against else ''}{'; '.join(against)}."
@@ -311,7 +313,9 @@ def summarize_validation(rows: Sequence[Verdict]) -> str:
     counts = Counter(counted_as.get(each.word, each.word) for each in standings)
     always = [_standing.HOLDS, *([] if counts[_standing.HOLDS_IN_PART] else [_standing.IS_REFUTED])]
     *others, last = (
-        f"{counts[one]} {several if counts[one] > 1 else one}" if counts[one] else f"none {one}"
+        f"{counts[one]} {several if counts[one] > 1 else _standing.LABELS.get(one, one)}"
+        if counts[one]
+        else f"none {one}"
         for one, several in STANDINGS.items()
         if counts[one] or one in always
     )
@@ -331,7 +335,7 @@ def select_emulated(rows: Sequence[Verdict]) -> list[Verdict]:
 
 def describe_own_protocol(rows: Sequence[Verdict]) -> str:
     """Returns one sentence on a user's protocol, judged by one claim:
-    `your mine does what C1 says`."""
+    `your mine satisfies C1`."""
     return _standing.describe_standing(_registry.standing(rows))
 
 

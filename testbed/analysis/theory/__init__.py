@@ -1,1 +1,1 @@
-"""Formulas and exact chains for the predictions of claims. Each file names its source."""
+"""Formulas and exact Markov chains for the claims' predictions. Each module cites its source."""

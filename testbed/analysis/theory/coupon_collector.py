@@ -35,9 +35,9 @@ def sd_sends(nodes: int, loss_ratio: float = 0.0) -> float:
 def _list_infection_probabilities(nodes: int, loss_ratio: float) -> list[float]:
     """Returns the probabilities that a send infects a node, with N-1, N-2, ... 1 nodes left."""
     if nodes < 2:
-        raise ValueError(f"nodes = {nodes} is not at least 2")
+        raise ValueError(f"nodes = {nodes} must be at least 2")
     check_ratio("loss_ratio", loss_ratio)
     if loss_ratio == 1:
-        raise ValueError("loss_ratio = 1 never infects anybody; take less than 1")
+        raise ValueError("loss_ratio = 1 drops every packet; use a value below 1")
     others = nodes - 1
     return [(1 - loss_ratio) * left / others for left in range(others, 0, -1)]

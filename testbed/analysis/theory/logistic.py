@@ -52,7 +52,7 @@ def time_to(nodes: int, reached: float, fan_out: float = 1.0, loss_ratio: float 
 def _compute_growth_rate(nodes: int, fan_out: float, loss_ratio: float) -> float:
     """Returns beta (n+1), the rate at which the infected multiply while they are few."""
     if nodes < 2:
-        raise ValueError(f"nodes = {nodes} is not at least 2")
+        raise ValueError(f"nodes = {nodes} must be at least 2")
     if not fan_out > 0:
         raise ValueError(f"fan_out = {fan_out} is not above 0")
     if not 0 <= loss_ratio < 1:

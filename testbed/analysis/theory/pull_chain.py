@@ -63,5 +63,7 @@ def pull_success_probability(loss_ratio: float, legs: int) -> float:
     datagrams can be lost: pull_success_probability(0.5, 2) = 0.25"""
     check_ratio("loss_ratio", loss_ratio)
     if legs not in (1, 2):
-        raise ValueError(f"legs = {legs} is not 1 or 2, the datagrams of a pull that can be lost")
+        raise ValueError(
+            f"legs = {legs} must be 1 or 2 (the number of datagrams per pull that can be lost)"
+        )
     return (1.0 - loss_ratio) ** legs

@@ -33,6 +33,6 @@ def uniform_exponent(sizes: Sequence[int]) -> float:
     more. uniform_exponent([16, 32, 64, 128, 256]) = 0.979
     """
     if len(set(sizes)) < 2:
-        raise ValueError(f"sizes = {list(sizes)}: a slope needs two different ones")
+        raise ValueError(f"sizes = {list(sizes)}: a slope needs two different sizes")
     load = [uniform_crossings((n - n // 2, n // 2)) for n in sizes]
     return float(np.polyfit([math.log(n) for n in sizes], np.log(load), 1)[0])

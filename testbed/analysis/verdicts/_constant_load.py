@@ -43,7 +43,7 @@ def assess_exponent(claim: Claim, part: str, arm: Arm, growth: Growth, predicted
         idle = min(growth.means, key=lambda n: growth.means[n].value)
         return claim.finding(part, arm, blocks=(f"N={idle}: no packet crossed the core",))
     sizes = growth.larger_sizes().size_range
-    rising = f"the load still rises over {sizes}; larger sizes would tell whether it levels off"
+    rising = f"the load still rises over {sizes}; larger sizes would show whether it levels off"
     return claim.finding(
         part,
         arm,
@@ -68,7 +68,7 @@ def _skip_if_network_raises_load(
         return None
     if not (routes.exponent.value > _FLAT or (routes.has_enough_sizes and routes.still_rises)):
         return None
-    here = f"the routes predict a load like N^{routes.exponent.value:.2f}"
+    here = f"the routes predict a load that grows like N^{routes.exponent.value:.2f}"
     first, last = arm.cells[0].graph, arm.cells[-1].graph
     if len(first.subnets) < len(last.subnets):
         assumed = "the number of subnets is fixed, because only then is the load O(1)"
@@ -77,7 +77,7 @@ def _skip_if_network_raises_load(
         assumed = "the core forwards no packets within a subnet"
         here = "a subnet is attached to the core; set lan=switched"
     else:
-        assumed = "a fixed share of the packets between subnets gets to the core"
+        assumed = "a fixed fraction of the packets between subnets reaches the core"
     return _size_series.report_unmet_assumption(claim, part, arm, assumed, here)
 
 

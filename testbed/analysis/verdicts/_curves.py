@@ -21,7 +21,7 @@ def make_curve(
     predict: Callable[[Any], float],
     *,
     name: str = "",
-    x: str = "hosts N",
+    x: str = "number of hosts N",
     log: str = "x",
 ) -> Curve:
     """Returns a curve of the `means`, keyed by x, and of `predict(x)`. A mean of None leaves only

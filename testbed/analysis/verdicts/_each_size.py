@@ -131,7 +131,7 @@ class Reach:
     @property
     def refutation(self) -> str:
         """The reason why missed hosts refute a part about the dissemination time."""
-        return f"T is infinite: only {self.describe()}"
+        return f"the mean time is infinite: only {self.describe()}"
 
     @property
     def further_test(self) -> str:

@@ -34,7 +34,7 @@ def _loses_on_every_path(cell: Conditions) -> bool:
 
 
 ADDED_LOSS = assume.Assumption(
-    "every path loses a fraction loss_ratio of its packets, besides the loss of its links",
+    "every path loses a fraction loss_ratio of its packets, in addition to the loss on its links",
     _loses_on_every_path,
     lambda cell: (
         "loss = per_link" if cell.settings["loss"] == "per_link" else describe_loss([cell])
@@ -142,8 +142,10 @@ def skip_if_network_dominates(finding: Finding, arm: Arm) -> Finding:
         return finding
     if margin.low < predicted < margin.high:
         return finding
-    measured = f", and the runs {finding.measured.value:.2f}" if finding.measured else ""
-    factors = f"On this network theory gives the factor {predicted:.2f}{measured}"
+    measured = (
+        f", and the measured factor is {finding.measured.value:.2f}" if finding.measured else ""
+    )
+    factors = f"On this network, theory predicts a factor of {predicted:.2f}{measured}"
     if _predicted_time.has_fixed_source(arm):
         factors += f", from one source; {_predicted_time.RANDOM_SOURCES_REMEDY}"
     for assumption in (assume.NEGLIGIBLE_DELAY, assume.UNIFORM_LOSS):

@@ -28,7 +28,7 @@ from testbed.records.tables import RunTables, cached_frame
 COLUMNS = ["sample", "has_memory"]
 """The number of a row's independent run, and whether that run's rounds may depend on each other."""
 
-SINGLE_RUN = "the interval of a single run describes that run alone"
+SINGLE_RUN = "the confidence interval is based on a single run, and applies only to that run"
 
 
 class Omission(NamedTuple):
@@ -45,16 +45,16 @@ class Omission(NamedTuple):
 
 
 _WARM_UP = (("warmup_rounds", LONG_RUN_ROUNDS),)
-_OF_SPREAD = "judge the packets a multicast in latency"
+_OF_SPREAD = "measure packets per multicast with the experiment latency"
 _OMISSIONS = {
     "spreading": Omission(
-        "some hosts lacked the multicast after the warm-up; raise warmup_rounds",
+        "some hosts had not received the multicast by the end of the warm-up; raise warmup_rounds",
         blocks=True,
         settings=_WARM_UP,
     ),
     "divided": Omission(
-        "the runs were too short, and may have missed a timer or measured only the start; "
-        "run it again",
+        "the runs were too short, and may have missed a timer or measured only the start; run the "
+        "experiment again",
         blocks=True,
     ),
     "later_rounds": Omission(
@@ -63,24 +63,28 @@ _OMISSIONS = {
         settings=_WARM_UP,
     ),
     "silent": Omission(
-        f"all hosts fell silent in the warm-up; {_OF_SPREAD}", blocks=True, needs_spread=True
+        f"all hosts stopped sending during the warm-up; {_OF_SPREAD}",
+        blocks=True,
+        needs_spread=True,
     ),
     "first_copies": Omission(
-        f"first copies or early rounds add a load that saturated runs miss; {_OF_SPREAD}",
+        f"saturated runs miss the extra load from first copies or early rounds; {_OF_SPREAD}",
         needs_spread=True,
     ),
     "no_packets": Omission(
-        f"no packet crossed once all hosts had the multicast; {_OF_SPREAD}", needs_spread=True
+        f"no packets crossed after all hosts had received the multicast; {_OF_SPREAD}",
+        needs_spread=True,
     ),
     "short": Omission(
-        f"longer runs may have another load; set rounds to {LONG_RUN_ROUNDS} or more",
+        f"longer runs may have a different load; set rounds to {LONG_RUN_ROUNDS} or more",
         settings=(("rounds", LONG_RUN_ROUNDS),),
     ),
     "other_runs": Omission(
-        "other runs may have another load; raise repeats", settings=(("repeats", DEFAULT_RUNS),)
+        "the load may vary between runs; raise repeats", settings=(("repeats", DEFAULT_RUNS),)
     ),
     "links": Omission(
-        "runs shared the bursts of their links; set concurrent = 1", settings=(("concurrent", 1),)
+        "concurrent runs shared the same loss bursts; set concurrent = 1",
+        settings=(("concurrent", 1),),
     ),
 }
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from testbed.analysis.stats import _growth
 from testbed.analysis.stats._growth import SQRT, Growth
 
-MORE_RUNS = "more repeats would tell"
+MORE_RUNS = "use more repeats"
 
 
 def describe_growth(growth: Growth, subject: str) -> str:
@@ -15,24 +15,28 @@ def describe_growth(growth: Growth, subject: str) -> str:
     if growth.law != _growth.LOG:
         return sentence
     faster = [law for law in growth.not_ruled_out if law != "log log N"]
-    return f"{sentence}, which cannot rule out {_join_with_or(faster)}" if faster else sentence
+    return (
+        f"{sentence}, but these sizes cannot rule out {_join_with_or(faster)}"
+        if faster
+        else sentence
+    )
 
 
 def list_doubts(growth: Growth, rule_out: str = SQRT) -> list[str]:
     """Returns at most one reason why the means do not show O(log N), or do not rule out the law
     `rule_out`. A mean that is constant or falls is O(log N), too."""
     if not growth.has_enough_sizes:
-        return ["no law can be fitted to a mean of 0"]
+        return ["no growth rate can be fitted to a mean of 0"]
     falls = growth.exponent.interval(_growth.LEVEL).high < 0 and not growth.still_rises
     if growth.law == _growth.CONSTANT or falls:
         return []
     if growth.exceeds_log or growth.sqrt_wins:
         return [_describe_misfit(growth)]
     if not growth.log_fits:
-        return [f"the runs scatter too much to show that log N fits; {MORE_RUNS}"]
+        return [f"the runs vary too much to show that log N fits; {MORE_RUNS}"]
     rival = rule_out if growth.law == _growth.LOG else SQRT
     if growth.law != _growth.LOG or rival in growth.not_ruled_out:
-        return [f"these runs do not tell log N from {rival}; {MORE_RUNS}"]
+        return [f"these runs cannot distinguish log N from {rival}; {MORE_RUNS}"]
     return []
 
 
@@ -50,13 +54,12 @@ def _describe_misfit(growth: Growth) -> str:
     largest = max(growth.means)
     rival = ", and sqrt N fits far better" if growth.sqrt_wins else ""
     text = (
-        f"log N does not fit{rival}: the smaller "
-        f"sizes predict {growth.log_prediction.value:.3g} for {largest:,} hosts, and the runs have "
-        f"{growth.means[largest].value:.3g}"
+        f"log N does not fit{rival}: the smaller sizes predict {growth.log_prediction.value:.3g} "
+        f"for {largest:,} hosts, but the measured value is {growth.means[largest].value:.3g}"
     )
     if growth.surely_exceeds_log:
         return text
-    return f"{text}; larger sizes would tell if that is chance"
+    return f"{text}; larger sizes would show whether the difference is significant"
 
 
 def list_notes(growth: Growth) -> list[str]:
@@ -66,16 +69,16 @@ def list_notes(growth: Growth) -> list[str]:
         return []
     low, high = growth.excess.interval(2 * _growth.LEVEL - 1)
     lines = [
-        f"at {max(growth.means):,} hosts the mean is {growth.excess.value:+.0%} [{low:+.0%}, "
-        f"{high:+.0%}] off log N through the smaller sizes; log N fits if chance or "
-        f"{_growth.TOLERANCE:.0%} explain an excess, and the interval ends below "
-        f"{_growth.MAX_EXCESS:+.0%}"
+        f"at {max(growth.means):,} hosts, the mean deviates by {growth.excess.value:+.0%} "
+        f"[{low:+.0%}, {high:+.0%}] from a log N fit to the smaller sizes; log N is accepted if "
+        f"any excess is not significant or is within {_growth.TOLERANCE:.0%}, and the interval "
+        f"ends below {_growth.MAX_EXCESS:+.0%}"
     ]
     if growth.law == _growth.CONSTANT:
         return lines
     if growth.log_fits:
         lines.append(
-            "a further term that grows like N is ruled out only if it exceeds that interval"
+            "an additional term that grows like N is ruled out only if it exceeds that interval"
         )
     if open_laws := growth.not_ruled_out:
         lines.append(f"{growth.size_range} cannot rule out {_join_with_or(open_laws)}")

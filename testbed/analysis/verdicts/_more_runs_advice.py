@@ -50,4 +50,4 @@ def scale_settings(settings: Mapping[str, int], factor: float) -> dict[str, int]
 def describe_needed_runs(settings: Mapping[str, int]) -> str:
     """Returns advice such as "about 80 repeats at each size would decide"; "" without settings."""
     amounts = " and ".join(f"{value:,} {name}" for name, value in settings.items())
-    return amounts and f"about {amounts} at each size would decide"
+    return amounts and f"about {amounts} per size would give a verdict"

@@ -23,7 +23,7 @@ def judge_reach(claim: Claim, growth: str, arms: Iterable[Arm]) -> list[Finding]
     and meets the assumptions of the claim's part named by `growth`."""
     part = Part(
         margin=Interval(COMPLETE, math.inf),
-        reason="share of the runs that reach every host",
+        reason="fraction of runs that reach every host",
         plot=claim.parts[growth].plot,
         requires=claim.parts[growth].requires,
     )

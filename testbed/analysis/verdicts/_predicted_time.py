@@ -130,8 +130,9 @@ def report_time_growth(arm: Arm, law: str) -> dict[str, Any]:
     misses_hosts = fields["margin"].low == rules.COMPLETE
     if rules.EXPONENT_SUPPORTS + higher >= rules.EXPONENT_REFUTES and not misses_hosts:
         steep = (
-            f"sizes {sizes}: on this network the reference itself has the exponent {expected:.2f}, "
-            "which does not tell log N from sqrt N; begin with more hosts in each subnet"
+            f"sizes {sizes}: on this network, even the reference model has a growth exponent of "
+            f"{expected:.2f}, so log N cannot be distinguished from sqrt N; start with more hosts "
+            "per subnet"
         )
         if has_fixed_source(arm):
             steep += f", or {RANDOM_SOURCES_REMEDY}"

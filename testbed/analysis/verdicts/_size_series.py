@@ -77,8 +77,8 @@ def list_size_blocks(arm: Arm, span: int = 1, sizes: int = rules.LEAST_SIZES) ->
     largest is below `span` times its smallest; otherwise ()."""
     if len(arm.sizes) >= sizes and max(arm.sizes) >= span * min(arm.sizes):
         return ()
-    largest = f", the largest {span} times the smallest" if span > 1 else ""
-    return (f"sizes {arm.sizes}: needs {sizes} or more{largest}",)
+    largest = f", with the largest at least {span} times the smallest" if span > 1 else ""
+    return (f"sizes {arm.sizes}: needs at least {sizes} sizes{largest}",)
 
 
 def extend_sizes(sizes: Sequence[int]) -> list[int]:
@@ -112,8 +112,8 @@ def report_too_few_sizes(claim: Claim, part: str, arm: Arm, span: int = 1) -> Fi
     if _is_on_shipped_two_subnets(arm):
         return claim.finding(part, arm, blocks=blocks)
     assumed = (
-        f"there are several sizes to show growth: {rules.LEAST_SIZES} or more, the largest "
-        f"{rules.LEAST_SPAN} times the smallest"
+        f"there are enough sizes to measure growth: at least {rules.LEAST_SIZES}, with the "
+        f"largest at least {rules.LEAST_SPAN} times the smallest"
     )
     return report_unmet_assumption(
         claim, part, arm, assumed, f"only {', '.join(map(str, arm.sizes))} hosts"

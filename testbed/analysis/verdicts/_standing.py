@@ -33,6 +33,12 @@ ONLY_IN_MODEL = "was judged only in a model"
 NOT_JUDGED = "was not judged"
 """There were runs, but they do not meet the claim's assumptions."""
 WAS_NOT_RUN = "was not run"
+LABELS = {
+    JUDGED_IN_PART: "was partly tested",
+    ONLY_IN_MODEL: "was tested only in a model",
+    NOT_JUDGED: "was not tested",
+}
+"""The displayed text of some standings. Their values are part of the JSON output."""
 
 OK, FAILED, UNDECIDED = 0, 3, 4
 """Exit statuses."""
@@ -173,21 +179,22 @@ def choose_worst_status(statuses: Sequence[int]) -> int:
 
 
 def describe_standing(standing: Standing) -> str:
-    """Returns the standing as a clause: "C1 holds", or "your mine does what C1 says"."""
+    """Returns the standing as a clause: "C1 holds", or "your mine satisfies C1"."""
     claim, yours = standing.id, f"your {standing.own}"
+    label = LABELS.get(standing.word, standing.word)
     if not standing.own:
-        return f"{claim} {standing.word}"
+        return f"{claim} {label}"
     if standing.holds:
-        return f"{yours} does what {claim} says"
+        return f"{yours} satisfies {claim}"
     if standing.word == IS_OPEN:
         if standing.fails_a_check:
             return f"{yours} does not choose its targets as {claim} assumes"
-        return f"it is still open whether {yours} does what {claim} says"
+        return f"it is still open whether {yours} satisfies {claim}"
     return {
-        HOLDS_IN_PART: f"{yours} does a part of what {claim} says",
-        IS_REFUTED: f"{yours} does not do what {claim} says",
+        HOLDS_IN_PART: f"{yours} partly satisfies {claim}",
+        IS_REFUTED: f"{yours} does not satisfy {claim}",
         WAS_NOT_RUN: f"{yours} was not run",
-    }.get(standing.word, f"{yours} {standing.word} by {claim}")
+    }.get(standing.word, f"{claim} {label} for {yours}")
 
 
 def explain_standing(standing: Standing) -> list[str]:
@@ -211,7 +218,7 @@ def _describe_missing(rows: Sequence[Verdict]) -> str:
     if row.blocked and row.reasons:
         return row.reasons[0]
     if row.needs or row.more_runs:
-        return f"the runs are too few to judge its part “{row.part}”"
+        return f"there are too few runs to evaluate its part “{row.part}”"
     return "; ".join([f"“{row.part}” is undecided", *row.reasons[-1:]])
 
 

@@ -120,7 +120,7 @@ REQUIRES = (
     assume.setting("retransmission_limit", 0),
     assume.NO_FAULTS,
     assume.Assumption(
-        "only the links of hosts lose packets, all alike", _has_equal_loss_only_at_hosts
+        "only the hosts' links lose packets, all at the same rate", _has_equal_loss_only_at_hosts
     ),
     *(assume.NO_BURSTS, assume.NO_CORRUPTION, assume.NO_DUPLICATES, assume.ONE_PACKET),
     *(assume.WIRED, *assume.INSTANT),

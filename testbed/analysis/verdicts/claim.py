@@ -21,7 +21,7 @@ ALL = "all"
 """Stands for the name of a part in a finding on the whole claim."""
 
 _SEVERAL_SIZES = Assumption(
-    "there are several sizes to show growth",
+    "there are enough sizes to measure growth",
     lambda _: False,
     lambda cell: f"only {cell.nodes:,} hosts",
 )
@@ -41,11 +41,14 @@ class Choice:
 
     def __str__(self) -> str:
         whom = {
-            "uniform": "uniform over all others",
-            "nested": "outside of a group of g nodes with probability 1/g, else uniform in it",
+            "uniform": "chosen uniformly from all other nodes",
+            "nested": (
+                "chosen outside a group of g nodes with probability 1/g, and otherwise uniformly "
+                "within it"
+            ),
         }[self.law]
         return (
-            f"{'' if self.steady else 'at most '}b contacts in each round of a node, {whom}, "
+            f"{'' if self.steady else 'at most '}b contacts per node per round, {whom}, "
             "independent of earlier contacts and of other nodes"
         )
 
@@ -234,7 +237,10 @@ class Claim:
                 frame["doubts"] = (*frame.get("doubts", ()), *doubts)
             timed = LONG_HORIZON in (*self.requires, *registered.requires)
             if timed and "measured" in frame and (missed := len(arm.unfinished)):
-                left_out = f"{missed} of {len(arm.healthy)} runs missed a node, and have no time"
+                left_out = (
+                    f"{missed} of {len(arm.healthy)} runs missed a node, so they have no "
+                    "completion time"
+                )
                 frame["notes"] = (*frame.get("notes", ()), left_out)
             if "measured" in frame and "rounds" in frame["length"]:
                 frame["notes"] = (*frame.get("notes", ()), _describe_measured_rounds(arm))

@@ -43,10 +43,10 @@ LEAST_GROUP = 4
 """The smallest group whose time may refute log N, in fan-outs of 2 or more. Over 4..64 nodes, right
 runs with b = 3 have the exponent 0.7."""
 
-_FASTER = f"T grows faster than sqrt N: its exponent is above {EXPONENT_REFUTES:g}"
+_FASTER = f"the time grows faster than sqrt N: its exponent is above {EXPONENT_REFUTES:g}"
 
-ROUNDS_BY_SIZE = "rounds until all hosts have the multicast"
-CORE_BY_SIZE = "packets a round through the core router"
+ROUNDS_BY_SIZE = "rounds to reach all hosts"
+CORE_BY_SIZE = "packets per round through the core router"
 """For `Part.by_size`. Parts with the same heading share a table."""
 SAYS_LOG_GROWTH = (
     "on log-log axes, the time has a slope of {} (log N has about 0.3 here, and sqrt N has 0.5)"
@@ -139,8 +139,8 @@ def assess_log_growth(
     has_sizes = len(times) >= LEAST_SIZES and max(times) >= LEAST_SPAN * min(times)
     if not has_sizes and reach.p_refute > _growth.SURE_ALPHA:  # missed hosts need no series
         blocks.append(
-            f"sizes {arm.sizes}: needs {LEAST_SIZES} or more, the largest {LEAST_SPAN} times the "
-            "smallest"
+            f"sizes {arm.sizes}: needs at least {LEAST_SIZES} sizes, with the largest at least "
+            f"{LEAST_SPAN} times the smallest"
         )
     measured, p_exponent = None, (1.0, 1.0)
     if means and has_sizes and not blocks:

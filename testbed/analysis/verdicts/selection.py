@@ -183,7 +183,7 @@ class Arm:
             elif (left := int((~cell["voided"].astype(bool)).sum())) < least:
                 unit = "runs" if count_runs(cell) == len(cell) else "measurements"
                 reasons.append(
-                    f"{name}: {left} healthy {unit}, fewer than {least}; raise the repeats"
+                    f"{name}: {left} healthy {unit}, fewer than {least}; use more repeats"
                 )
         return (*reasons, *_load_samples.list_blocks(self.rows))
 
@@ -222,7 +222,7 @@ def _describe_void_reason(cell: pd.DataFrame) -> str:
     one."""
     reasons = [text for text in cell.get("reasons", ()) if text]
     return (
-        f", e.g. {shorten_reasons(reasons[0])}" if reasons else ", more than 5% allows no verdict"
+        f", e.g. {shorten_reasons(reasons[0])}" if reasons else ", but a verdict allows at most 5%"
     )
 
 

@@ -21,7 +21,7 @@ STAR = (
 )
 """The network of the formulas for SRM's requests."""
 _ONLY_OUTAGES = assume.Assumption(
-    "each fault of the kind loss drops all packets, and ends",
+    "every loss fault is temporary and drops all packets",
     lambda cell: all(
         fault.loss_ratio == 1 and (fault.for_s or fault.for_rounds)
         for fault in cell.faults

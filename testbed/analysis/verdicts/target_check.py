@@ -33,10 +33,12 @@ MEANING = {
     "targets": "some nodes are chosen too often",
     "distances": "some distances are chosen too often",
     "steps": "a choice depends on the one before",
-    "repeats": "nodes choose the same others again and again, as if they knew only a few",
-    "other runs": "nodes choose the same in several runs",
-    "other nodes": "several nodes choose the same, as if they shared a random source",
-    "rounds": "nodes do not make as many contacts in a round as their fan-out",
+    "repeats": "nodes choose the same targets repeatedly, as if they knew only a few peers",
+    "other runs": "nodes choose the same targets in several runs",
+    "other nodes": (
+        "several nodes choose the same targets, as if they shared a random number generator"
+    ),
+    "rounds": "the number of contacts per round differs from the fan-out",
 }
 """What a failed table shows, by the beginning of its name."""
 
@@ -99,7 +101,7 @@ def _check_protocol(
         return [_make_check_finding(claim, rows, tables[0].evidence, among)]
     if not any(target_choice.has_recorded_rounds(one, protocol) for one in tables):
         return []
-    why = f"{protocol} contacts nobody in its rounds"
+    why = f"{protocol} contacts no peers at the start of its rounds"
     stated = {"protocol": protocol, "evidence": tables[0].evidence}
     return [claim.finding(CHECK, conditions=stated, evidence=stated["evidence"], blocks=(why,))]
 
@@ -122,7 +124,10 @@ def _make_check_finding(claim: Claim, rows: pd.DataFrame, evidence: str, among: 
     worst, p = rows.iloc[int(rows["p"].argmin())], min(1.0, len(rows) * rows["p"].min())
     meaning = next(text for name, text in MEANING.items() if worst["table"].startswith(name))
     if worst["table"] == "targets" and worst["impossible"]:
-        meaning = f"{worst['impossible']} are ruled out by that, such as a choice of itself"
+        meaning = (
+            f"{worst['impossible']} choices are impossible under that assumption, such as a node "
+            "choosing itself"
+        )
     whole = rows[rows["table"] == "targets"]
     return claim.finding(
         CHECK,
@@ -139,7 +144,7 @@ def _make_check_finding(claim: Claim, rows: pd.DataFrame, evidence: str, among: 
         p_refute=min(1.0, SURE * among * p),
         refutation=f"the claim assumes {worst['law']} choice, but at N={worst['nodes']} {meaning}",
         runs=int(whole["runs"].sum()),
-        notes=(f"{whole['draws'].sum()} draws; the least likely table has p = {p:.2g}",),
+        notes=(f"{whole['draws'].sum()} choices; the worst fit has p = {p:.2g}",),
     )
 
 
@@ -151,9 +156,9 @@ def with_target_checks(findings: Sequence[Finding], checks: Sequence[Finding]) -
     doubts: dict[tuple[str, str], list[str]] = {}
     for each in checks:
         if each.p_refute <= ALPHA or each.p_support > ALPHA:
-            doubt = f"{CHECK} is not passed: {(each.refutation or each.blocks[0])}"
+            doubt = f"{CHECK} did not pass: {each.refutation or each.blocks[0]}"
             if each.p_refute > ALPHA and not each.blocks:
-                doubt = f"{CHECK}: these are too few contacts to judge them; raise the repeats"
+                doubt = f"{CHECK}: there are too few contacts to test; use more repeats"
             whose = _get_evidence_and_protocol(each)
             for other in [whose] if whose in judged else judged:
                 if other[0] == whose[0]:

@@ -59,7 +59,7 @@ def list_failure_doubts(tables: Sequence[RunTables], protocol: str) -> tuple[str
                 f"{sum(has_failed)} of {len(runs)} runs of {each.manifest['experiment']['name']}"
             )
             where += f", first on {first['topology']} with {first['nodes']:,} hosts"
-            return (f"{protocol} fails in {where}; `testbed check` looks for its error",)
+            return (f"{protocol} fails in {where}; use `testbed check` to find the error",)
     return ()
 
 
@@ -106,7 +106,7 @@ def _describe_arm_against_push(arm: Arm, name: str) -> str:
         sample = rules.reference_sample(nodes, arm.conditions, topology_aware=False)
         return estimates.mean(sample.rounds_to_all)
 
-    reaches = f"your {name} reaches everybody"
+    reaches = f"your {name} reaches every host"
     if why := assume.unmet(assume.LOSS_RATIO_ONLY, arm.cells):
         return f"{reaches}; the comparison with the lecture's push {why}"
     comparison = rules.compute_oracle_ratios(arm, "rounds_to_all", estimate_push_time)
@@ -123,5 +123,5 @@ def _describe_arm_against_push(arm: Arm, name: str) -> str:
         slower = f"{last.value:.1f} times slower than the lecture's push"
         return f"{reaches}, but with {largest:,} hosts it is {slower}"
     if high - low > VAGUE:
-        return f"{reaches}; more runs would tell how fast it is beside the lecture's push"
+        return f"{reaches}; more runs are needed to compare its speed with the lecture's push"
     return f"{reaches}, as fast as the lecture's push"

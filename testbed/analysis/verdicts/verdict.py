@@ -369,10 +369,16 @@ def _advise_on_more_runs(finding: Finding, more: int, needs: Mapping[str, int]) 
     if finding.doubts or finding.remedy:
         return ""
     if finding.length:
-        return _more_runs_advice.describe_needed_runs(needs) or "it is at the edge of that margin"
+        return _more_runs_advice.describe_needed_runs(needs) or (
+            "the result is too close to the limit to decide"
+        )
     if finding.check:  # it pools the runs of all cells, so a count would name no setting
-        return "more repeats or rounds narrow the interval"
-    return f"some {more:,} more runs would decide" if more else "more repeats narrow the interval"
+        return "more repeats or rounds would narrow the interval"
+    return (
+        f"about {more:,} more runs would give a verdict"
+        if more
+        else "more repeats would narrow the interval"
+    )
 
 
 def _choose_verdict_and_reasons(
@@ -390,8 +396,8 @@ def _choose_verdict_and_reasons(
         if finding.own:
             return INCONCLUSIVE, (what,)
         return INCONCLUSIVE, (
-            f"{what}: the agents or the network do not do what this check models, so they cannot "
-            "support the claim",
+            f"{what}: the agents or the network do not behave as this check expects, so these "
+            "runs cannot support the claim",
         )
     if not support.rejected:
         bounds = _describe_margin(finding.margin)

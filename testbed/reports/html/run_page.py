@@ -67,6 +67,7 @@ def text(run_dir: Path, metrics: Sequence[str] = ()) -> str:
     stored choice. Raises `RunError` for one that cannot be read."""
     from testbed.analysis import claims
     from testbed.analysis.summaries import network_line, wording
+    from testbed.analysis.verdicts import _standing, _unit_labels
     from testbed.reports import _effects_table, plots, redraw
     from testbed.reports.html import _claim_charts, charts, content, network_layout, rendering
 
@@ -102,6 +103,8 @@ def text(run_dir: Path, metrics: Sequence[str] = ()) -> str:
         measured=wording.format_measurement,
         word=wording.word,
         rule=wording.describe_margin,
+        unit=_unit_labels.label_unit,
+        standing_labels=_standing.LABELS,
         origin=_claim_charts.describe_evidence,
         curve=charts.make_step_path,
         ticks=charts.choose_ticks,

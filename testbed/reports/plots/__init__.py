@@ -1,19 +1,19 @@
-"""Plots of run directories. Each file is a plot, and its name is the name of the plot.
+"""Plots of stored results. Each public module defines the plot of the same name.
 
-A plot file has `TITLE`, `CLAIMS` (numbers of the claims that it shows), `NEEDS` (what runs it
-needs) and `draw(tables)`, which returns a figure, or None if there is no data for it. A plot of
-several figures returns a dict of them, whose keys are added to the plot's name. A plot of metrics
-against a setting is a call of `_general.draw`.
+A plot module defines `TITLE`, `CLAIMS` (the IDs of the claims that it illustrates), `NEEDS` (a
+description of the runs that it needs) and `draw(tables)`. `draw` returns a figure, or None if there
+is no data. It can also return a dict of figures, whose keys are appended to the plot's name. To
+plot metrics against a setting, call `_general.draw`.
 
-The numbers of each figure are written beside it as CSV: the DataFrame of `table(tables)` if the
-plot has that function, or else the points drawn. For more such tables it has `FURTHER`, a dict of
-functions whose keys are added to the name of the file.
+Each figure's data is saved next to it as CSV. The file contains the result of `table(tables)` if
+the module defines that function, and otherwise the plotted points. `FURTHER` maps file name
+suffixes to functions that return additional tables.
 
-A plot that only shows one kind of run may name it, as in `KIND = "stream"`. It is not tried without
-such runs, which saves time. If it has `fits(tables)`, and that is false, it is drawn only by name
-or for a validation.
+A plot can declare the kind of run that it needs, as in `KIND = "stream"`, so that no time is spent
+on other results. If it defines `fits(tables)` and that returns false, the plot is drawn only when
+requested by name or for a validation.
 
-Plots load matplotlib, which takes half a second, so they are imported only when one is drawn.
+Importing matplotlib takes half a second, so plot modules are imported only when they are needed.
 """
 
 from testbed.reports.plots._registry import PendingPlot, draw, every, load, sketches, write

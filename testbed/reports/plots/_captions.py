@@ -30,7 +30,6 @@ _STATED = {
 _TIMINGS = {"free": "unsynchronized rounds", "sync": "synchronous rounds"}
 _LEFT_TO_PLOTS = ("round_s", "messages", "clock")
 """Of `[run]`, all other settings with words are stated if they are changed and shared."""
-EVIDENCE = {"emulated": "on hosts", "simulated": "simulated"}
 _MOST_FAULTS = 2
 """Of more faults, only the kinds are named."""
 _FAULT_FIELDS = {
@@ -106,7 +105,7 @@ def _describe_clock(cells: Sequence[Conditions]) -> Iterator[str]:
     if any(skipping := [cell.skips_idle_time for cell in cells if cell.evidence == "emulated"]):
         yield f"virtual time{'' if all(skipping) else ' in some cells'} (clock = skip)"
     if any(cell.skips_idle_time and cell.has_queues for cell in cells):
-        yield "rates and queues left out"
+        yield "rate limits and queues ignored"
 
 
 def find_fixed_settings(cells: Iterable[Conditions]) -> dict[str, str]:
@@ -126,7 +125,7 @@ def _describe_paired_settings(cells: Sequence[Conditions], but: Collection[str])
                 for each in settings
                 if name in each
             )
-            yield f"With N, {name} changes too: {', '.join(values)}"
+            yield f"{name} also varies with N: {', '.join(values)}"
 
 
 def _describe_transport(cells: Sequence[Conditions]) -> Iterator[str]:
@@ -134,7 +133,7 @@ def _describe_transport(cells: Sequence[Conditions]) -> Iterator[str]:
         yield "over TCP"
     controls = {cell.run.congestion_control for cell in cells if cell.is_program}
     if len(controls) == 1 and UNRECORDED not in controls:
-        yield f"{controls.pop()} for any TCP"
+        yield f"TCP congestion control {controls.pop()}"
 
 
 def _describe_network(cells: Sequence[Conditions], in_bytes: bool) -> Iterator[str]:
@@ -143,9 +142,9 @@ def _describe_network(cells: Sequence[Conditions], in_bytes: bool) -> Iterator[s
     yield describe_loss(cells, name_faults=False)
     impairments = [each for cell in cells for each in cell.impairments]
     if delay_ms := max(map(_effects.compute_fixed_delay_ms, impairments)):
-        yield f"up to {delay_ms:.4g} ms on a link"
+        yield f"link delays of up to {delay_ms:.4g} ms"
     if limited := [cell for cell in cells if cell.has_queues and not cell.skips_idle_time]:
-        yield "links with a rate or a queue"
+        yield "links with rate or queue limits"
     if rates := [each.rate_mbit for cell in limited for each in cell.impairments if each.rate_mbit]:
         yield f"slowest link {min(rates):g} Mbit/s"
     size, *other_sizes = {cell.run.payload_bytes for cell in cells}

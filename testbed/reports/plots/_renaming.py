@@ -48,7 +48,8 @@ def apply_labels(phrases: Mapping[Label, Sequence[str]]) -> Iterator[None]:
         for phrase in own:
             if (other := by_phrase.setdefault(phrase, label)) != label:
                 raise UsageError(
-                    f"{format_label(label)}: {format_label(other)} renames the same; remove one"
+                    f"{format_label(label)}: {format_label(other)} renames the same item; remove "
+                    "one"
                 )
     renaming = _Renaming(by_phrase)
     token = _current.set(renaming if phrases else None)

@@ -203,7 +203,7 @@ def describe_run_counts(counts: Iterable[int], level: float | None = None) -> st
     different = set(counts)
     if different == {1}:
         return "Single runs"
-    intervals = "" if level is None else f", with {level:.0%} intervals"
+    intervals = "" if level is None else f", with {level:.0%} CIs"
     return f"Means of {join_distinct(different)} runs{intervals}"
 
 

@@ -80,13 +80,13 @@ class View:
         for name in (name for name in named if name != OVERVIEW):
             if name not in names():
                 raise UsageError(
-                    f"unknown plot {name!r}; `testbed list plots` has the names. To show two "
+                    f"unknown plot {name!r}; `testbed list plots` lists the names. To show two "
                     f"settings, use {self._suggest_command()}"
                 )
             if name not in WITH_HUE or replace(self, hue="").is_chosen:
-                but = f", and takes only {spell_option('hue')}" if name in WITH_HUE else ""
+                but = f", and accepts only {spell_option('hue')}" if name in WITH_HUE else ""
                 raise UsageError(
-                    f"plot {name} has fixed axes{but}; to choose them, leave out its name"
+                    f"plot {name} has fixed axes{but}; to choose the axes, omit the plot's name"
                 )
         return named or [OVERVIEW]
 

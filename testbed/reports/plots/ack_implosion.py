@@ -38,8 +38,8 @@ from testbed.reports.plots import _captions, _general, _lines, _selection, _styl
 
 TITLE = "what acknowledgements cost the sender"
 NEEDS = (
-    "it needs streams without loss in three ways of acknowledging or more, at several sizes, such "
-    "as the experiment ack_implosion"
+    "it needs lossless streams with at least three acknowledgement schemes, at several sizes, "
+    "such as the experiment ack_implosion"
 )
 KIND = "stream"
 CLAIMS = ("C15",)
@@ -55,8 +55,8 @@ WAYS = (CENTRAL, EACH, GATHERED, NAK)
 LINE = ["way", "variant", "evidence"]
 CALLED = {
     CENTRAL: "central sender",
-    EACH: "tree, each",
-    GATHERED: "tree, gathered",
+    EACH: "tree, direct",
+    GATHERED: "tree, aggregated",
     NAK: "tree, NAK",
 }
 """The names of the ways to acknowledge, for the ends of their lines."""
@@ -72,9 +72,9 @@ class Question(NamedTuple):
 
 FIGURES = {
     "": Question(
-        "How many answers does the sender of a multicast hear?",
+        "How many replies does the sender of a multicast receive?",
         "source_heard_control_per_message",
-        "answers at the sender (log scale)",
+        "replies at the sender (log scale)",
     ),
     "_copies": Question(
         "How many copies of a multicast does its sender send?",
@@ -82,7 +82,7 @@ FIGURES = {
         "copies from the sender (log scale)",
     ),
     "_time": Question(
-        "When does the last host have the multicast?", "t_last_ms", "milliseconds (mean)"
+        "When does the last host receive the multicast?", "t_last_ms", "milliseconds (mean)"
     ),
 }
 """The figures. Each key is added to the plot's name."""
@@ -112,12 +112,12 @@ def _draw_figure(
     )
     (crosses,) = axes.plot(rows["nodes"], rows[predicted], "x", color=_style.INK, zorder=4)
     _style.set_title(figure, "C15", asked.title)
-    label = "predicted slope, at a fitted height" if asked.column == "t_last_ms" else "predicted"
+    label = "predicted slope, fitted offset" if asked.column == "t_last_ms" else "predicted"
     omitted = " Points that are 0 or infinite are not drawn." if len(rows) < len(numbers) else ""
     if asked.column != "t_last_ms":
         summary = [cell.row for cell in _general.cells_of(tables)]
         if words := describe_partial_costs(asked.column, summary):
-            omitted += f" Protocols that had not stopped count {words}."
+            omitted += f" Protocols that had not stopped are counted {words}."
     _style.set_footnote(figure, f"{grey}{omitted} {_make_footnote(tables, numbers)}".strip())
     _captions.add_legend(figure, axes, [(crosses, label)] if rows[predicted].notna().any() else [])
     return figure
@@ -244,8 +244,8 @@ def _set_up_axes(axes: Axes, sizes: Sequence[int], shown: pd.DataFrame, asked: Q
 def _make_footnote(tables: Sequence[RunTables], numbers: pd.DataFrame) -> str:
     runs = _select_runs(tables)
     return (
-        "In the tree each host acknowledges to the source, or the answers are gathered on the way "
-        f"up. n = {_style.join_distinct(numbers['runs'])} streams a point, of "
-        f"{_style.join_distinct(runs['messages'])} multicasts each; bars: {LEVEL:.0%} interval of "
-        f"the mean, from three streams on. {_captions.describe_conditions(runs['conditions'])}"
+        "In a tree, ACKs either go directly to the source or are aggregated on the way up. n = "
+        f"{_style.join_distinct(numbers['runs'])} streams per point, with "
+        f"{_style.join_distinct(runs['messages'])} multicasts each. Bars: {LEVEL:.0%} CI of the "
+        f"mean, for three or more streams. {_captions.describe_conditions(runs['conditions'])}"
     )

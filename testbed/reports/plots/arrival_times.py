@@ -23,8 +23,8 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _general, _partitions, _selection, _style
 from topologies.parts import _effects
 
-TITLE = "when the hosts have a multicast"
-NEEDS = "it needs a protocol that forwards at once, or links with a delay or a rate"
+TITLE = "when hosts receive a multicast"
+NEEDS = "it needs a protocol that forwards immediately, or links with a delay or a rate limit"
 CLAIMS = ()
 POINTS = 400
 """Times at which the shares are computed; a line has about a pixel for each."""
@@ -87,20 +87,20 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
             band = points["share_low"], points["share_high"]
             axes.fill_between(times, *band, color=style.colour, alpha=0.2, lw=0)
         else:
-            notes.append(" The intervals are too wide to draw; the CSV file has them.")
+            notes.append(" The intervals are too wide to draw; see the CSV file.")
         if math.isfinite(curve._marked_ms) and not figures.removed(curve.row):
             (dot,) = axes.plot(
                 curve._marked_ms / unit_ms, _MARKED_SHARE, style.marker, gid="marked"
             )
             dot.set(color=style.colour, ms=_style.scale_mark(6), mew=0, zorder=3)
             notes.append(
-                " Filled dots: where the mean share reaches 95%, which is not the mean of the "
-                "runs' own times to 95%."
+                " Filled dots: where the mean curve reaches 95%. This differs from the mean time "
+                "that a run takes to reach 95%."
             )
         entries.append((line, _make_legend_label(curve, unit, unit_ms)))
     axes.axhline(_MARKED_SHARE, color=_style.GREY, lw=0.8, ls=":")
     axes.set(xlim=(0, end_ms / unit_ms), ylim=(0, 1.02), yticks=np.linspace(0, 1, 5))
-    axes.set(xlabel=f"time since the multicast was sent ({unit})", ylabel="hosts that have it")
+    axes.set(xlabel=f"time since the multicast was sent ({unit})", ylabel="hosts reached")
     axes.yaxis.set_major_formatter(_style.make_percent_formatter())
     healing = _partitions.mark_healing(axes, tables, cells, unit_ms / 1e3)
     _style.set_title(figure, "", TITLE)

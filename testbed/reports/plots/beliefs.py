@@ -22,8 +22,8 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _frame, _selection, _style
 from testbed.reports.plots._renaming import rename
 
-TITLE = "who is taken for dead, and who really is out of reach"
-NEEDS = "it needs runs whose hosts say whom they take for dead: the experiment membership"
+TITLE = "hosts declared dead, and hosts that are really unreachable"
+NEEDS = "it needs runs with a failure detector, such as the experiment membership"
 CLAIMS = ("membership",)
 
 TRUE, BELIEVED = _style.nth_style(0).colour, _style.nth_style(1).colour
@@ -57,13 +57,13 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         np.atleast_1d(panels), shown, _settings.name_arms(shown), strict=True
     ):
         colours |= _draw_panel(axes, tables, arm, name)
-    meanings = {TRUE: "out of reach", BELIEVED: "taken for dead"}
+    meanings = {TRUE: "unreachable", BELIEVED: "declared dead"}
     entries = [(Patch(color=each), text) for each, text in meanings.items() if each in colours]
     _style.set_title(figure, "membership", TITLE)
     _style.set_footnote(
         figure,
-        "Each panel has the first run in which a host was out of reach or taken for dead. "
-        "The darker, the more of the other hosts: pale is one of them, dark is all. "
+        "Each panel shows the first run in which a host was unreachable or declared dead. The "
+        "shade shows for how many other hosts this was true, from one (pale) to all (dark). "
         f"{_captions.describe_conditions(shown, in_seconds=True)}"
         + _style.left_out(len(arms) - len(shown)),
     )
@@ -133,7 +133,7 @@ def _summarize_run(row: Mapping[Any, Any]) -> str:
     """Formats the failure detection and delivery metrics of one run, for the title of its panel."""
     words = {
         "noticed": "{:.0%} of the failures reported",
-        "seconds_to_last_notice": "the last report after a mean of {:.1f} s",
+        "seconds_to_last_notice": "last report after a mean of {:.1f} s",
         "seconds_to_return": "healed after {:.1f} s",
         "false_convictions": "false convictions: {:.0f}",
         "delivery_while_up": "{:.0%} delivered to reachable hosts",

@@ -27,7 +27,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _lines, _selection, _style
 
 KIND = "stream"
-TITLE = "How much arrives when packets cannot carry everything?"
+TITLE = "How many multicasts are delivered when packets are full?"
 NEEDS = "it needs streams of buffered_push at several loads, such as buffer_policies"
 CLAIMS: tuple[str, ...] = ()
 PROTOCOL = "buffered_push"
@@ -44,13 +44,13 @@ COLUMNS = (
 )
 """The columns of the table that have an interval."""
 FIGURES = {
-    "": ("delivered", TITLE, "delivered, of (host, multicast) pairs"),
+    "": ("delivered", TITLE, "delivery ratio"),
     "_priority": (
         "top_priority",
-        "Does the most important news arrive when packets are full?",
-        "delivered, of the highest priority",
+        "Are top-priority multicasts delivered when packets are full?",
+        "delivery ratio, highest priority",
     ),
-    "_delay": ("delay_s", "How late is what arrives when packets are full?", "seconds (mean)"),
+    "_delay": ("delay_s", "What is the delivery latency when packets are full?", "seconds (mean)"),
 }
 """Column, title and label of each figure. Each key is added to the plot's name."""
 
@@ -96,7 +96,7 @@ def _draw_bounds(axes: Axes, loads: pd.Series[float]) -> str:
     at = np.geomspace(loads.min(), loads.max(), 100)
     axes.plot(at, np.minimum(1, 1 / at), color=_style.INK, lw=1.2, ls=":")
     axes.plot(at, [*map(even_copies, at)], color=_style.INK, lw=1.2, ls="--")
-    return "Dotted: no copy sent twice, 1 / load. Dashed: copies dealt evenly, 1 - exp(-1 / load)."
+    return "Dotted: no copy sent twice, 1 / load. Dashed: copies spread evenly, 1 - exp(-1 / load)."
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
@@ -193,14 +193,13 @@ def _make_footnote(runs: pd.DataFrame, numbers: pd.DataFrame) -> str:
 
     limits = [f"{limit:g}" for limit in sorted(set(numbers["packet_limit"]))]
     return (
-        f"n = {_style.join_distinct(numbers['runs'])} streams a point. "
+        f"n = {_style.join_distinct(numbers['runs'])} streams per point. "
         f"{_captions.describe_conditions(runs['conditions'], ('fan_out', 'retention'))} "
         f"{join_values('senders', 'g')} sources with a multicast every "
-        f"{join_values('interval_s', 'g')} s each, "
-        f"of {join_values('priority_levels')} priorities in turn; "
-        f"period P = {join_values('round_s', 'g')} s, "
-        f"fan-out {join_values('fan_out')}, B = {', '.join(limits)} rumors a packet, retention "
-        f"{join_values('retention')}; a buffer of M = {join_values('buffer_limit')} evicts by "
-        f"{join_values('eviction').replace('_', ' ')}. "
-        "The last multicasts of a stream have the packets to themselves: short streams lie higher."
+        f"{join_values('interval_s', 'g')} s each, cycling through "
+        f"{join_values('priority_levels')} priorities; period P = {join_values('round_s', 'g')} "
+        f"s, fan-out {join_values('fan_out')}, B = {', '.join(limits)} rumors per packet, "
+        f"retention {join_values('retention')}; a buffer of M = {join_values('buffer_limit')} "
+        f"evicts by {join_values('eviction').replace('_', ' ')}. The last multicasts of a stream "
+        "face less competition, so short streams have higher delivery ratios."
     )

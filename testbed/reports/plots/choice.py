@@ -58,11 +58,11 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     costs = [name for name in dict.fromkeys(costs) if all(name in row for row in rows)]
     plot = _ChoicePlot.lay_out(rivals, costs, [stated.time.metric], View(panels=1))
     where = labels.describe_group(rivals[0], [*dict.fromkeys(["nodes", *conditions])], cells)
-    title = f"{TITLE} of {len(rivals)}? Best is down and left. {where}"
+    title = f"{TITLE} of {len(rivals)}? Lower left is best. {where}"
     has_grey = any(map(plot.is_beaten, rivals))
     with _style.style_context():
         return plot.make_figure(
-            title, "", "Small grey points are beaten in every panel." if has_grey else ""
+            title, "", "Small grey points are outperformed in every panel." if has_grey else ""
         )
 
 
@@ -102,7 +102,7 @@ class _ChoicePlot(trade_off.TradeOffPlot):
 
     def _describe_axis(self, metric: str) -> tuple[str, str]:
         if metric == COPIES:
-            return "needless copies of each multicast at a host", ""
+            return "redundant copies per multicast per host", ""
         return super()._describe_axis(metric)
 
     def _make_table(self) -> pd.DataFrame:

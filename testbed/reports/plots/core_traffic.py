@@ -15,7 +15,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import _general, _selection
 
 TITLE = "packets through the core router while a multicast spreads"
-NEEDS = "it needs disseminations of a program, such as `testbed run latency --protocol serf`"
+NEEDS = "it needs dissemination runs of a program, such as `testbed run latency --protocol serf`"
 CLAIMS: tuple[str, ...] = ()
 BUSY, IDLE = "core_packets_per_round", "idle_core_packets_per_round"
 

@@ -15,7 +15,7 @@ from testbed.reports.plots import _captions, _lines, _selection, _style
 from testbed.reports.plots._lines import NamedLine
 
 TITLE = "length of the logs when a replica dies"
-NEEDS = "it needs runs of refdbms in which a replica is killed: the experiment dead_replica"
+NEEDS = "it needs runs of refdbms in which a replica is killed, such as the experiment dead_replica"
 CLAIMS = ("refdbms",)
 
 
@@ -38,8 +38,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     counts = _style.describe_run_counts(len(arm.healthy) for arm in arms)
     _style.set_footnote(
         figure,
-        f"{counts}, over all replicas. Dotted: the kill. Writers: {run.sources}, "
-        f"each with {run.messages} updates, one every {run.interval_s:g} s. "
+        f"{counts}, over all replicas. Dotted: time of the failure. Writers: {run.sources}, each "
+        f"with {run.messages} updates, one every {run.interval_s:g} s. "
         f"{_captions.describe_conditions(arms, in_seconds=True)}{_style.left_out(left_out)} {grey}",
     )
     return figure

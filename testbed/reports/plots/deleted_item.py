@@ -20,8 +20,10 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _lines, _selection, _style
 from testbed.reports.plots._lines import NamedLine
 
-TITLE = "replicas that have an item which was deleted during an outage"
-NEEDS = "it needs runs of clearinghouse in which hosts are cut off: the experiment deleted_item"
+TITLE = "replicas that still store an item deleted during an outage"
+NEEDS = (
+    "it needs runs of clearinghouse in which hosts are cut off, such as the experiment deleted_item"
+)
 CLAIMS = ("clearinghouse",)
 WORDS = {
     "none": "no death certificates",

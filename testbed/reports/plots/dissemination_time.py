@@ -35,7 +35,7 @@ from testbed.reports.plots import (
 )
 
 TITLE = "rounds to reach every host"
-NEEDS = "it needs disseminations at three sizes, such as the experiment latency"
+NEEDS = "it needs dissemination runs at three sizes, such as the experiment latency"
 CLAIMS = ("C1", "C12")
 LEVEL = _style.LEVEL
 LEAST_SIZES = 3
@@ -111,14 +111,13 @@ def _make_footnote(arms: Sequence[Arm]) -> str:
     span = _style.span(map(len, times))
     unreached = sum(int(np.isinf(t).sum()) for t in times)
     never = (
-        f" {unreached} runs left a host unreached and are not drawn; their sizes have no mean, and "
-        "their lines no fit."
+        f" {unreached} runs missed a host and are not drawn; no mean is shown for their sizes, "
+        "and no fit for their lines."
     )
     fits = " Coloured lines: fits of a + b ln N." if len(arms) > FORMULAS else ""
     return (
-        f"Dots: runs, n = {span} per size. Bars: {LEVEL:.0%} interval of the mean."
-        f"{fits}{never if unreached else ''} "
-        f"{_captions.describe_conditions(arms)}"
+        f"Dots: runs, n = {span} per size. Bars: {LEVEL:.0%} CI of the "
+        f"mean.{fits}{never if unreached else ''} {_captions.describe_conditions(arms)}"
     )
 
 

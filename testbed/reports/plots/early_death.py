@@ -69,15 +69,15 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     top = 1.4 * max(panel.dataLim.y1 for panel in panels)  # the words stand above the bars
     panels[0].set_ylim(0, top)
     panels[0].set_yticks([tick for tick in panels[0].get_yticks() if tick <= min(top, 1)])
-    panels[0].set_ylabel("share of the multicasts")
+    panels[0].set_ylabel("fraction of multicasts")
     panels[0].yaxis.set_major_formatter(_style.make_percent_formatter())
     _style.set_title(figure, "C7" if any(arm.meets(*_BRANCHING) for arm in arms) else "", TITLE)
     counts = " and ".join(dict.fromkeys(str(len(arm.healthy)) for arm in arms))
     _style.set_footnote(
         figure,
-        f"n = {counts} multicasts a panel; the reach counts hosts that "
-        f"failed later, too. Dashed: a tenth of the hosts, below which a multicast has died out; "
-        f"in brackets the {LEVEL:.0%} interval [Clopper-Pearson]. "
+        f"n = {counts} multicasts per panel; hosts that failed after delivery count as reached. "
+        "Dashed: a tenth of the hosts, below which a multicast has died out. Brackets: "
+        f"{LEVEL:.0%} CI (Clopper-Pearson). "
         f"{_captions.describe_conditions(arms)}"
         f"{_selection.describe_omitted_cells(tables, (a.cells[0] for a in arms))}",
     )
@@ -89,7 +89,7 @@ def _describe_condition(arm: Arm) -> str:
     that is not drawn."""
     c = arm.conditions
     if arm.faults == die_out.CRASHES:
-        return f"fan-out {c['fan_out']}: a fifth of the hosts\nleft is killed in each round"
+        return f"fan-out {c['fan_out']}: 20% of live hosts\nare killed per round"
     if c["retention"] == "infect_and_die" and not arm.faults:
         loss = _style.wrap(cell_conditions.describe_loss(arm.cells), 30)
         return f"fan-out {c['fan_out']}: one round each,\n{loss}"
@@ -124,7 +124,7 @@ def _draw_panel(panel: Axes, arm: Arm, style: _style.SeriesStyle, predicted: flo
     panel.set_xlim(0, 1)
     panel.set_xticks([0, 0.5, 1])
     panel.xaxis.set_major_formatter(_style.make_percent_formatter())
-    panel.set_xlabel("share of the hosts reached")
+    panel.set_xlabel("fraction of hosts reached")
 
 
 def _predict_extinction(arm: Arm) -> float | None:

@@ -22,8 +22,8 @@ from testbed.reports.plots._general.cells import group_cells, make_comparable
 
 TITLE = "which fan-out reaches 99.9% of the hosts?"
 NEEDS = (
-    "it needs disseminations of push with retention infect_and_die at several fan-outs, such as "
-    "the experiment fan_out"
+    "it needs dissemination runs of push with retention infect_and_die at several fan-outs, such "
+    "as the experiment fan_out"
 )
 CLAIMS: tuple[str, ...] = ()
 _GOAL = _general.Goal("residue", 0.001, "99.9% reached")

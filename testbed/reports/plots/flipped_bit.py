@@ -21,7 +21,7 @@ from testbed.reports.plots import _captions, _lines, _selection, _style
 from testbed.reports.plots._lines import NamedLine
 
 TITLE = "wrong states and traffic after one bit has flipped"
-NEEDS = "it needs runs of state_gossip in which a bit flips: the experiment flipped_bit"
+NEEDS = "it needs runs of state_gossip in which a bit flips, such as the experiment flipped_bit"
 CLAIMS = ("state_gossip",)
 WORDS = {"off": "no checksum", "crc32": "CRC-32", "sha256": "SHA-256"}
 LOOKS = {(kind, ""): _style.nth_style(place) for place, kind in enumerate(WORDS)}
@@ -63,13 +63,13 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         wrong[place].yaxis.set_major_formatter(_style.make_percent_formatter())
         sent[place].set_xlabel("rounds since the flip")
     wrong[0].set_ylabel("servers with\na wrong state")
-    sent[0].set_ylabel("datagrams with data,\nper server and round")
+    sent[0].set_ylabel("data packets per\nserver per round")
     _style.set_title(figure, "state_gossip", TITLE)
     counts = _style.describe_run_counts(len(arm.healthy) for arm in every)
     limit = _style.join_distinct(arm.options["news_limit"] for arm in every)
     _style.set_footnote(
         figure,
-        f"{counts}. A link carries {limit} datagrams with news in a round. "
+        f"{counts}. A link carries up to {limit} data packets per round. "
         f"{_captions.describe_conditions(every)}"
         f"{_selection.describe_omitted_cells(tables, (a.cells[0] for a in every))}",
     )

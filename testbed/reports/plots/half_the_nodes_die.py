@@ -53,10 +53,10 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     halves = {n // 2 for n in dead.sizes}
     if lossy is not None and halves & set(lossy.sizes):
         half = draw_mean_times(axes, _restrict_to_sizes(lossy, halves), 2, 0.05, at=2.0)
-        entries.append((half, "the lecture's prediction: as runs of N/2 hosts with 50% loss"))
+        entries.append((half, "the lecture's prediction: like N/2 hosts with 50% loss"))
     elif expected := _draw_prediction(axes, dead):
         entries.append(
-            (expected, "the lecture's prediction: as N/2 hosts with 50% loss (simulated)")
+            (expected, "the lecture's prediction: like N/2 hosts with 50% loss (simulated)")
         )
     _style.set_up_size_axis(axes, sorted({*dead.sizes, *(lossy.sizes if lossy else ())}))
     axes.set_ylabel(_style.append_unit("time to the last survivor", "rounds_to_all"))
@@ -65,8 +65,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     runs = [len(dead.values("rounds_to_all", n)) for n in dead.sizes]
     _style.set_footnote(
         figure,
-        f"Markers: means, {_style.span(runs)} runs per size with dead hosts; bars: their "
-        f"{LEVEL:.0%} interval. Hosts are killed before the start, and their peers are not told. "
+        f"Markers: means, {_style.span(runs)} runs per size with dead hosts; bars: {LEVEL:.0%} "
+        "CI. Hosts are killed before the start, and their peers are not notified. "
         f"{_captions.describe_conditions(filter(None, [dead, lossy]))}"
         f"{_style.left_out(len(failed) - 1)}",
     )

@@ -82,8 +82,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     lecture = unmet and f"The lecture's factor of 2 {unmet}. "
     _style.set_footnote(
         figure,
-        f"Markers: means of {_format_run_counts(drawn)} runs per size, "
-        f"bars: their {LEVEL:.0%} interval. "
+        f"Markers: means of {_format_run_counts(drawn)} runs per size; bars: {LEVEL:.0%} CI. "
         f"{lecture}{_captions.describe_conditions(drawn)}"
         f"{_style.left_out(len(every) - len(drawn))}",
     )

@@ -41,7 +41,7 @@ from testbed.reports.plots._renaming import rename
 from testbed.reports.plots._view import View
 
 TITLE = "how a multicast spreads"
-NEEDS = "it needs disseminations, such as those of the experiment latency"
+NEEDS = "it needs dissemination runs, such as those of the experiment latency"
 CLAIMS = ("C1", "C12", "C21")
 _PREDICTED, _MODEL = "predicted", "lecture's model"
 PANELS = 3
@@ -93,9 +93,9 @@ def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None
     entries = _draw_panels(tables, panels, groups)
     some_dead = _has_absent_hosts(series)
     # A restarted host may have forgotten the multicast.
-    had = "had " if any(arm.faults for arm in arms) else ""
+    so_far = " so far" if any(arm.faults for arm in arms) else ""
     for panel in panels[::across]:
-        panel.set_ylabel(f"{'reachable ' if some_dead else ''}hosts that have {had}it")
+        panel.set_ylabel(f"{'reachable ' if some_dead else ''}hosts infected{so_far}")
     calm = [arm for arm in arms if arm.meets(assume.KEEP_GOSSIPING, NO_FAULTS, *LOSS_RATIO_ONLY)]
     claims = _captions.name_claims(calm, {"push": "C1", "topology_aware": "C12"})
     if _MODEL in entries:
@@ -163,15 +163,14 @@ def _make_footnote(
     absences, unit = "", "curve" if hue else "panel"
     if _has_absent_hosts(series):
         absent = [int(n) for each in series for n in np.isnan(each.curves).sum(axis=1)]
-        absences = f"Left out: {_style.span(absent)} hosts a run that are dead or cut off. "
+        absences = f"Excluded: {_style.span(absent)} dead or cut-off hosts per run. "
     shown = (
-        f"n = {counts} runs a {unit}, each a multicast from one host. "
-        f"{'Line: the median run. ' if hue else ''}Band: what "
-        f"{BAND[1] - BAND[0]:.0%} of the runs show at each time, without the slowest and the "
-        "fastest tenth."
+        f"n = {counts} runs per {unit}, each a multicast from one host. "
+        f"{'Line: the median run. ' if hue else ''}Band: the middle {BAND[1] - BAND[0]:.0%} of "
+        "the runs at each time."
     )
     if counts == "1":
-        shown = f"A single run a {unit}: a multicast from one host."
+        shown = f"A single run per {unit}: a multicast from one host."
     return (
         f"{shown} {'Predicted: the independent reference. ' if has_prediction else ''}"
         f"{absences}{_captions.describe_conditions(cells)}"

@@ -25,11 +25,16 @@ from testbed.reports.plots._renaming import rename
 from testbed.reports.plots._view import BLUE, RED
 
 TITLE = "deliveries when a host of the tree dies"
-NEEDS = "it needs streams of a tree in which a host is killed: the experiment interior_node_dies"
+NEEDS = (
+    "it needs streams of a tree in which a host is killed, such as the experiment "
+    "interior_node_dies"
+)
 KIND = "stream"
 CLAIMS = ("C14",)
 BELOW, OTHERS = RED, BLUE
 WORDS = {"none": "tree, not mended", "ack": "tree that mends itself (ACK)", "nak": "tree (NAK)"}
+_PANEL_NAMES = {WORDS["none"]: "tree without repair", WORDS["ack"]: "self-repairing tree (ACK)"}
+"""The displayed names of some `WORDS`, which are values in the CSV file."""
 
 
 ARM = ["way", "variant", "evidence"]
@@ -57,14 +62,14 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         alike = (runs[[*ARM, "nodes"]] == row[[*ARM, "nodes"]]).all(axis=1)
         run = runs[alike].iloc[0]
         shown.append(run)
-        name = _settings.format_label(row["way"], row["variant"])
+        name = _settings.format_label(_PANEL_NAMES.get(row["way"], row["way"]), row["variant"])
         name += _style.evidence_label(row["evidence"], of_size["evidence"])
         _draw_panel(panel, tables[run["place"]], run)
         panel.set_title(f"{_style.wrap(rename(name), TITLE_COLUMNS)}\n{_make_subtitle(row)}")
     limits = [panel.get_xlim() for panel in panels]
     for panel in panels:
         panel.set_xlim(min(low for low, _ in limits), max(high for _, high in limits))
-    panels[0].set_ylabel("survivors, a row for each")
+    panels[0].set_ylabel("survivors (one per row)")
     panels[0].set_yticks([])
     _style.set_title(figure, "C14", TITLE)
     _style.set_footnote(figure, _make_footnote(pd.DataFrame(shown), of_size))
@@ -74,13 +79,12 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 def _make_footnote(shown: pd.DataFrame, numbers: pd.DataFrame) -> str:
     trees = shown[shown["tree"]]
     return (
-        f"A dot: a host delivers a multicast; orange if it is below the dead host in the tree. "
-        f"N = {_style.join_distinct(shown['nodes'])}, K = "
-        f"{_style.join_distinct(trees['k'])}, one of {_style.join_distinct(numbers['runs'])} runs "
-        "each; "
-        f"predicted: {_style.join_distinct(f'{n:.0f}' for n in trees['below'])} hosts cut off. One "
-        f"source, a multicast every {_style.join_distinct(f'{s:g}' for s in shown['interval_s'])} "
-        f"s, heartbeats of {_style.join_distinct(f'{s:g}' for s in trees['heartbeat_s'])} s. "
+        "Each dot is a delivery; orange marks hosts below the dead host in the tree. N = "
+        f"{_style.join_distinct(shown['nodes'])}, K = {_style.join_distinct(trees['k'])}, one of "
+        f"{_style.join_distinct(numbers['runs'])} runs each; predicted: "
+        f"{_style.join_distinct(f'{n:.0f}' for n in trees['below'])} hosts cut off. One source, "
+        f"a multicast every {_style.join_distinct(f'{s:g}' for s in shown['interval_s'])} s, "
+        f"heartbeats every {_style.join_distinct(f'{s:g}' for s in trees['heartbeat_s'])} s. "
         f"{_captions.describe_conditions(shown['conditions'], ['nodes'], in_seconds=True)}"
     )
 
@@ -98,7 +102,7 @@ def _draw_panel(panel: Axes, tables: RunTables, run: pd.Series[Any]) -> None:
     colours = pairs["host"].isin(below).map({True: BELOW, False: OTHERS})
     panel.scatter(at_s, pairs["host"].map(place), c=list(colours), s=7, linewidths=0)
     panel.axvline(0, color=_style.INK, linewidth=1.2)
-    panel.set_xlabel("seconds since the kill")
+    panel.set_xlabel("seconds since the failure")
     panel.grid(False, axis="y")
     panel.set_ylim(-1, len(place))
 
@@ -106,9 +110,9 @@ def _draw_panel(panel: Axes, tables: RunTables, run: pd.Series[Any]) -> None:
 def _make_subtitle(row: pd.Series[Any]) -> str:
     of = f"of {row['survivors']:.0f} survivors"
     if row["cut off"] == 0:
-        return "nobody cut off"
+        return "no host cut off"
     if pd.isna(row["until_s"]):
-        return f"{row['cut off']:.0f} {of} cut off for good"
+        return f"{row['cut off']:.0f} {of} cut off permanently"
     return f"{row['cut off']:.0f} {of} cut off, for {row['until_s']:.2f} s"
 
 

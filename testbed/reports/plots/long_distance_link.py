@@ -21,10 +21,10 @@ from testbed.analysis.verdicts import assumptions as assume
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _general, _selection, _style
 
-TITLE = "core load and time as partners get nearer"
+TITLE = "core load and latency as hosts prefer nearer peers"
 NEEDS = (
-    "it needs clearinghouse without mail and rumors at several distance_power: the experiment "
-    "long_distance_link"
+    "it needs clearinghouse without mail and rumors at several values of distance_power, such as "
+    "the experiment long_distance_link"
 )
 CLAIMS = ("clearinghouse",)
 _NOTE = (
@@ -43,7 +43,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     view = _general.View(x="distance_power", y=_selection.select_measured(cells, (LOAD, "t_last")))
     predicted = any(math.isfinite(_predict_crossing_calls(cell, LOAD)) for cell in cells)
-    note = f"{_NOTE} The prediction counts calls, not answers." if predicted else _NOTE
+    note = f"{_NOTE} The prediction counts requests, not replies." if predicted else _NOTE
     return _general.draw(
         cells, view, title=TITLE, claim=CLAIM.id, note=note, predict=_predict_crossing_calls
     )

@@ -17,7 +17,7 @@ from testbed.reports.plots import _captions, _lines, _selection, _style
 from testbed.reports.plots._lines import NamedLine
 
 TITLE = "calendars and tentative bookings during and after a partition"
-NEEDS = "it needs runs of bayou with a partition: the experiment meeting_room"
+NEEDS = "it needs runs of bayou with a partition, such as the experiment meeting_room"
 CLAIMS = ("bayou",)
 CALENDARS, BOOKINGS = "different calendars", "tentative bookings"
 
@@ -49,9 +49,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     _style.set_footnote(
         figure,
         f"{_style.describe_run_counts([len(arm.healthy)])}. "
-        f"{'Grey: the partition. ' if outages else ''}"
-        "The primary may still move a tentative booking. Each writer makes "
-        f"{'a booking' if count == 1 else f'{count} bookings'}, from 0 s on. "
+        f"{'Grey: the partition. ' if outages else ''}The primary may still move a tentative "
+        f"booking. Each writer makes {'a booking' if count == 1 else f'{count} bookings'}, "
+        "starting at 0 s. "
         f"{_captions.describe_conditions([arm], in_seconds=True)}{_style.left_out(left_out)}",
     )
     return figure

@@ -13,7 +13,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import _general, _selection
 
 TITLE = "failure detection: time, false convictions and load"
-NEEDS = "it needs runs whose hosts say whom they take for dead: the experiment failure_detection"
+NEEDS = "it needs runs with a failure detector, such as the experiment failure_detection"
 CLAIMS = ("membership",)
 _OF_DETECTORS = (
     *("seconds_to_first_notice", "seconds_to_last_notice", "noticed", "pause_noticed"),

@@ -12,7 +12,10 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import _general, _selection
 
 TITLE = "hosts that miss an update, and the cost of anti-entropy"
-NEEDS = "it needs single updates of clearinghouse with and without anti-entropy: missed_updates"
+NEEDS = (
+    "it needs single updates of clearinghouse with and without anti-entropy, such as the "
+    "experiment missed_updates"
+)
 CLAIMS = ("clearinghouse",)
 
 

@@ -11,7 +11,9 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import _general, _selection, _style
 
 TITLE = "multicasts after many hosts have died at once"
-NEEDS = "it needs streams that begin with the death of some hosts: the experiment most_nodes_die"
+NEEDS = (
+    "it needs streams in which some hosts fail at the start, such as the experiment most_nodes_die"
+)
 CLAIMS = ("overlays",)
 _METRICS = ("delivery_ratio", "duplicate_share", "last_hop")
 

@@ -23,7 +23,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _style
 from testbed.reports.plots._renaming import rename
 
-TITLE = "requests while a repair takes long"
+TITLE = "requests while a repair is delayed"
 NEEDS = (
     "it needs streams of srm in which all receivers lose a multicast and repairs come late, with "
     "and without backoff, such as the experiment nak_backoff"
@@ -44,7 +44,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         style = _style.nth_style(1 - place)
         panel.bar(rows["delays"] + BIN / 2, rows["requests"], width=BIN * 0.9, color=style.colour)
         total = rows["requests"].sum() * BIN
-        panel.set_title(f"{rename(str(name))}: {total:.0f} requests a loss")
+        panel.set_title(f"{rename(str(name))}: {total:.0f} requests per loss")
         panel.set_xlabel("network delays since the first request")
         panel.set_xlim(0, numbers["delays"].max() + BIN)
     axes[0].set_ylabel("requests per network delay (mean)")

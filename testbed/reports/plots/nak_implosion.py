@@ -43,7 +43,7 @@ PEAKS: Mapping[str, Callable[[int, float], float]] = {
     "suppression": lambda nodes, whole: math.nan,
 }
 """Formulas for the most requests within one network delay, if there is one."""
-PANELS = {"requests": "requests in all", "peak": "most within one network delay"}
+PANELS = {"requests": "total requests", "peak": "peak within one network delay"}
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
@@ -65,8 +65,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         entries.append((Line2D([], [], color=_style.GREY, lw=1.3), "lines: predicted"))
     _style.set_footnote(
         figure,
-        f"Bars: {LEVEL:.0%} interval of the mean, n = {_style.join_distinct(numbers['losses'])} "
-        f"losses a point. {_describe_conditions(arms)}",
+        f"Bars: {LEVEL:.0%} CI of the mean, n = {_style.join_distinct(numbers['losses'])} losses "
+        f"per point. {_describe_conditions(arms)}",
     )
     _captions.add_legend(figure, axes, entries)
     return figure
@@ -147,7 +147,7 @@ def _draw_panel(axes: Axes, numbers: pd.DataFrame, column: str, styles: _style.L
         )
     axes.set_xticks(sorted(set(numbers["nodes"])))
     axes.set_xlim(0, numbers["nodes"].max() * 1.08)
-    axes.set_xlabel("members of the group G")
+    axes.set_xlabel("group size G")
 
 
 def _describe_conditions(arms: Sequence[Arm]) -> str:

@@ -168,9 +168,9 @@ def _draw_figure(panels: Sequence[_Panel], left_out: str) -> Figure:
     _style.set_title(figure, "", f"{TITLE} of {graph.name}, with {graph.nodes:,} hosts")
     _style.set_footnote(
         figure,
-        "A link is as thick as its packets in both directions"
-        f"{', on the same scale in all maps' if len(panels) > 1 else ''}. "
-        "Dots are routers; filled ones have hosts. "
+        "Line width shows a link's packets in both "
+        f"directions{', on the same scale in all maps' if len(panels) > 1 else ''}. Dots are "
+        "routers; filled ones have hosts. "
         f"{_explain_hierarchy_marks(panels)}"
         f"{_style.describe_run_counts(panel.runs for panel in panels)}. "
         + _captions.describe_conditions((panel.cell for panel in panels), ("topology", "nodes"))
@@ -228,8 +228,8 @@ def _describe_busiest_link(graph: Graph, load: pd.Series[float], per: str) -> st
     alike = int((load >= (1 - ALIKE) * most).sum()) - 1
     others = f"; {alike:,} more link{'s' if alike > 1 else ''} within {ALIKE:.0%}"
     return (
-        f"busiest link: {a} \N{EN DASH} {b}\n{most:{',.0f' if most >= 100 else '.3g'}} packets a "
-        f"{per}{others if alike else ''}"
+        f"busiest link: {a} \N{EN DASH} {b}\n"
+        f"{most:{',.0f' if most >= 100 else '.3g'}} packets per {per}{others if alike else ''}"
     )
 
 

@@ -15,8 +15,8 @@ from testbed.analysis.verdicts import proportions
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _selection, _style
 
-TITLE = "when the other news servers have an article"
-NEEDS = "it needs streams of news servers at several loss ratios: the experiment news"
+TITLE = "when the other news servers receive an article"
+NEEDS = "it needs streams of news servers at several loss ratios, such as the experiment news"
 KIND = "stream"
 CLAIMS = ("usenet",)
 
@@ -36,8 +36,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         axes.step(at, share, where="post", color=style.colour, ls=style.line, label=name)
     axes.set_xscale("log")
     axes.xaxis.set_major_formatter(FuncFormatter(lambda value, _: f"{value:g}"))
-    axes.set_xlabel("seconds since it was posted (log scale)")
-    axes.set_ylabel("other servers that have it")
+    axes.set_xlabel("seconds since posting (log scale)")
+    axes.set_ylabel("other servers reached")
     axes.yaxis.set_major_formatter(_style.make_percent_formatter())
     axes.set_ylim(0, 1.02)
     _style.set_title(figure, "usenet", TITLE)

@@ -10,10 +10,10 @@ from testbed.analysis.claims.usenet import ASKING, BLIND, LOAD
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _general, _selection
 
-TITLE = "bytes through the core for each article, with and without CHECK"
-NEEDS = "it needs streams of nntp and nntp_blind: the experiment news_check"
+TITLE = "bytes through the core per article, with and without CHECK"
+NEEDS = "it needs streams of nntp and nntp_blind, such as the experiment news_check"
 CLAIMS = ("usenet",)
-WORDS = {ASKING: "asked first (CHECK)", BLIND: "sent unasked"}
+WORDS = {ASKING: "with CHECK", BLIND: "without CHECK"}
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:

@@ -11,7 +11,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import _general
 from testbed.reports.plots._general import by_kind, by_router, layout, trade_off
 
-TITLE = "time, reach and load against the setting that varies"
+TITLE = "time, hosts reached and load against the varied setting"
 NEEDS = "it needs runs that differ in a setting, or a metric that --y names"
 CLAIMS: tuple[str, ...] = ()
 

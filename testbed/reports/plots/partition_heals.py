@@ -20,14 +20,14 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _selection, _style
 from testbed.reports.plots.infection_curve import compute_infected_share, compute_infection_times
 
-TITLE = "How far does a multicast get through faults?"
-NEEDS = "it needs runs under partitions or churn: the experiments partition_heals and churn"
+TITLE = "How far does a multicast spread despite faults?"
+NEEDS = "it needs runs under partitions or churn, such as the experiments partition_heals and churn"
 CLAIMS: tuple[str, ...] = ()
 BAND = (0.1, 0.9)
 SHOWN = 4
 AFTERWARDS = 8
 """Periods drawn after the last fault."""
-WORDS = {"forever": "push that goes on", "rounds": "push that stops after some rounds"}
+WORDS = {"forever": "push that never stops", "rounds": "push that stops after some rounds"}
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
@@ -71,12 +71,13 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes.set_ylim(0, 1.03)
     axes.yaxis.set_major_formatter(_style.make_percent_formatter())
     axes.set_xlabel("rounds since the multicast")
-    axes.set_ylabel(f"{who} that have had it")
+    axes.set_ylabel(f"{who} infected so far")
     _style.set_title(figure, "", f"{TITLE} N = {nodes}")
     conditions = _captions.describe_conditions(arm.cell(nodes) for arm in arms)
     counts = {len(curves) for _, curves in pairs}
     shown = (
-        f"medians of {_style.join_distinct(counts)} runs, bands: what 80% of them show at each time"
+        f"medians of {_style.join_distinct(counts)} runs; bands: the middle 80% of the runs at "
+        "each time"
     )
     _style.set_footnote(
         figure,
@@ -134,7 +135,7 @@ def _draw_faults(
         until = min([at for at in joins if at > cut], default=end)
         axes.axvspan(cut, until, color="#dddddd", zorder=0)
     if cuts:
-        entries.append((Patch(facecolor="#dddddd", edgecolor="#888888"), "the network is parted"))
+        entries.append((Patch(facecolor="#dddddd", edgecolor="#888888"), "network partition"))
     if moves := [step for step in steps if step["do"] in ("kill", "restart")]:
         at, share, dead = [0.0], [1.0], set[int]()
         for step in moves:

@@ -24,7 +24,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _style
 from testbed.reports.plots._renaming import rename
 
-TITLE = "how many hosts get a multicast"
+TITLE = "how many hosts receive a multicast"
 NEEDS = (
     "it needs runs of pbcast with synchronous rounds, the same age at all hosts and no limit on "
     "retransmissions, such as the experiment pbcast_histogram"
@@ -47,7 +47,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         _draw_panel(panel, cell, floor)
         if where := _style.evidence_label(cell["evidence"], (each["evidence"] for each in cells)):
             panel.set_title(panel.get_title() + where)
-    panels[0].set_ylabel("share of the multicasts\n(log scale)")
+    panels[0].set_ylabel("fraction of multicasts\n(log scale)")
     _style.set_title(figure, "pbcast", TITLE)
 
     def join_values(name: str, form: str = "") -> str:
@@ -55,15 +55,13 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 
     _style.set_footnote(
         figure,
-        f"n = {join_values('runs')} multicasts a panel. "
-        f"Bars: {LEVEL:.0%} interval [Clopper-Pearson]; "
-        "numbers of hosts that no run has shown have none. p: G-test of all counts against the "
-        f"exact distribution. Conditions: {join_values('evidence')}, {join_values('topology')}, "
-        "N = "
-        f"{join_values('nodes')}, fan-out b = {join_values('fan_out')}, "
-        f"loss {join_values('loss_ratio', '.0%')} at the "
-        f"receiver and {join_values('send_loss_ratio', '.0%')} at the sender."
-        f"{_style.left_out(len(every) - len(cells))}",
+        f"n = {join_values('runs')} multicasts per panel. Bars: {LEVEL:.0%} CI (Clopper-Pearson), "
+        "omitted for counts that never occurred. p: G-test of all counts against the exact "
+        f"distribution. Conditions: {join_values('evidence')}, {join_values('topology')}, N = "
+        f"{join_values('nodes')}, fan-out b = {join_values('fan_out')}, loss "
+        f"{join_values('loss_ratio', '.0%')} at the receiver and "
+        f"{join_values('send_loss_ratio', '.0%')} at the "
+        f"sender.{_style.left_out(len(every) - len(cells))}",
     )
     _captions.add_legend(figure, panels, _style.collect_legend_entries(panels[0], ()))
     return figure
@@ -144,7 +142,7 @@ def _draw_panel(panel: Axes, cell: dict[str, Any], floor: float) -> None:
     panel.set_ylim(floor, 1.5)
     panel.set_xlim(0, cell["nodes"] + 1)
     panel.xaxis.set_major_locator(MaxNLocator(integer=True))
-    panel.set_xlabel(f"hosts that have it in the end, of {cell['nodes']}")
+    panel.set_xlabel(f"hosts reached, out of {cell['nodes']}")
     rounds = cell["buffer_rounds"]
     name = f"{rounds} round{'s' if rounds > 1 else ''} of gossip (G): p = {cell['p']:.2g}"
     panel.set_title("\n".join(map(rename, filter(None, (cell["variant"], name)))))

@@ -95,13 +95,15 @@ def _draw_against_sleep_share(
     rates = {cell.rate for cell in cells}
     for rate in rates:
         axes.axhline(rate, color=_style.GREY, lw=1.2, ls=":")
-        axes.text(0.5, rate, "sent by a source", transform=axes.get_yaxis_transform(), va="bottom")
+        axes.text(
+            0.5, rate, "sending rate per source", transform=axes.get_yaxis_transform(), va="bottom"
+        )
     axes.set_ylim(0, 1.12 * max(numbers["others"].max(), *rates))
     axes.set_xlim(-0.02, max(cell.asleep for cell in cells) + 0.02)
     axes.xaxis.set_major_formatter(_style.make_percent_formatter())
     grey = _lines.draw(axes, _lines.split_table(numbers, "protocol", "asleep", "others"), styles)
-    axes.set_xlabel("share of the time that a member sleeps")
-    axes.set_ylabel("deliveries per second\nat each of the others")
+    axes.set_xlabel("fraction of time that a member sleeps")
+    axes.set_ylabel("deliveries per second\nat each other member")
     _style.set_title(figure, "", TITLE)
     _style.set_footnote(figure, f"{grey} {_make_footnote(cells)}".lstrip())
     return figure
@@ -126,8 +128,8 @@ def _draw_over_time(cells: Sequence[Cell], styles: _style.Looks) -> Figure:
     )
     grey = _lines.draw(axes, lines, styles, markers=False)
     axes.set_xlabel("seconds since the first multicast")
-    axes.set_ylabel("multicasts that each of the others has")
-    _style.set_title(figure, "", "Do the others catch up when the sleeper is awake again?")
+    axes.set_ylabel("multicasts received per other member")
+    _style.set_title(figure, "", "Do the others catch up after the member wakes up?")
     _style.set_footnote(figure, f"{grey} {_make_footnote(shown)}".lstrip())
     return figure
 
@@ -139,9 +141,8 @@ def _make_footnote(cells: Sequence[Cell]) -> str:
     sources = _style.join_distinct(cell.cell["run"]["sources"] for cell in cells)
     return (
         f"n = {_style.join_distinct(len(cell.others) for cell in cells)} runs, in windows of "
-        f"{BIN_S:g} s. A member is stopped once in every "
-        f"{periods} s; who sleeps: nodes = {places}. "
-        f"Sources: {sources}. {_captions.describe_conditions(drawn, in_seconds=True)}"
+        f"{BIN_S:g} s. A member is paused once every {periods} s; sleeping members: nodes = "
+        f"{places}. Sources: {sources}. {_captions.describe_conditions(drawn, in_seconds=True)}"
     )
 
 

@@ -18,8 +18,11 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _selection, _style
 from testbed.reports.plots._renaming import rename
 
-TITLE = "reach of gossip by radio against the probability to broadcast"
-NEEDS = "it needs multicasts of flood_gossip with several p: the experiment radio_flood"
+TITLE = "hosts reached by wireless gossip against broadcast probability"
+NEEDS = (
+    "it needs multicasts of flood_gossip with several values of p, such as the experiment "
+    "radio_flood"
+)
 CLAIMS = ("radio",)
 BINS = np.linspace(0.0, 1.0, 11)
 """Of the share of the nodes that a run reaches."""
@@ -42,15 +45,16 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     for panel, ((topology, copies), by_p) in zip(panels, sorted(columns.items()), strict=True):
         _draw_panel(panel, by_p)
         panel.set_title(rename(f"{topology}, copies = {copies}" if copies else topology))
-    panels[0].set_ylabel("hosts that a run reaches")
+    panels[0].set_ylabel("hosts reached per run")
     panels[0].yaxis.set_major_formatter(_style.make_percent_formatter())
     panels[0].set_ylim(-0.02, 1.02)
     _style.set_title(figure, "radio", TITLE)
     every = [arm for by_p in columns.values() for arm in by_p.values()]
     _style.set_footnote(
         figure,
-        f"Bars: share of {_style.join_distinct(len(arm.healthy) for arm in every)} runs, full "
-        f"width for all. {_captions.describe_conditions(every)}"
+        f"Bars: fraction of {_style.join_distinct(len(arm.healthy) for arm in every)} runs "
+        "(full width is 100%). "
+        f"{_captions.describe_conditions(every)}"
         f"{_style.left_out(len(_selection.split_by_size(arms)) - len(every))}",
     )
     _captions.add_legend(figure, panels, _style.collect_legend_entries(panels[0], ()))
@@ -82,4 +86,4 @@ def _draw_panel(panel: Axes, by_p: dict[float, Arm]) -> None:
     )
     panel.set_xticks(range(len(chosen)), [f"{p:g}" for p in chosen])
     panel.set_xlim(-0.6, len(chosen) - 0.4)
-    panel.set_xlabel("probability to broadcast, p")
+    panel.set_xlabel("broadcast probability p")

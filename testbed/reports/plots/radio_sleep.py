@@ -10,13 +10,13 @@ from testbed.analysis.claims.radio import SLEEPING
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _general, _selection
 
-TITLE = "reach, time and energy of radio hosts that sleep"
-NEEDS = "it needs multicasts of pbbf with several q: the experiment radio_sleep"
+TITLE = "coverage, latency and energy when wireless hosts sleep"
+NEEDS = "it needs multicasts of pbbf with several values of q, such as the experiment radio_sleep"
 CLAIMS = ("radio",)
 _METRICS = ("reach", "seconds_to_half", "awake_ratio")
 _NOTE = (
-    "q: probability to stay awake. p: probability to pass a multicast on at once, also to "
-    "neighbours that sleep."
+    "q: probability of staying awake. p: probability of forwarding a multicast immediately, even "
+    "if neighbours are asleep."
 )
 
 

@@ -18,7 +18,7 @@ from testbed.reports.plots._general.predictions import MAX_NODES
 from testbed.simulator.oracles import reference
 
 TITLE = "hosts that push never reaches"
-NEEDS = 'it needs disseminations with retention "rounds", such as the experiment reliability'
+NEEDS = 'it needs dissemination runs with retention "rounds", such as the experiment reliability'
 CLAIMS: tuple[str, ...] = ()
 
 
@@ -27,7 +27,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return None
     limits = {(c.row["nodes"], round_limit(c.settings["c"], c.row["nodes"])) for c in cells}
     rounds = ", ".join(f"{limit} at N = {nodes}" for nodes, limit in sorted(limits))
-    note = f"A host stops after this many of its own rounds: {rounds}."
+    note = f"Gossip rounds per host: {rounds}."
     x = "loss_ratio" if _selection.is_varied(cells, "loss_ratio") else ""
     return _general.draw(
         cells, _general.View(x=x, y=("residue",)), title=TITLE, note=note, predict=_predict_residue

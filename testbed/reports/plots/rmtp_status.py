@@ -22,13 +22,13 @@ from testbed.analysis.verdicts import selection
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _style
 
-TITLE = "RMTP: status messages for each multicast"
+TITLE = "RMTP: status messages per multicast"
 NEEDS = "it needs streams of rmtp with one source and several sizes, such as rmtp_status"
 CLAIMS = ("C15",)
 LEVEL = _style.LEVEL
 WHO = {
     "status_per_message": "N-1 hosts",
-    "source_status_per_message": "the source's subnet, and one host of each other",
+    "source_status_per_message": "the source's subnet, plus one host per other subnet",
 }
 """Who reports."""
 SHOWN = {
@@ -83,9 +83,9 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     often = _count_reports_per_multicast(arm)
     _style.set_footnote(
         figure,
-        f"Bars: {LEVEL:.0%} interval of the mean, n = {_style.join_distinct(numbers['runs'])} runs "
-        f"a point. Each host reports {'once' if often == 1 else f'{often:g} times'} for each "
-        f"multicast. {_captions.describe_conditions([arm])}{_style.left_out(len(others))}",
+        f"Bars: {LEVEL:.0%} CI of the mean, n = {_style.join_distinct(numbers['runs'])} runs per "
+        f"point. Each host reports {'once' if often == 1 else f'{often:g} times'} per multicast. "
+        f"{_captions.describe_conditions([arm])}{_style.left_out(len(others))}",
     )
     _captions.add_legend(figure, axes, entries)
     return figure

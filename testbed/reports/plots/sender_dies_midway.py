@@ -21,7 +21,7 @@ from testbed.reports.plots import _captions, _selection, _style
 from testbed.reports.plots._renaming import rename
 from testbed.reports.plots._view import BLUE, ORANGE
 
-TITLE = "Who gets a dead sender's multicasts?"
+TITLE = "Which hosts receive a failed sender's multicasts?"
 NEEDS = "it needs streams whose source is killed, such as the experiment sender_dies_midway"
 KIND = "stream"
 CLAIMS: tuple[str, ...] = ()
@@ -54,17 +54,17 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes.invert_yaxis()
     axes.set_xlim(0, 1)
     axes.xaxis.set_major_formatter(_style.make_percent_formatter())
-    axes.set_xlabel("multicasts, by who has them in the end")
+    axes.set_xlabel("multicasts, by the hosts that received them")
     for place, share in enumerate(numbers["last"]):
         axes.text(1.02, place, f"last: {share:.0%}", va="center")
     _style.set_title(figure, "", TITLE)
     runs = pd.concat(_select_runs(tables), ignore_index=True)
     _style.set_footnote(
         figure,
-        f"{_style.join_distinct(numbers['runs'])} streams a bar, "
-        f"{numbers['multicasts'].sum() / numbers['runs'].sum():.1f} multicasts sent in each before "
-        "the sender was killed; last: the share of the survivors that deliver the last of these. "
-        f"{_captions.describe_conditions(runs['conditions'])}",
+        f"{_style.join_distinct(numbers['runs'])} streams per bar, each with "
+        f"{numbers['multicasts'].sum() / numbers['runs'].sum():.1f} multicasts sent before the "
+        'sender was killed. "last" is the percentage of survivors that received the last '
+        f"multicast. {_captions.describe_conditions(runs['conditions'])}",
     )
     _captions.add_legend(
         figure,

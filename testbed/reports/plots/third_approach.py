@@ -25,7 +25,7 @@ from testbed.records.tables import RunTables
 from testbed.reports import plots
 from testbed.reports.plots import _captions, _general, _lines, _style
 
-TITLE = "What does a multicast cost by each protocol, and what arrives?"
+TITLE = "Cost and delivery ratio of each multicast protocol"
 NEEDS = "it needs streams of two protocols or more, such as the experiment third_approach"
 KIND = "stream"
 CLAIMS: tuple[str, ...] = ()
@@ -47,7 +47,7 @@ GROWTH = {
     "": Question(
         "at_source",
         "What does one multicast cost its sender?",
-        "packets sent and heard",
+        "packets sent and received",
         ("pace", "reports", "partial", "control"),
     ),
     "_control": Question(
@@ -64,7 +64,7 @@ GROWTH = {
     ),
     "_time": Question(
         "t_last_s",
-        "How long does a multicast take to the last host?",
+        "How long does a multicast take to reach the last host?",
         "seconds to the last host",
         ("pace", "order", "rounds"),
     ),
@@ -132,9 +132,9 @@ def _draw_delivery_ratio(
     for axis in (axes.xaxis, axes.yaxis):
         axis.set_major_formatter(_style.make_percent_formatter())
     axes.set_xlabel("packet loss (loss_ratio)")
-    axes.set_ylabel("delivered, of all (host, multicast) pairs")
+    axes.set_ylabel("delivery ratio")
     _style.set_title(
-        figure, "", f"How much arrives when packets are lost? N = {int(rows['nodes'].max())}"
+        figure, "", f"How much is delivered when packets are lost? N = {int(rows['nodes'].max())}"
     )
     _style.set_footnote(figure, _make_footnote(tables, rows, grey, labels, ()))
     return figure
@@ -189,7 +189,7 @@ def _make_footnote(
         if (c.protocol, c.nodes, c.loss_ratio) in drawn
     ]
     points = (
-        f"n = {_style.join_distinct(numbers['runs'])} streams a point. "
+        f"n = {_style.join_distinct(numbers['runs'])} streams per point. "
         f"{_captions.describe_conditions(cells)}"
     )
     further = [labels[name] for name in ("all", *about, "unjudged") if name in labels]
@@ -233,7 +233,7 @@ def _describe_protocol_differences(runs: pd.DataFrame) -> dict[str, str]:
             f"SRM's session messages share {kbit} kbit/s, so large groups have fewer."
         )
     if ordered := sorted({each for each, own in chosen if _delivers_in_order(each, own)}):
-        notes["order"] = f"In order, waiting for what is missing: {', '.join(ordered)}."
+        notes["order"] = f"In-order delivery: {', '.join(ordered)}."
     return notes
 
 
@@ -246,7 +246,7 @@ def _describe_measurement(tables: Sequence[RunTables]) -> dict[str, str]:
         _equal_terms.describe_rounds_of_rows(rows),
     )
     return {
-        "control": "Control packets count while the source sends.",
+        "control": "Control packets are counted while the source sends.",
         "partial": until and f"Counted only {until}: {', '.join(sorted(partial))}.",
         "rounds": rounds and f"{rounds[0].upper()}{rounds[1:]}.",
     }
@@ -256,7 +256,11 @@ def _describe_program_counts(tables: Sequence[RunTables]) -> dict[str, str]:
     """Returns a sentence that all packets of external programs count, under the key "programs";
     empty without programs."""
     if programs := sorted({name for one in tables for name in program_runs.get_programs(one)}):
-        return {"programs": f"All packets of {', '.join(programs)} count, probes of members too."}
+        return {
+            "programs": (
+                f"All packets of {', '.join(programs)} are counted, including membership probes."
+            )
+        }
     return {}
 
 
@@ -282,4 +286,4 @@ def _describe_void_cells(tables: Sequence[RunTables]) -> str:
     ]
     more = [f"{len(cells) - NAMED} more"] if len(cells) > NAMED else []
     listed = ", ".join([*cells[:NAMED], *more])
-    return f"No run could be judged of {listed}." if cells else ""
+    return f"No usable runs of {listed}." if cells else ""

@@ -24,12 +24,12 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import _captions, _numbers, _selection, _style
 from testbed.reports.plots._renaming import rename
 
-TITLE = "runs on hosts and their simulated twins"
-NEEDS = "it needs runs on hosts and simulated ones of the experiment twins"
+TITLE = "emulated and simulated runs compared"
+NEEDS = "it needs emulated and simulated runs of the experiment twins"
 CLAIMS = ("twins",)
 SHOWN = {
     "rounds_to_all": "time to the last infection",
-    "sends_to_last_infection": "sends until then",
+    "sends_to_last_infection": "messages sent until then",
     "core_crossings_per_round": "core crossings",
 }
 
@@ -63,7 +63,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         if place < len(pairs):
             panel.set_title(rename(protocol))
         if place % len(pairs) == 0:
-            panel.set_ylabel("runs at or below")
+            panel.set_ylabel("cumulative fraction")
     _style.set_title(figure, "", TITLE)
     _style.set_footnote(figure, _make_footnote(pairs, sum(map(len, found.values()))))
     _captions.add_legend(figure, axes, [(line, name) for name, line in entries.items()])
@@ -75,10 +75,10 @@ def _make_footnote(pairs: Mapping[str, Sequence[tuple[Arm, Arm]]], pair_count: i
     every_pair = [pair for each in pairs.values() for pair in each]
     losses = sorted({_get_loss_ratio(arm) for arm, _ in every_pair})
     return (
-        f"n = {_format_run_counts([arm for arm, _ in every_pair])} runs a curve on hosts, "
+        f"n = {_format_run_counts([arm for arm, _ in every_pair])} emulated runs per curve, "
         f"{_format_run_counts([twin for _, twin in every_pair])} simulated; no interval is drawn. "
-        f"Loss: {_style.format_percent(losses[0])} solid"
-        f"{f', {_style.format_percent(losses[-1])} dashed' if len(losses) > 1 else ''}. "
+        f"Loss: {_style.format_percent(losses[0])} "
+        f"solid{f', {_style.format_percent(losses[-1])} dashed' if len(losses) > 1 else ''}. "
         f"{_captions.describe_conditions(arm for pair in every_pair for arm in pair)}"
         f"{_style.left_out(pair_count - len(every_pair))}"
     )
@@ -135,7 +135,7 @@ def _draw_pair(
             lw=_style.scale_mark(0.9),
         )
         _numbers.record_clock(axes, twin.cells)
-        entries |= {f"N = {nodes}, on hosts": shown, "simulated": thin} if line == "-" else {}
+        entries |= {f"N = {nodes}, emulated": shown, "simulated": thin} if line == "-" else {}
     return entries
 
 

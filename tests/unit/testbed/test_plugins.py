@@ -301,7 +301,7 @@ def test_a_claim_or_a_plot_that_fails_spoils_only_itself(tmp_path, monkeypatch):
     with pytest.warns(PluginWarning, match="claim C18 is left out: ZeroDivisionError"):
         verdicts = claims.judge(["C18", "C12"], tables)
     failed, *others = ({v.reasons for v in verdicts if v.claim == id} for id in ("C18", "C12"))
-    assert failed == {("its file failed: ZeroDivisionError: division by zero",)}
+    assert failed == {("its claim file raised an error: ZeroDivisionError: division by zero",)}
     assert failed.isdisjoint(*others)
     with pytest.warns(PluginWarning, match="plot dissemination_time is left out"):
         assert "infection_curve" in plots.draw(tables, tmp_path)

@@ -6,7 +6,7 @@ for theory and `censoring` for unfinished runs. `drawing` makes the figure with 
 `scales`, `marks` and `labels`. `trade_off` is the plot with a metric on both axes, whose points
 `point_names` names. `by_router` splits a cell's load by router. If cells have different
 kinds of run, such as streams and single multicasts, `by_kind` decides which kind supplies each
-metric. `claimed_laws` has the lines of a user's own claims.
+metric. `claimed_laws` draws the growth rates that a user claims.
 """
 
 from testbed.reports.plots._general.cells import PlotCell, cells_of

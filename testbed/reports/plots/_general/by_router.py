@@ -28,8 +28,10 @@ _ROUTER_METRIC_FOR = {
 """Maps each metric of the core to the matching metric of a single router."""
 _FOOTNOTES = {
     "router": "A router's load includes the packets within its own subnets.",
-    "level": "A level has the routers that are so many hops from the core. Its load is that of "
-    "these routers together: a packet counts each time it leaves the level, even within a subnet.",
+    "level": (
+        "A level consists of the routers at that hop count from the core. Its load is their "
+        "total: a packet is counted each time it leaves the level, even within a subnet."
+    ),
 }
 
 
@@ -67,7 +69,10 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[PlotCell]
         and len(router_names) > MAX_LINES
         and all(graph.cores for graph in graphs)
     ):
-        is_core_only, note = True, f"Only the core is drawn, of {len(router_names)} routers. {note}"
+        is_core_only, note = (
+            True,
+            f"Only the core is drawn, because there are {len(router_names)} routers. {note}",
+        )
     router_cells = [
         router_cell
         for run_tables in tables
@@ -77,7 +82,7 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[PlotCell]
     ]
     if omitted_count := len(cells) - len(graphs):
         note += (
-            f" Not drawn: {omitted_count} of {len(cells)} cells, which have no counts of routers."
+            f" Not drawn: {omitted_count} of {len(cells)} cells, which have no per-router counters."
         )
     return router_cells, replace(view, y=metric_names), note
 
@@ -86,7 +91,10 @@ def _explain_split(split_setting: str, tables: Sequence[RunTables]) -> str:
     """Returns the footnote that says what the load of a router or a level includes."""
     note = _FOOTNOTES[split_setting]
     if split_setting == "level" and any(map(_has_returned_packets, tables)):
-        note += " But a packet that the next router returns to the core counts once there."
+        note += (
+            " However, a packet that the next router returns to the core is counted there only "
+            "once."
+        )
     return note
 
 
@@ -103,14 +111,15 @@ def _choose_metrics(cells: Sequence[PlotCell], view: View, user_option: str) -> 
     error messages."""
     if not any(map(_has_router_counts, cells)):
         raise UsageError(
-            f"{user_option}: these runs have no counts of single routers, because they are void, "
-            "old or of a model of rounds; run them again on hosts or in the event simulator"
+            f"{user_option}: these runs have no per-router counters, because they are void, from "
+            "an older version or from a round-based model; repeat them in emulation or in the "
+            "event simulator"
         )
     for name in view.y:
         if name not in (load_metrics := [*_router_groups.MEASURES, *_ROUTER_METRIC_FOR]):
             raise UsageError(
-                f"{spell_option('y', name)}: {user_option} divides only a load; "
-                f"name one of {', '.join(load_metrics)}"
+                f"{spell_option('y', name)}: {user_option} applies only to load metrics; choose "
+                f"one of {', '.join(load_metrics)}"
             )
     default_metric = max(
         PACKETS, _PER_MULTICAST, key=lambda name: sum(name in cell.row for cell in cells)

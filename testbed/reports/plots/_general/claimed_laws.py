@@ -21,7 +21,7 @@ from testbed.reports.plots._general.layout import Layout
 from testbed.reports.plots._general.marks import Style
 from testbed.reports.plots._renaming import rename
 
-FOOTNOTE = "Pale lines: the claimed law, fitted without the largest size."
+FOOTNOTE = "Pale lines: the claimed growth rate, fitted without the largest size."
 _DASHES = ((0, (1, 0.7)), (0, (2.5, 1)), (0, (3, 0.7, 1, 0.7)))
 """In a legend, a solid line would look like the mark of a prediction."""
 

@@ -45,10 +45,10 @@ _SETTING_LABELS = {
 _FAULT_FIELD_LABELS = {
     "at_s": ("time of the {}", "s"),
     "at_round": ("round of the {}", ""),
-    "for_s": ("length of the {}", "s"),
-    "for_rounds": ("length of the {}", "rounds"),
-    "nodes": ("hosts hit by {}", ""),
-    "nodes.ratio": ("hosts hit by {}", "%"),
+    "for_s": ("duration of the {}", "s"),
+    "for_rounds": ("duration of the {}", "rounds"),
+    "nodes": ("hosts affected by {}", ""),
+    "nodes.ratio": ("hosts affected by {}", "%"),
 }
 """The label and unit of each field of a fault. The fault's kind replaces the braces."""
 _UNITS = {
@@ -123,7 +123,7 @@ def describe_period(name: str, cells: Sequence[PlotCell]) -> str:
     the rumor spreads". Returns "" for other metrics, and for most streams."""
     rows = [cell.row for cell in cells if name in cell.row]
     if _equal_terms.mixes_windows(name, rows):
-        return "over unequal times: only some protocols stop"
+        return "over unequal periods: only some protocols stop"
     if not re.fullmatch(r"(core|between_groups|busiest|router)_\w+_per_round", name):
         return ""
     kinds = {cell.conditions.run.kind for cell in cells if name in cell.row}
@@ -143,7 +143,7 @@ def describe_axis(name: str, cells: Sequence[PlotCell]) -> tuple[str, str]:
     label, unit_text = describe_metric(name, cells)
     rows = [cell.row for cell in cells]
     if _equal_terms.rounds_distort(name, rows):
-        return f"{label} at unequal rounds", unit_text
+        return f"{label} with unequal round lengths", unit_text
     if _equal_terms.mixes_costs(name, rows):  # then the words name protocols
         rows = [_row.merge(row, {"protocol": rename(row["protocol"])}) for row in rows]
     return f"{label} {_equal_terms.qualify_costs(name, rows)}".rstrip(), unit_text
@@ -167,7 +167,7 @@ def format_value(name: str, value: Any) -> str:
     if name in ("label", RESULT) and isinstance(value, str):
         return value
     if name == "evidence":
-        return _captions.EVIDENCE.get(value, str(value))
+        return str(value)
     if name == "nodes":
         return f"{value:,} hosts"
     if name == "replacement" and isinstance(value, bool):

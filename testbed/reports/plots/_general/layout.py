@@ -153,7 +153,8 @@ def _resolve_roles(cells: Sequence[PlotCell], view: View) -> tuple[list[str], li
     for role, names in (("hue", hue), ("col", col)):
         if x and names == x and is_numeric(cells, x[0]):
             raise UsageError(
-                f"{spell_option(role, x[0])}: that is the x axis already; name another setting"
+                f"{spell_option(role, x[0])}: that setting is already on the x axis; choose "
+                "another setting"
             )
     _check_value_count(cells, "hue", _select_legend_settings(cells, hue), MAX_LINES)
     _check_value_count(cells, "col", col, MAX_PANELS)
@@ -459,7 +460,8 @@ def resolve_setting(cells: Sequence[PlotCell], role: str, name: str) -> str:
         return matches[0]
     if matches:
         raise UsageError(
-            f"{spell_option(role, name)}: it may mean {' or '.join(matches)}; name one"
+            f"{spell_option(role, name)}: this is ambiguous, and could mean "
+            f"{' or '.join(matches)}; choose one"
         )
     if role == "x" and not any(setting.startswith(f"{name}_") for setting in varied_settings):
         _refuse_time_series(role, name)
@@ -472,7 +474,9 @@ def resolve_setting(cells: Sequence[PlotCell], role: str, name: str) -> str:
     )
     problem = f"these runs have no such setting;{suggestion}"
     if name in metrics.names():
-        problem = f"that is a metric, which only {spell_option('x')} and {spell_option('y')} take;"
+        problem = (
+            f"that is a metric, which only {spell_option('x')} and {spell_option('y')} accept;"
+        )
     raise UsageError(f"{spell_option(role, name)}: {problem} {varied_words}")
 
 
@@ -486,8 +490,8 @@ def resolve_metric(cells: Sequence[PlotCell], name: str, role: str = "y") -> str
     _refuse_time_series(role, name)
     if name not in metrics.names() and match_settings(cells, name):
         raise UsageError(
-            f"{spell_option(role, name)}: that is a setting, and no metric; for a line with each "
-            f"of its values, use {spell_option('hue', name)}"
+            f"{spell_option(role, name)}: that is a setting, not a metric; to draw one line per "
+            f"value, use {spell_option('hue', name)}"
         )
     if any(_equal_terms.is_unmeasurable(name, cell.row) for cell in cells):
         reason, *_ = _equal_terms.explain_unmeasurable_loads([cell.row for cell in cells])
@@ -502,8 +506,9 @@ def resolve_metric(cells: Sequence[PlotCell], name: str, role: str = "y") -> str
             f"{spell_option(role, loads[0].metric)}"
         )
     raise UsageError(
-        f"{spell_option(role, name)}: these runs have no such metric;"
-        f"{_suggest_name(name, measured_metrics)} they have {', '.join(measured_metrics)}"
+        f"{spell_option(role, name)}: these runs have no such "
+        f"metric;{_suggest_name(name, measured_metrics)} the available metrics are "
+        f"{', '.join(measured_metrics)}"
     )
 
 
@@ -530,6 +535,6 @@ def _check_value_count(
     panels."""
     if (value_count := count_combinations(cells, settings)) > limit:
         raise UsageError(
-            f"{spell_option(role, settings[0])}: it has {value_count} values, and a plot has room "
-            f"for {limit}; try {spell_option('x', settings[0])}"
+            f"{spell_option(role, settings[0])}: it has {value_count} values, but a plot can show "
+            f"at most {limit}; try {spell_option('x', settings[0])}"
         )

@@ -373,7 +373,7 @@ def make_legend_entries(points: Sequence[Point], sideways: bool) -> list[tuple[L
             any(point.unfinished and math.isfinite(point.value) for point in points),
         ),
         (
-            "cheapest that keeps all bounds",
+            "cheapest that meets all bounds",
             make_cheapest_style(_style.INK) | {"ms": 0.9 * _style.text_size()},
             any(point.cell.cheapest and math.isfinite(point.value) for point in points),
         ),

@@ -62,7 +62,9 @@ def draw(cells: Sequence[PlotCell], view: View, note: str = "") -> Figure:
     is_time = metrics.load(x).UNIT in ("periods", "seconds")
     y = [name for name in view.y if name != x] or (default_y[-1:] if is_time else default_y[:1])
     if x in view.y or not y:
-        raise UsageError(f"{spell_option('x', x)}: name another metric as {spell_option('y')}")
+        raise UsageError(
+            f"{spell_option('x', x)}: choose a different metric for {spell_option('y')}"
+        )
     plot = TradeOffPlot.lay_out(cells, [x], y, view)
     x_label, *y_labels = (labels.describe_metric(name, cells)[0] for name in plot.layout.y)
     if not any(map(plot.placed_cells, plot.grid.values())):
@@ -240,7 +242,7 @@ class TradeOffPlot(drawing.Plot):
             axes.tick_params(labelleft=False)
 
     def _make_legend(self) -> _frame.Entries:
-        ring = (Line2D([], [], **_make_ring_style()), "no rival beats it")
+        ring = (Line2D([], [], **_make_ring_style()), "Pareto-optimal")
         entries = super()._make_legend()
         return [*entries, ring] if any(self.unbeaten.values()) else entries
 
@@ -251,17 +253,19 @@ class TradeOffPlot(drawing.Plot):
         if any(self.unbeaten.values()):
             conditions = [labels.describe_setting(name)[0] for name in find_conditions(self.cells)]
             same = f" with the same {join_words(conditions)}" if conditions else ""
-            reach = " and in reach" if self.reach_metrics else ""
+            reach = " and in hosts reached" if self.reach_metrics else ""
             yield (
-                f"A point is beaten if another one{same} is no worse on both axes{reach}, and "
-                "clearly better in one."
+                f"A point is Pareto-optimal unless another one{same} is no worse on both "
+                f"axes{reach}, and clearly better in one."
             )
         for name in self.layout.y:
             if not _pareto.get_cost_sign(name):
-                yield f"No point is marked, since {name} has no better or worse end."
+                yield (
+                    f"No point is marked, because neither high nor low values of {name} are better."
+                )
         rows = [cell.row for cell in self.cells]
         if any(not _equal_terms.is_fair_load(name, rows) for name in self.layout.y):
-            yield "Loads and costs that were counted over unequal times are ranked apart."
+            yield "Loads and costs that were measured over unequal periods are ranked separately."
         if any(
             name.startswith(("core_", "between_groups_", "busiest_router_"))
             for name in self.layout.y
@@ -273,9 +277,11 @@ class TradeOffPlot(drawing.Plot):
             for cell in {*panel.cells} - {*self.placed_cells(panel)}
         }
         if unplaced:
-            yield f"Not drawn, for lack of a value: {len(unplaced)} of {len(self.cells)} cells."
+            yield (
+                f"Not drawn because a value is missing: {len(unplaced)} of {len(self.cells)} cells."
+            )
         if self.omitted_name_count:
-            yield "Names without room here are in the CSV file."
+            yield "Names that do not fit here are in the CSV file."
 
     def _make_table(self) -> pd.DataFrame:
         """Adds the column `unbeaten`: whether the cell has a ring in some panel."""

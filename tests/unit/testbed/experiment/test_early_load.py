@@ -131,7 +131,7 @@ def test_a_load_of_zero_keeps_no_bound_and_reopens_an_older_broken_one(tmp_path:
         older.setitem(_load_samples._OMISSIONS, "no_packets", without_direction)
         older.setattr(provenance, "code_hash", lambda *_: "older")
         (word, reason), (of_lower, _) = judge(tmp_path, protocol, f"{LOAD} <= 9", f"{LOAD} >= 1")
-    assert word == "inconclusive" and "no packet crossed" in reason
+    assert word == "inconclusive" and "no packets crossed" in reason
     assert of_lower == "refuted"
     verdicts = testbed.load(tmp_path / "core_load/latest").verdicts
     assert [each.verdict for each in verdicts if each.claim == BOUND] == ["inconclusive"] * 2

@@ -44,7 +44,7 @@ def test_links_are_as_thick_as_their_loads_on_one_scale(run):
     assert widths == pytest.approx((np.sort(load) * widths.max() / load.max()).clip(0.5))
     assert "r1" in [text.get_text() for text in panels[0].texts]
     said = panels[0].texts[-1].get_text()
-    assert said == f"busiest link: E \N{EN DASH} {EVIL}\n{load.max():.3g} packets a round"
+    assert said == f"busiest link: E \N{EN DASH} {EVIL}\n{load.max():.3g} packets per round"
 
 
 def test_a_protocol_without_rounds_is_drawn_with_its_packets_a_run(tmp_path):

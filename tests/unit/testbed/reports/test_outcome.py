@@ -67,7 +67,7 @@ def test_a_claim_that_was_not_run_has_a_reason_and_no_numbers(
 ) -> None:
     left_out = claims.experiments()["C13"]
     text = shown(claims.judge(["C13"], [], None, ModelSampler(), left_out=left_out), capsys)
-    reason = "C13 all: not run: its runs on hosts take longer than this: slow_link"
+    reason = "C13 all: not run: it needs longer emulated experiments: slow_link"
     assert text.startswith(f"C13 was not run. {reason}")
 
 
@@ -90,7 +90,7 @@ def test_a_table_of_80_columns_breaks_no_word_and_has_hosts_first(
         *words
     }
     assert words.index("topology_aware:") < words.index("simulation")
-    assert lines[-1] == "C15 is refuted; C12 was judged in part."
+    assert lines[-1] == "C15 is refuted; C12 was partly tested."
 
 
 def summary_row(**values: object) -> dict[str, object]:
@@ -167,9 +167,9 @@ def test_a_refuted_claim_has_a_line_and_open_claims_share_one(capsys) -> None:
     rows = [verdict(claim=claim, **undecided) for claim in ("C1", "C12")]
     rows.append(verdict(claim="C11", evidence="simulated", verdict=REFUTED))
     assert of_experiment(capsys, [summary_row()], rows).endswith(
-        'claims: C11 is refuted: uniform choice loads the core router O(N) C1 ("push reaches '
-        'everyone in O(log N) rounds") and C12 ("topology-aware choice: core load O(1) per round, '
-        'time O(log N)") are open; --details says why results: results'
+        'claims: C11 is refuted: uniform choice puts O(N) load on the core router C1 ("push '
+        'reaches everyone in O(log N) rounds") and C12 ("topology-aware choice: core load O(1) '
+        'per round, time O(log N)") are open; --details says why results: results'
     )
 
 

@@ -70,8 +70,8 @@ def test_the_counts_of_the_first_sentence_are_those_of_the_groups(screen) -> Non
     changes = {"C4": in_model, "C16": in_model, "C17": in_model, "C8": {"evidence": "simulated"}}
     rows = [replace(row, **changes.get(row.claim, {})) for row in everything()]
     rows = [row for row in rows if row.claim != "C12" or row.part.startswith("time")]
-    headline, *groups = re.split(r"\n+(?=\d+ (?:hold|were judged in part,))", screen(rows))
-    assert "20 hold, none is refuted, and 3 were judged in part." in " ".join(headline.split())
+    headline, *groups = re.split(r"\n+(?=\d+ (?:hold|were partly tested,))", screen(rows))
+    assert "20 hold, none is refuted, and 3 were partly tested." in " ".join(headline.split())
     counts = [" ".join(group.split()[:2]) for group in groups]
     assert counts == ["18 hold", "1 holds", "1 holds", "3 were"]
     for group in groups:
@@ -160,7 +160,7 @@ def test_the_page_gives_the_rounds_before_the_exponent() -> None:
 
 
 def test_the_page_gives_a_law_and_its_means_once() -> None:
-    law = verdict("C12", "load: form", shown="the core's load is constant")
+    law = verdict("C12", "load: form", shown="the core load is constant")
     (claim,) = content._make_claim_entries([law, verdict("C12", "load: constant")])
     assert claim.fact.count("load is constant") == claim.fact.count("for 8, 64 and 256 hosts") == 1
 
@@ -184,7 +184,7 @@ def test_the_page_names_the_parts_that_were_not_judged() -> None:
 def test_a_refuted_part_does_not_get_the_sentence_of_one_that_holds() -> None:
     row = verdict("C12", "load: constant", verdict=REFUTED, reasons=["not within 3.8..4.2"])
     (claim,) = content._make_claim_entries([row])
-    assert "whatever the size" not in claim.fact and "Not within 3.8..4.2." in claim.fact
+    assert "regardless of the group size" not in claim.fact and "Not within 3.8..4.2." in claim.fact
 
 
 @pytest.mark.parametrize("failing", [1, 2, 5, 12, 23])

@@ -173,7 +173,7 @@ FEW = ("nodes=4,8,16,32,64", "repeats=10", "protocol=push")
 @pytest.mark.parametrize(
     ("claim", "name", "settings", "assumed"),
     [
-        ("C13", "slow_link", ("link_loss_ratio=0.2", "nodes=4,8,32"), "nothing is lost"),
+        ("C13", "slow_link", ("link_loss_ratio=0.2", "nodes=4,8,32"), "no packets are lost"),
         ("C13", "slow_link", ("check_ms=300", "nodes=4,8,32"), "before the shortest timeout"),
         ("C15", "rmtp_status", ("link_loss_ratio=0.3", "messages=3", "nodes=8"), "into their"),
         ("C11", "core_load", ("payload_bytes=2000", "nodes=4", "rounds=5"), "one packet"),
@@ -187,7 +187,7 @@ FEW = ("nodes=4,8,16,32,64", "repeats=10", "protocol=push")
         ),
         ("bayou", "meeting_room", ("linger_rounds=0", "nodes=4", "repeats=10"), "linger_rounds"),
         ("C12", "core_load", ("nodes=4", "rounds=9", "replacement=false", "fan_out=3"), "(b - 1)"),
-        ("C7", "early_death", ("loss_ratio=0.5", "repeats=10"), "nothing is lost"),
+        ("C7", "early_death", ("loss_ratio=0.5", "repeats=10"), "no packets are lost"),
     ],
 )
 def test_runs_outside_the_assumptions_get_their_name_and_no_verdict(
@@ -227,9 +227,9 @@ def test_one_line_and_the_json_name_the_assumption(
     replace(outcome, details=True).show()
     shown = " ".join(capsys.readouterr().out.split())
     assert (
-        shown.count("it assumes that nothing is lost (here: loss 10%); leave out loss_ratio") == 1
+        shown.count("it assumes that no packets are lost (here: loss 10%); remove loss_ratio") == 1
     )
-    assert [row["assumption"] for row in outcome.document()["verdicts"]] == ["nothing is lost"]
+    assert [row["assumption"] for row in outcome.document()["verdicts"]] == ["no packets are lost"]
 
 
 def test_runs_that_differ_in_a_setting_of_the_run_are_not_pooled(tmp_path: Path) -> None:

@@ -198,7 +198,7 @@ def test_a_tree_that_ignores_its_k_is_refuted(
 def test_a_stand_in_is_not_judged_by_the_model_of_another(right: ModelSampler) -> None:
     rows = claims.judge(["C4"], [], {"push": "mine"}, right)
     assert [(row.verdict, row.part) for row in rows] == [(NOT_RUN, "all")]
-    assert "the engines do not know mine" in rows[0].reasons[0]
+    assert "there is no model of mine" in rows[0].reasons[0]
 
 
 def test_a_better_fit_of_log_n_leaves_the_second_half_of_pull_open(
@@ -209,4 +209,6 @@ def test_a_better_fit_of_log_n_leaves_the_second_half_of_pull_open(
 
     monkeypatch.setattr(pull_second_half, "_sample_second_half", sample)
     form, _ = decide(pull_second_half.model(right), claims.registered(), claims.families())
-    assert form.verdict == "inconclusive" and form.notes[0].startswith("log N beats log log N")
+    assert form.verdict == "inconclusive" and form.notes[0].startswith(
+        "log N fits better than log log N"
+    )

@@ -128,7 +128,7 @@ def test_request_counts_that_follow_another_law_refute_c15(law: Times) -> None:
 
 def test_a_single_size_leaves_the_growth_inconclusive() -> None:
     row = judged("C15", run(srm, sizes=(24,)))["requests: each size"]
-    assert row.verdict == INCONCLUSIVE and "needs 3 or more" in row.reasons[0]
+    assert row.verdict == INCONCLUSIVE and "needs at least 3 sizes" in row.reasons[0]
 
 
 def test_runs_with_something_switched_off_are_no_runs_of_the_claim() -> None:
@@ -162,7 +162,7 @@ def test_the_share_of_multicasts_that_are_asked_for_grows_with_the_group(
 ) -> None:
     row = judged("C15", lossy(share))["control"]
     assert row.verdict == verdict and row.predicted == 1.0
-    assert "all members, per multicast: N=8: " in row.notes[1]
+    assert "per multicast, summed over all members: N=8: " in row.notes[1]
 
 
 @pytest.mark.parametrize(("delays", "verdict"), [(1.0, VERIFIED), (500.0, REFUTED)])

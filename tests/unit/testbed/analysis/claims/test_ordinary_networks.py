@@ -72,9 +72,9 @@ def test_a_small_network_of_one_size_gets_the_verdicts_that_it_can_show(tmp_path
 def test_sizes_that_cannot_be_compared_are_named(tmp_path):
     lossy = simulated(tmp_path, "half_the_packets_die", "nodes=4,6", "fan_out=2", repeats=5)
     dead = simulated(tmp_path, "half_the_nodes_die", "nodes=4,6", repeats=5)
-    assert "there are 8 hosts or more" in rows_of("C5", lossy)["same reliability"].assumption
+    assert "there are at least 8 hosts" in rows_of("C5", lossy)["same reliability"].assumption
     (reason,) = rows_of("C6", lossy, dead)["half the group"].reasons
-    assert reason.endswith("one size is half of another (here: 4, 6 hosts)")
+    assert reason.endswith("one group size is half of another (here: 4, 6 hosts)")
 
 
 @pytest.mark.long
@@ -82,7 +82,7 @@ def test_long_delays_do_not_refute_the_factor_of_two(tmp_path):
     tables = simulated(tmp_path, *LOSS, "access_delay_ms=600", repeats=60)
     row = rows_of("C5", tables)["same reliability"]
     assert row.verdict == NOT_RUN and row.predicted < 1.5
-    assert row.reasons[0].endswith("; leave out access_delay_ms")
+    assert row.reasons[0].endswith("; remove access_delay_ms")
 
 
 def test_a_cut_network_gets_the_name_of_its_dead_link(tmp_path):
@@ -119,12 +119,12 @@ def test_the_use_of_a_link_is_that_of_its_sends(tmp_path):
 @pytest.mark.parametrize(
     ("assumption", "given", "remedy"),
     [
-        (assume.NO_LOSS, {"loss_ratio": 0.2}, "leave out loss_ratio"),
-        (assume.CONNECTED, {"parameters": {"link_loss_ratio": 1.0}}, "leave out link_loss_ratio"),
+        (assume.NO_LOSS, {"loss_ratio": 0.2}, "remove loss_ratio"),
+        (assume.CONNECTED, {"parameters": {"link_loss_ratio": 1.0}}, "remove link_loss_ratio"),
         (
             assume.NEGLIGIBLE_DELAY,
             {"parameters": {"core_delay_ms": 50.0, "access": "delay_ms=30"}},
-            "leave out core_delay_ms and remove delay_ms from access",
+            "remove core_delay_ms and remove delay_ms from access",
         ),
         (
             assume.NO_CORRUPTION,

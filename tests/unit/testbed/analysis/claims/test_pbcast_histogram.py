@@ -77,15 +77,17 @@ def test_a_protocol_that_stands_in_is_judged_by_its_own_name() -> None:
     rows = claims.judge(["pbcast"], [tables], {"pbcast": "mine"})
     assert {row.verdict for row in rows} == {SUPPORTED}
     rows = claims.judge(["pbcast"], [tables], {"pbcast": "another"})
-    assert all("no runs of another in step" in row.reasons[0] for row in rows)
+    assert all("no runs of another with synchronous rounds" in row.reasons[0] for row in rows)
 
 
 def test_agents_that_answer_no_solicitation_fail() -> None:
     rows = judged(ran([law(0), law(0)]))
     check, claim = rows[DISTRIBUTION], rows[BETWEEN]
     assert check.verdict == claim.verdict == INCONCLUSIVE and check.p_refute < 1e-6
-    assert "not the exact distribution at " in check.reasons[0]
-    assert any("not the exact distribution" in reason for reason in claim.reasons)
+    assert "the results differ from the exact distribution at " in check.reasons[0]
+    assert any(
+        "the results differ from the exact distribution" in reason for reason in claim.reasons
+    )
 
 
 @pytest.mark.parametrize(

@@ -54,7 +54,7 @@ def test_the_verdict_shows_prediction_interval_and_conditions(true: dict[str, Ve
 def test_a_push_that_stops_after_one_round_is_refuted() -> None:
     found = judged(protocols={"push": synthetic.push_for_one_round})
     assert found["form"].verdict == "refuted"
-    assert "T is infinite" in found["form"].reasons[0]
+    assert "the mean time is infinite" in found["form"].reasons[0]
     assert found["form"].high < 0.95
     assert found["check: time"].verdict == "inconclusive"
 
@@ -71,7 +71,7 @@ def test_a_slow_machine_fails_the_time_check_and_c1_is_not_supported() -> None:
     assert found["check: time"].verdict == "inconclusive"
     assert found["check: sends"].verdict == "supported"
     assert found["form"].verdict == "inconclusive"
-    assert found["form"].reasons == ("check: time is not passed",)
+    assert found["form"].reasons == ("check: time did not pass",)
 
 
 def test_topology_aware_choice_in_place_of_push_fails_the_sends_check() -> None:
@@ -99,7 +99,7 @@ def test_four_sizes_are_not_judged() -> None:
     tables = synthetic.latency((8, 16, 32, 64), 20, protocols={"push": synthetic.push})
     found = claims.judge(["C1"], [tables])[0]
     assert found.verdict == "inconclusive"
-    assert "needs 5 or more" in found.reasons[0]
+    assert "needs at least 5 sizes" in found.reasons[0]
 
 
 def test_runs_with_limited_retention_are_not_judged_by_c1() -> None:
@@ -161,10 +161,10 @@ def test_log_n_comes_with_its_sizes_and_the_laws_that_they_cannot_rule_out() -> 
     arm = arm_of({n: math.log(n) + np.linspace(-1.2, 1.2, 30) for n in (8, 16, 32, 64, 256)})
     grown = rules.assess_log_growth(arm)
     assert not grown.doubts
-    assert grown.shown.startswith("the time grows like log N over 8 to 256 hosts, which cannot")
+    assert grown.shown.startswith("the time grows like log N over 8 to 256 hosts, but these sizes")
     assert "log^2 N" in grown.shown
     doubts = rules.assess_log_growth(arm, rule_out="log^2 N").doubts
-    assert doubts == ("these runs do not tell log N from log^2 N; more repeats would tell",)
+    assert doubts == ("these runs cannot distinguish log N from log^2 N; use more repeats",)
 
 
 def test_a_constant_time_is_within_o_log_n() -> None:

@@ -65,7 +65,7 @@ def test_the_claim_is_inconclusive_without_runs_for_each_k(patience: str) -> Non
     kept = tables.runs["options"].str.extract(r'"k_counter": (\d)')[0].isin(patience.split(","))
     rows = judged(dataclasses.replace(tables, runs=tables.runs[kept]))
     assert {row.verdict for row in rows.values()} == {INCONCLUSIVE}
-    assert "no runs of push, feedback and coin" in rows["free: form"].reasons[0]
+    assert "no runs of push with feedback and interest = coin" in rows["free: form"].reasons[0]
 
 
 def test_a_rumor_that_never_misses_a_node_refutes_the_fractions() -> None:

@@ -99,7 +99,7 @@ def test_load_growth_is_judged_independently_of_its_constant(
     chances = {"topology_aware": lambda n: load(n) / (2 * n)}
     found = judged(synthetic.core_load(rounds=1500, chances=chances))
     assert found["load: form"].verdict == verdict
-    assert found["load: form"].shown.startswith(f"the core's load {words}")
+    assert found["load: form"].shown.startswith(f"the core load {words}")
     assert "O(1)" not in found["load: constant"].summary
 
 
@@ -114,7 +114,7 @@ def test_the_reason_names_the_size_whose_load_is_off() -> None:
 def test_a_hundred_rounds_are_too_few_to_show_a_constant_load() -> None:
     found = judged(synthetic.core_load(rounds=100))["load: constant"]
     assert found.verdict == "inconclusive"
-    assert "rounds at each size would decide" in found.reasons[0]
+    assert "rounds per size would give a verdict" in found.reasons[0]
 
 
 def test_one_size_outside_the_interval_is_enough_to_withhold_support() -> None:
@@ -254,4 +254,4 @@ def test_a_multicast_that_is_over_within_a_round_has_its_load_in_that_round(tmp_
     path = simulation.simulate(loaded, seed=1, folder=tmp_path, progress=Progress())
     rows = claims.judge(["C12"], [run_directory.load(path)], {"topology_aware": "at_once"})
     (load,) = (row for row in rows if row.part == "load: while spreading")
-    assert load.verdict == "refuted" and "4 to 32 packets a round" in load.shown
+    assert load.verdict == "refuted" and "4 to 32 packets per round" in load.shown

@@ -67,7 +67,7 @@ def test_a_simulator_that_applies_loss_twice_fails() -> None:
     time, sends, crossings = rows
     assert time.p_refute < 1e-6 and sends.p_refute < 1e-6
     assert time.verdict == sends.verdict == INCONCLUSIVE
-    assert "not the twin's distribution at N=" in time.reasons[0]
+    assert "the emulated and simulated distributions differ at N=" in time.reasons[0]
     assert crossings.p_refute > 0.05  # as many a round, for more rounds
 
 
@@ -97,7 +97,7 @@ def test_too_few_runs_are_not_judged() -> None:
 def test_hosts_alone_are_not_judged() -> None:
     rows = claims.judge(["twins"], [spread(HOSTS, 1)])
     assert {row.verdict for row in rows} == {INCONCLUSIVE}
-    assert "no runs of push with simulated twins" in rows[0].reasons[0]
+    assert "no emulated runs of push with matching simulations" in rows[0].reasons[0]
 
 
 @pytest.mark.long
@@ -160,4 +160,4 @@ def test_one_record_that_differs_fails_the_check(tmp_path, table: str) -> None:
         hosts = dataclasses.replace(hosts, **{table: changed})
     (row,) = (row for row in claims.judge(["twins"], [hosts, twin]) if row.runs)
     assert (row.verdict, row.clock) == (INCONCLUSIVE if table else SUPPORTED, "skip")
-    assert row.notes[0].startswith(f"{2 if table else 3} of 3 runs are equal")
+    assert row.notes[0].startswith(f"{2 if table else 3} of 3 runs are identical")

@@ -50,7 +50,7 @@ def test_another_power_of_n_refutes_the_form(chance: object) -> None:
 def test_a_constant_besides_the_linear_load_is_still_o_n() -> None:
     form = judged(rounds=400, chances={"push": lambda n: (5 + n / 2) / (2 * n)})["form"]
     assert form.verdict == "supported"
-    assert form.shown.startswith("the core's load grows like N over 16 to")
+    assert form.shown.startswith("the core load grows like N over 16 to")
 
 
 def test_a_few_rounds_are_inconclusive() -> None:

@@ -105,7 +105,11 @@ def test_only_whole_counts_show_how_the_load_grows(is_whole: bool) -> None:
     text = with_remarks(cell_summary.summarize_cells(tables))
     assert ("4 to 64 packets a multicast (like N)" in text) == is_whole == ("cut short" not in text)
     (growth,) = (each for each in claims.of_programs([tables]) if each.claim == "C11")
-    assert growth.measured.value == pytest.approx(1) if is_whole else "cut" in growth.blocks[0]
+    assert (
+        growth.measured.value == pytest.approx(1)
+        if is_whole
+        else "ended before" in growth.blocks[0]
+    )
 
 
 def test_the_headline_of_core_load_is_about_the_load() -> None:

@@ -47,7 +47,7 @@ def test_the_looks_spend_all_of_alpha_and_more_later(looks: tuple[float, ...]) -
 
 @pytest.mark.parametrize("looks", [(), (0.5,), (0.5, 0.5, 1.0), (0.6, 0.3, 1.0), (0.0, 1.0)])
 def test_looks_that_do_not_rise_to_one_are_refused(looks: tuple[float, ...]) -> None:
-    with pytest.raises(ValueError, match="rising shares"):
+    with pytest.raises(ValueError, match="increasing fractions"):
         allocate_error_rate(looks, 0.05)
 
 

@@ -80,7 +80,7 @@ def test_too_few_sizes_show_no_law(sizes: Sequence[int]) -> None:
 @pytest.mark.parametrize("mean", [0.0, math.inf, math.nan])
 def test_a_mean_without_a_logarithm_shows_no_law(mean: float) -> None:
     growth = Growth({n: Estimate(mean if n == 16 else n, 0.1) for n in SIZES})
-    assert growth.words == "follows no law that these sizes can show"
+    assert growth.words == "has no growth rate that these sizes can identify"
 
 
 def test_wide_errors_are_no_evidence_for_a_constant() -> None:

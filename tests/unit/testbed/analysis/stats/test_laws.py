@@ -59,7 +59,7 @@ def test_below_256_hosts_only_a_constant_is_logarithmic(curve, word):
 def test_a_law_holds_only_if_both_limits_on_the_excess_are_ruled_out(law, curve, error):
     """The limits are the excess of the next faster law and `MAX_EXCESS`."""
     noisy = _laws.judge(make_means(curve, error=error), law)
-    assert (noisy.word, noisy.reason) == ("open", "a faster law is not ruled out")
+    assert (noisy.word, noisy.reason) == ("open", "faster growth is not ruled out")
     assert _laws.judge(make_means(curve, error=error / 4), law).word == "holds"
 
 

@@ -224,7 +224,7 @@ def test_rounds_that_we_chose_decide_no_comparison(tmp_path: Path) -> None:
     assert not found.rows[0].tested and " ms" not in found.headline
     assert warning in text_tables.list_comparison_notes(found)[0]
     cells = _general.cells_of([auto])
-    assert labels.describe_axis("seconds_to_all", cells)[0].endswith("at unequal rounds")
+    assert labels.describe_axis("seconds_to_all", cells)[0].endswith("with unequal round lengths")
     assert warning in labels.describe_conditions(
         cells, layout.choose_layout(cells, _general.View(y=("seconds_to_all",)))
     )
@@ -256,7 +256,7 @@ def test_push_that_stops_does_not_load_the_core_more_than_endless_push(tmp_path:
     assert [labels.describe_period(figures.LOAD, own) for own in (cells[:1], cells[1:], cells)] == [
         "until the protocol stopped",
         "while the rumor spreads",
-        "over unequal times: only some protocols stop",
+        "over unequal periods: only some protocols stop",
     ]
 
 
@@ -316,7 +316,7 @@ def test_bytes_per_second_are_ranked_only_over_equal_windows(
     rates = "sent_bytes_per_second", "core_bytes_per_second", "core_bytes_per_node"
     assert [row.tested for row in compared(result.tables, *rates).rows] == [is_fair] * 3
     words = {labels.describe_period(name, _general.cells_of([result.tables])) for name in rates}
-    assert words == {"" if is_fair else "over unequal times: only some protocols stop"}
+    assert words == {"" if is_fair else "over unequal periods: only some protocols stop"}
 
 
 def test_a_cost_for_a_host_says_that_dead_hosts_count(tmp_path: Path) -> None:

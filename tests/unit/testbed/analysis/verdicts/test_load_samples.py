@@ -72,7 +72,7 @@ def test_a_timer_is_in_the_load_and_is_no_change(tmp_path: Path) -> None:
 def test_divided_runs_of_an_older_version_decide_no_bound(tmp_path, monkeypatch, most) -> None:
     monkeypatch.setattr(_saturation, "is_steady", lambda cell: True)
     verdict, reason = judge(simulate(tmp_path, OWN.format(most), repeats=10).tables)
-    assert verdict == "inconclusive" and "run it again" in reason
+    assert verdict == "inconclusive" and "run the experiment again" in reason
 
 
 @pytest.mark.parametrize(("most", "verdict"), [(1, "refuted"), (9, VERIFIED)])
@@ -103,7 +103,7 @@ def test_a_stored_verdict_on_divided_runs_is_shown_as_open(tmp_path, monkeypatch
         stored = simulate(tmp_path, text, repeats=10)
     assert [row.verdict for row in stored.verdicts] == [VERIFIED, VERIFIED]
     divided, steady = testbed.load(stored.run_dir).verdicts
-    assert divided.verdict == "inconclusive" and "run it again" in divided.reasons[0]
+    assert divided.verdict == "inconclusive" and "run the experiment again" in divided.reasons[0]
     assert steady == stored.verdicts[1]
 
 

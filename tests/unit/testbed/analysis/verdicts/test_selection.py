@@ -95,7 +95,7 @@ def test_voided_runs_are_counted_and_not_used(tables: RunTables) -> None:
 def test_more_than_a_twentieth_voided_blocks(tables: RunTables) -> None:
     late = tables.runs["run"] <= 2
     (arm,) = select_dissemination_arms([with_runs(tables, voided=late)], "push")
-    assert arm.blocks() == ("push N=8: 10% of 20 voided, more than 5% allows no verdict",)
+    assert arm.blocks() == ("push N=8: 10% of 20 voided, but a verdict allows at most 5%",)
     reasons = late.map({True: "tick lateness", False: ""})
     (arm,) = select_dissemination_arms([with_runs(tables, voided=late, reasons=reasons)], "push")
     assert arm.blocks() == ("push N=8: 10% of 20 voided, e.g. tick lateness",)

@@ -79,7 +79,7 @@ def test_a_constant_saturated_load_alone_does_not_make_c12_hold() -> None:
 
 @pytest.mark.parametrize("is_doubted", [False, True])
 def test_a_users_choice_of_targets_is_blamed_only_if_it_keeps_a_part_open(is_doubted: bool) -> None:
-    reason = "check: targets is not passed" if is_doubted else "the runs scatter too much"
+    reason = "check: targets did not pass" if is_doubted else "the runs vary too much"
     still_open = {"verdict": INCONCLUSIVE, **MINE}
     found = standing(
         [
@@ -183,7 +183,7 @@ def test_other_claims_do_not_make_up_for_a_users_protocol_that_was_not_judged() 
 def test_the_headline_has_the_growth_that_contradicts_the_title() -> None:
     grows = row("C12", "load: form", shown="the load grows like N", **OUTSIDE)
     rows = [grows, row("C12", "load: constant"), row("C12", "time: form")]
-    assert wording.summarize_validation(rows) == "C12 was judged in part: the load grows like N."
+    assert wording.summarize_validation(rows) == "C12 was partly tested: the load grows like N."
 
 
 def test_an_open_part_is_not_given_as_the_cause_of_a_refutation() -> None:
@@ -196,7 +196,7 @@ def test_an_open_part_is_not_given_as_the_cause_of_a_refutation() -> None:
 @pytest.mark.parametrize(
     ("fields", "missing"),
     [
-        ({"needs": {"repeats": 600}}, "the runs are too few to judge its part “time: form”"),
+        ({"needs": {"repeats": 600}}, "there are too few runs to evaluate its part “time: form”"),
         ({"blocked": True, "reasons": ["it needs 5 sizes"]}, "it needs 5 sizes"),
         ({"reasons": ["log N does not fit"]}, "“time: form” is undecided; log N does not fit"),
     ],
@@ -253,7 +253,7 @@ def test_the_advice_for_a_share_is_twice_the_runs_that_decide(runs: int, share: 
 def test_runs_are_not_asked_for_if_they_cannot_help(value, more, remedy) -> None:
     found = standing(open_claim(value, {"repeats": 20}, **more))
     assert _claim_lines.suggest_remedy(found) == remedy
-    assert "decide" not in " ".join(_claim_lines.list_reasons(found))
+    assert "give a verdict" not in " ".join(_claim_lines.list_reasons(found))
 
 
 def test_a_wide_interval_near_a_bound_is_not_taken_for_a_value_at_the_edge() -> None:
@@ -283,7 +283,7 @@ def test_a_claim_that_is_open_under_one_condition_says_where_it_holds() -> None:
 @pytest.mark.parametrize(
     ("more", "remedy"),
     [
-        ({}, "about 110 rounds at each size would decide"),
+        ({}, "about 110 rounds per size would give a verdict"),
         ({"blocks": ("few sizes",), "conditions": {"sizes": [8, 32]}}, "8, 16, 32, 64, 128 hosts"),
     ],
 )

@@ -31,7 +31,7 @@ DRAW = "for _ in range(2):\n                sends.append(Send(self.rng.choice(ot
         (
             "mine",
             f"from dataclasses import dataclass\n{OWN_OPTIONS}",
-            "your mine reaches everybody, as fast as the lecture's push",
+            "your mine reaches every host, as fast as the lecture's push",
             "kept",
         ),
         (

@@ -206,10 +206,10 @@ def test_a_number_inside_an_impairment_is_an_axis(tmp_path: Path) -> None:
         ({"x": "los_ratio"}, 'x="los_ratio".*did you mean loss_ratio.*vary protocol, loss_ratio'),
         ({"y": "noticed"}, "no such metric.*rounds_to_all"),
         ({"x": "los"}, r"did you mean loss_ratio\?"),
-        ({"x": "loss_ratio", "hue": "loss_ratio"}, "the x axis already"),
+        ({"x": "loss_ratio", "hue": "loss_ratio"}, "already on the x axis"),
         ({"hue": "traffic"}, "is a metric"),
         ({"name": "core_load", "x": "nodes"}, "fixed axes"),
-        ({"name": "infection_curve", "x": "nodes", "hue": "protocol"}, "takes only hue"),
+        ({"name": "infection_curve", "x": "nodes", "hue": "protocol"}, "accepts only hue"),
         ({"name": "infection_curve", "hue": "protcol"}, "did you mean protocol"),
         (
             {"name": "heatmap", "x": "fan_out", "y": "loss_ratio"},
@@ -307,7 +307,7 @@ def test_counts_at_one_place_are_stacked_or_said_to_be_left_out(cell: PlotCell, 
     figure = _general.draw(cells, View(x="nodes", y=(TIME,)))
     counts = [text.get_text() for text in figure.axes[0].texts]
     assert counts[:3] == ["1/10 stopped", "2/10 stopped", "3/10 stopped"]
-    assert ("without room" in _style.captions[figure]) == (len(counts) < lines)
+    assert ("do not fit" in _style.captions[figure]) == (len(counts) < lines)
     assert legibility.faults(figure) == []
 
 

@@ -53,7 +53,7 @@ def test_the_levels_of_a_tree_add_up_to_all_routers(hierarchy) -> None:
 
 
 def test_only_a_load_is_divided(hierarchy) -> None:
-    with pytest.raises(UsageError, match="divides only a load"):
+    with pytest.raises(UsageError, match="applies only to load metrics"):
         drawn(hierarchy, View(y=("traffic",), hue="router"))
 
 

@@ -149,10 +149,10 @@ def figure_of(name: str, tables: list[RunTables]) -> Figure:
 @pytest.mark.parametrize(
     ("name", "said"),
     [
-        ("core_load", ["C11, C12", "n = ", "95% interval", "predicted", "a = ", "per round"]),
-        ("dissemination_time", ["C1, C12", "n = 12", "95% interval", "predicted", "ln N"]),
+        ("core_load", ["C11, C12", "Rounds measured", "95% CI", "predicted", "a = ", "per round"]),
+        ("dissemination_time", ["C1, C12", "n = 12", "95% CI", "predicted", "ln N"]),
         ("infection_curve", ["C1, C12", "N = 32", "n = 12", "80% of", "lecture's model"]),
-        ("reliability", ["12 runs", "95% interval", "prediction", "3 at N = 16", "loss 50%"]),
+        ("reliability", ["12 runs", "95% CI", "prediction", "3 at N = 16", "loss 50%"]),
     ],
 )
 def test_a_plot_has_its_expected_labels_and_conditions(
@@ -180,7 +180,7 @@ def test_a_single_partition_names_no_band_and_no_median(tmp_path: Path) -> None:
 
 def test_the_curve_of_a_single_run_names_no_band_and_no_median() -> None:
     words = words_of(figure_of("infection_curve", [synthetic.latency((16,), 1)]))
-    assert "A single run a panel" in words
+    assert "A single run per panel" in words
     assert "80%" not in words and "median" not in words and "1 runs" not in words
 
 
@@ -303,7 +303,7 @@ def test_the_numbers_of_a_plot_are_written_beside_it(
 def test_runs_that_never_reached_everyone_are_drawn_and_counted(tables: list[RunTables]) -> None:
     broken = synthetic.latency((8, 16, 32), 12, protocols={"push": synthetic.push_for_one_round})
     figure = plots.load("dissemination_time").draw([broken])
-    assert "left a host unreached" in words_of(figure)
+    assert "missed a host" in words_of(figure)
     assert plots.load("infection_curve").draw([broken]) is not None
 
 
@@ -395,7 +395,7 @@ def test_the_sleeper_is_named_and_is_the_node_after_the_source_in_every_run(
         asleep = {node for step in timeline["steps"] for node in step["nodes"]}
         assert {(origins[run] + 1) % 16 for run in timeline["runs"]} == asleep
     words = words_of(figure_of("perturbed_member", simulated["perturbed_member"]))
-    assert "who sleeps: nodes = source+1." in words
+    assert "sleeping members: nodes = source+1." in words
 
 
 def test_deliveries_of_pbcast_lie_beside_the_exact_distribution(
@@ -408,7 +408,7 @@ def test_deliveries_of_pbcast_lie_beside_the_exact_distribution(
         assert cell["multicasts"].sum() == 60
         assert cell["predicted"].sum() == pytest.approx(60)
     words = words_of(figure_of("pbcast_histogram", simulated["pbcast_histogram"]))
-    for text in ("n = 60", "95% interval", "exact", "(log scale)", "10% at the sender", "p = "):
+    for text in ("n = 60", "95% CI", "exact", "(log scale)", "10% at the sender", "p = "):
         assert text in words
 
 

@@ -47,9 +47,7 @@ def test_a_long_title_stays_inside_its_figure() -> None:
 
 
 def test_a_plot_says_how_many_runs_its_means_have():
-    assert (
-        _style.describe_run_counts([10, 8, 10], 0.95) == "Means of 8 or 10 runs, with 95% intervals"
-    )
+    assert _style.describe_run_counts([10, 8, 10], 0.95) == "Means of 8 or 10 runs, with 95% CIs"
     assert _style.describe_run_counts([4]) == "Means of 4 runs"
     assert _style.describe_run_counts([1, 1], 0.95) == "Single runs"
 

@@ -81,14 +81,14 @@ def test_the_comparison_has_a_line_for_each_way_to_mend_a_tree() -> None:
 def test_the_comparison_notes_differences_only_of_the_protocols_shown(shown: RunTables) -> None:
     words = " ".join(map(words_of, figures_of([shown]).values()))
     assert "SRM's session messages share 64 kbit/s" in words
-    assert "paced" not in words and "RMTP" not in words and "In order" not in words
+    assert "paced" not in words and "RMTP" not in words and "In-order" not in words
     push = shown.runs["protocol"] == "push"
     options = shown.runs["options"].mask(push, '{"rate_mbit": 0.5}')
     protocol = shown.runs["protocol"].mask(push, "centralized")
     paced = dataclasses.replace(shown, runs=shown.runs.assign(protocol=protocol, options=options))
     words = words_of(figures_of([paced])["_time"])
     assert "Only centralized is paced, at 0.5 Mbit/s" in words
-    assert "In order, waiting for what is missing: centralized." in words
+    assert "In-order delivery: centralized." in words
 
 
 def test_packets_by_type_add_up_to_those_of_the_table(shown: RunTables) -> None:
@@ -122,9 +122,9 @@ def test_simulated_points_are_hollow_and_those_of_hosts_are_not(shown: RunTables
 
 
 def test_a_cell_of_which_no_run_could_be_judged_is_named(shown: RunTables) -> None:
-    assert "could be judged" not in words_of(figures_of([shown])[""])
+    assert "No usable runs" not in words_of(figures_of([shown])[""])
     runs = shown.runs.assign(
         voided=(shown.runs["protocol"] == "push") & (shown.runs["nodes"] == 32)
     )
     words = words_of(figures_of([dataclasses.replace(shown, runs=runs)])[""])
-    assert "No run could be judged of push with 32 hosts at 10%." in words
+    assert "No usable runs of push with 32 hosts at 10%." in words

@@ -204,7 +204,7 @@ def test_a_slow_node_without_a_period_of_its_own_is_drawn(runs: Runs) -> None:
     faults = [{**cell["faults"][0], "period_s": None}]
     stated = {**one.manifest["experiment"], "cells": [{**cell, "faults": faults}]}
     usual = dataclasses.replace(one, manifest={**one.manifest, "experiment": stated})
-    assert "once in every 0.1 s" in drawn("perturbed_member", usual).get_supxlabel()
+    assert "once every 0.1 s" in drawn("perturbed_member", usual).get_supxlabel()
 
 
 def test_several_sleepers_are_all_excluded_from_the_other_nodes(runs: Runs) -> None:
@@ -290,7 +290,7 @@ def test_few_runs_without_a_miss_do_not_show_that_a_fan_out_is_enough(runs: Runs
 def test_single_runs_are_joined_by_a_line(runs: Runs) -> None:
     one = runs("latency", "nodes=4,6,8", "repeats=1", "protocol=push")
     assert len(drawn("dissemination_time", one).axes[0].lines[0].get_xdata()) == 3
-    assert "interval" not in footnote("dissemination_time", one)
+    assert "CI" not in footnote("dissemination_time", one)
 
 
 def test_arrivals_have_their_protocols_colours_the_healing_and_no_flood_of_bands(
@@ -378,8 +378,8 @@ def test_legends_call_a_cell_as_the_table_does(runs: Runs, name: str) -> None:
 def test_a_footnote_names_a_setting_that_is_paired_with_the_sizes(runs: Runs) -> None:
     small = ("protocol=push", "nodes=4,8,16", "repeats=3")
     paired = footnote("dissemination_time", runs("latency", *small, "payload_bytes=10,100,9000"))
-    assert "payload_bytes changes too: 10 at N = 4, 100 at N = 8, 9000 at N = 16." in paired
-    assert "changes too" not in footnote("dissemination_time", runs("latency", *small))
+    assert "payload_bytes also varies with N: 10 at N = 4, 100 at N = 8, 9000 at N = 16." in paired
+    assert "also varies with N" not in footnote("dissemination_time", runs("latency", *small))
 
 
 def test_a_protocol_without_a_line_over_the_sizes_is_named(runs: Runs) -> None:

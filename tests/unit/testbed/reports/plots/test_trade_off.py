@@ -79,7 +79,7 @@ def test_cells_under_different_conditions_are_no_rivals(runs):
 @pytest.mark.parametrize(
     ("view", "words"),
     [
-        (View(x=LOAD, y=(LOAD,)), "name another metric"),
+        (View(x=LOAD, y=(LOAD,)), "choose a different metric"),
         (View(x="t_last_s"), "no such setting"),
         (View(x="core_packets_per_rond"), f"did you mean {LOAD}"),
         (View(x="false_convictions"), "these runs have no such metric"),
@@ -131,7 +131,7 @@ def test_a_network_without_a_core_proposes_the_load_between_groups(runs, tmp_pat
 def test_the_footnote_says_that_loads_over_unequal_times_are_ranked_apart(runs):
     mixed = runs(*FAN_OUTS[:2], "protocol=push,pull", STOPS, "repeats=2")
     for tables, is_said in ((mixed, True), (runs(*FAN_OUTS), False)):
-        assert ("ranked apart" in text_of(overview.draw([tables], View(x=LOAD)))) == is_said
+        assert ("ranked separately" in text_of(overview.draw([tables], View(x=LOAD)))) == is_said
 
 
 def test_runs_that_are_all_void_get_no_choice(runs):

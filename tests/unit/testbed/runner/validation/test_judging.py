@@ -24,7 +24,7 @@ def test_later_looks_do_not_change_a_decided_verdict() -> None:
     assert family.look([few], plan, first) == []
     assert family.rerun == {"core_load"}
     assert family.look([few, more], plan, second) == [
-        "C11 holds: uniform choice loads the core router O(N) (16 to 256 hosts)"
+        "C11 holds: uniform choice puts O(N) load on the core router (16 to 256 hosts)"
     ]
     assert not family.rerun
     rows = dict(family.rows)
@@ -74,7 +74,7 @@ def test_a_check_counts_at_whichever_look_it_fails(looks: tuple[str, str]) -> No
     found = {
         "passes": [claim.finding(part, p_support=0.0) for part in ("form", "check: time")],
         "fails": [
-            claim.finding("form", p_support=0.0, doubts=("check: time is not passed",)),
+            claim.finding("form", p_support=0.0, doubts=("check: time did not pass",)),
             claim.finding("check: time", p_refute=0.0),
         ],
     }

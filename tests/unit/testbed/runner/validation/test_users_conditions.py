@@ -54,7 +54,7 @@ def test_no_model_is_sampled_under_other_conditions(setting: str, unmodelled: st
 @pytest.mark.parametrize(
     ("setting", "status", "standing", "said"),
     [
-        ("link_loss_ratio=1", 4, "was not judged", "no path loses everything"),
+        ("link_loss_ratio=1", 4, "was not judged", "no path has 100% loss"),
         ("link_loss_ratio=0.1", 0, "was judged in part", "all 200 runs reached all 8 hosts"),
     ],
 )
@@ -67,11 +67,12 @@ def test_all_outputs_have_one_standing(setting, status, standing, said, tmp_path
     document = json.loads(printed.out)
     (claim,) = document["claims"]
     assert (claim["standing"], claim["holds"]) == (standing, False) and said in claim["line"]
-    assert document["headline"] == f"C1 {standing}." and "C1 holds" not in printed.err
+    labels = {"was not judged": "was not tested", "was judged in part": "was partly tested"}
+    assert document["headline"] == f"C1 {labels[standing]}." and "C1 holds" not in printed.err
     assert not any(row["from_model"] for row in document["verdicts"])
     stored = testbed.load(document["run_dir"])
     assert stored.claims["C1"]["standing"] == standing
-    assert f"</span> {standing}</span>" in (stored.run_dir / "report.html").read_text()
+    assert f"</span> {labels[standing]}</span>" in (stored.run_dir / "report.html").read_text()
     case = ElementTree.parse(report).find("testcase[@name='C1']")
     assert (case[0].tag, case[0].text) == ("error" if status else "skipped", claim["line"])
 
@@ -94,7 +95,7 @@ def test_settings_that_cannot_run_are_the_reason_for_no_verdict(claim, tmp_path,
     assert main([*command, *settings]) == 4
     screen = " ".join(capsys.readouterr().out.split())
     assert "2 numbers for 4 subnets" in screen
-    assert "Without --quick" not in screen and "take longer" not in screen
+    assert "Without --quick" not in screen and "needs longer" not in screen
 
 
 @pytest.mark.long

@@ -88,7 +88,7 @@ def test_claims_get_the_same_verdicts_in_separate_processes_as_in_one(
 def test_parts_left_to_a_longer_validation_are_marked_not_run() -> None:
     (row,) = claims.judge(["C11"], [], left_out=["core_load"])
     assert row.verdict == NOT_RUN
-    assert "take longer" in row.reasons[0]
+    assert "needs longer" in row.reasons[0]
     loads = synthetic.core_load()
     rows = claims.judge(["C12"], [loads], left_out=["latency"])
     found = {row.part: row.verdict for row in rows}
