@@ -49,7 +49,7 @@ def present_sweep(
     # Without a claim, a sweep searches for the cells that keep its file's bounds.
     has_claim = has_expect or any(map(is_law_or_comparison, sweep.verdicts))
     verdicts = sweep.verdicts if has_claim else []
-    health = {"ok": all(row["ok"] for row in sweep.rows), "reasons": []}
+    health = {"ok": all(row.get("ok") for row in sweep.rows), "reasons": []}
     outcome = Outcome(sweep.folder, sweep.experiment, sweep.seed, health, sweep.rows, verdicts)
     return exits._conclude_experiment(outcome, junit)
 
