@@ -285,7 +285,7 @@ class RunSettings:
         if self.payloads and self.payload_bytes > MAX_SMALL:
             raise OptionError(
                 f"payload_bytes={self.payload_bytes}: the texts in `payloads` have their own "
-                "sizes; leave one of the two settings out"
+                "sizes; remove one of the two settings"
             )
         if not re.fullmatch(r"[\w.-]{1,15}", self.congestion_control, re.ASCII):
             raise OptionError(
@@ -294,8 +294,8 @@ class RunSettings:
             )
         if 0 < self.max_horizon_rounds < self.horizon_rounds:
             raise OptionError(
-                f"max_horizon_rounds={self.max_horizon_rounds}: less than horizon_rounds="
-                f"{self.horizon_rounds}; raise it, or leave it out"
+                f"max_horizon_rounds={self.max_horizon_rounds}: less than "
+                f"horizon_rounds={self.horizon_rounds}; raise it, or remove it"
             )
         if 0 < self.duration_s <= self.sending_s():
             raise OptionError(

@@ -54,7 +54,7 @@ def test_a_link_that_changes_along_with_the_loss_is_named(cells, names) -> None:
 def test_protocols_that_never_met_the_same_conditions_are_named(other: Cell) -> None:
     pull = replace(cell(0), protocol="pull")
     (line,) = saved_cells.describe_unequal_conditions([other, pull])
-    assert line.startswith("push and pull met different")
+    assert line.startswith("push and pull ran with different")
     assert not saved_cells.describe_unequal_conditions([other, cell(0), pull])
 
 

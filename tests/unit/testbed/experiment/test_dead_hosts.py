@@ -169,7 +169,7 @@ def test_a_manifest_omits_dead_ratio_if_it_is_not_set() -> None:
     ("name", "value", "words"),
     [
         ("core_load", "0.5", "dead_ratio = 0.5: .* saturated runs do not support faults"),
-        ("latency", "0.1", "dead_ratio = 0.1: .* is 0 nodes"),
+        ("latency", "0.1", "dead_ratio = 0.1: .* selects 0 of 8"),
         ("latency", "1", "the source must stay alive"),
         ("latency", "25", "dead_ratio = 25: give a number from 0 to 1"),
         ("latency", "half", "dead_ratio = 'half'"),

@@ -221,7 +221,7 @@ def test_a_cell_is_frozen_and_builds_its_network_once(mine: Path) -> None:
         ("retention=2", ["retention = 2", "k_counter to k times fan_out"]),
         ("xyzzy=1", ["unknown key xyzzy", "docs/reference/experiment-file.md"]),
         ("dead_ration=0.5", ["did you mean dead_ratio"]),
-        ("subnets=3", ["not for two_subnets, but for", "star", "--set topology="]),
+        ("subnets=3", ["not apply to two_subnets, only to", "star", "--set topology="]),
         ("topology.k=4", ["unknown key topology.k", "--set topology=fat_tree"]),
         ("rto_min_ms=9", ["unknown key rto_min_ms", "--set protocol=centralized"]),
         ("run.repeets=3", ["unknown key run.repeets", "did you mean run.repeats"]),
@@ -548,7 +548,7 @@ def test_a_file_may_have_options_for_a_protocol_or_topology_chosen_by_a_setting(
 @pytest.mark.parametrize(
     ("tables", "words"),
     [
-        ("[topology]\ndepth = 3", "not for two_subnets, but for hierarchy; choose one in"),
+        ("[topology]\ndepth = 3", "not apply to two_subnets, only to hierarchy; choose one in"),
         (
             '[protocol.biased]\nfan_out = 3\n[protocol."./biased.py"]\nfan_out = 4',
             "both set fan_out",

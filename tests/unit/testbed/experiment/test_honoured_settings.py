@@ -47,7 +47,7 @@ def test_a_simulator_refuses_a_new_setting_of_hosts(engine, tmp_path):
 
 def test_hosts_refuse_a_new_setting_of_the_simulator(tmp_path):
     plan = with_new_setting(loaded(), "event")
-    with pytest.raises(UsageError, match="only for the event simulator"):
+    with pytest.raises(UsageError, match="only by the event simulator"):
         emulation.emulate(plan, seed=1, folder=tmp_path, progress=Progress())
 
 

@@ -28,7 +28,7 @@ def at_once(*settings: str, name: str = "latency") -> int:
 )
 def test_auto_is_one_run_and_a_larger_number_gets_a_warning(setting: str, state: str) -> None:
     assert at_once(setting) == 1
-    with pytest.warns(Notice, match=f"concurrent = 5: .* share the {state} on hosts"):
+    with pytest.warns(Notice, match=f"concurrent = 5: .* share the {state} in emulation"):
         assert at_once(setting, "concurrent=5") == 5
 
 

@@ -114,7 +114,7 @@ def test_a_setting_that_misses_a_program_is_named(
 
 
 def test_a_payload_that_no_command_holds_is_refused() -> None:
-    with pytest.raises(UsageError, match=r"at most 130000 bytes; .* \{payload_file\}"):
+    with pytest.raises(UsageError, match=r"limited to 130000 bytes; .* \{payload_file\}"):
         experiment.load("latency", protocols=["serf"], settings=["payload_bytes=131072"])
 
 

@@ -101,7 +101,7 @@ def test_an_unfinished_validation_goes_on_with_its_own_code_only(
 
     (path,) = stored.glob("validation/unfinished-*")
     before = path.read_text()
-    with pytest.raises(UsageError, match="was started with a different code"):
+    with pytest.raises(UsageError, match="was started with another code"):
         resumed()
     assert path.read_text() == before
 

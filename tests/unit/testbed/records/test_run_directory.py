@@ -103,7 +103,7 @@ def test_a_rescued_run_that_is_moved_back_is_the_newest(tmp_path: Path) -> None:
 def test_a_failed_copy_of_many_files_has_a_short_error() -> None:
     with pytest.raises(ResultsError) as caught, atomic_files.catch_write_errors(Path("run")):
         raise shutil.Error([("a", "b", "[Errno 28] No space left on device: 'a' -> 'b'")] * 9)
-    assert caught.value.args[0] == "run: No space left on device; make room"
+    assert caught.value.args[0] == "run: No space left on device; free up disk space"
 
 
 def test_a_copied_run_alone_is_found(tmp_path: Path) -> None:
@@ -275,7 +275,9 @@ def test_an_unknown_run_is_answered_with_the_known_ones(tmp_path: Path) -> None:
 
 def test_a_results_folder_that_cannot_be_made_is_a_usage_error(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
-    with pytest.raises(UsageError, match=r"results folder .*file/x: Not a directory; name another"):
+    with pytest.raises(
+        UsageError, match=r"results folder .*file/x: Not a directory; choose another"
+    ):
         run_directory.check_writable(tmp_path / "file" / "x")
 
 

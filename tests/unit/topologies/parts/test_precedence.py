@@ -86,7 +86,7 @@ def test_the_loss_of_the_experiment_acts_in_addition_to_every_other(load):
         ({"host_classes": 0}, 0.5, "also acts where host_classes sets 0"),
         ({"access": "0,burst_packets=4", "links": 0.5}, 0.75, "loss has no bursts"),
         ({"the topology": PERFECT}, 0, "the topology overrides the experiment"),
-        ({"access": "0.2,burst_packets=4", "weather": 0}, 0.5, "weather overrides"),
+        ({"access": "0.2,burst_packets=4", "weather": 0}, 0.5, "weather fault overrides"),
         ({"access": "0.2,burst_packets=4", "links": 1}, 1, "links overrides access"),
     ],
 )

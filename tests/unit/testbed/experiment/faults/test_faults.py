@@ -81,12 +81,12 @@ def test_every_kind_has_an_example_that_is_accepted() -> None:
         ({"kind": "kill", "nodes": 1, "at_s": 1, "for_s": 1, "for_rounds": 1}, "remove one"),
         ({"kind": "slow", "nodes": 1, "at_s": 1}, "share is missing"),
         ({"kind": "partition", "at_s": 1, "sets": []}, "write a list of nodes"),
-        ({"kind": "link_down", "at_s": 1, "router": "r1", "nodes": 1}, "has router and nodes"),
+        ({"kind": "link_down", "at_s": 1, "router": "r1", "nodes": 1}, "has both router and nodes"),
         ({"kind": "heal", "each_round": 0.1}, "no field each_round"),
         ({"kind": "restart", "each_round": 0.1}, "nodes is missing"),
         (
             {"kind": "flap", "each_round": 0.1, "router": "r1", "share": 0.5, "period_s": 1},
-            "leave each_round out",
+            "remove each_round",
         ),
         ("kill", "write each as a table"),
     ],
@@ -103,7 +103,7 @@ def test_a_slip_is_named_with_its_remedy_in_one_line(table: Any, remedy: str) ->
     [
         ('kind = "kill"\nat_s = 0\nnodes = [8]', "", "no node 8; the nodes are 0..7"),
         ('kind = "kill"\nat_s = 0\nnodes = "s9"', "", "kill s9 at_s 0: no subnet or router 's9'"),
-        ('kind = "kill"\nat_s = 0\nnodes = 0.01', "", "0.01 is 0 nodes"),
+        ('kind = "kill"\nat_s = 0\nnodes = 0.01', "", "0.01 selects 0 of 8"),
         ('kind = "kill"\nat_s = 0\nnodes = "source+%s"' % ("9" * 5000), "", "no subnet or router"),
         ('kind = "loss"\nat_s = 0\nloss_ratio = 1.0\nrouter = "s1"', "", "there are r0, r1, r2"),
         ('kind = "link_down"\nat_s = 0\nrouter = "s1"', "", "no router 's1'"),

@@ -334,7 +334,7 @@ def test_a_limit_is_found_before_the_broken_end_of_a_file(read, suffix, head, ro
 
 
 def test_unpacking_stops_at_the_limit(read):
-    with pytest.raises(GraphError, match="over 20 MB"):
+    with pytest.raises(GraphError, match="larger than 20 MB"):
         read("gml.gz", gzip.compress(b" " * 1_000_000) * 10_000)
 
 

@@ -51,7 +51,7 @@ def test_large_messages_are_compared_in_milliseconds_and_bytes(tmp_path: Path) -
     [
         ("loss_ratio=0.01", "98 packets.* 1% of the packets loses up to 62.7% of these messages"),
         ("access_up=queue_packets=50", "can overflow queue_packets = 50"),
-        ("concurrent=2", "share the rates on hosts, but not in the simulator"),
+        ("concurrent=2", "share the rates in emulation, but not in the simulator"),
     ],
 )
 def test_surprising_settings_give_a_notice_before_the_run(setting: str, words: str) -> None:
@@ -60,7 +60,7 @@ def test_surprising_settings_give_a_notice_before_the_run(setting: str, words: s
 
 
 def test_small_messages_share_rates_too() -> None:
-    with pytest.warns(Notice, match="share the rates on hosts"):
+    with pytest.warns(Notice, match="share the rates in emulation"):
         experiment.load("latency", settings=["nodes=8", "access=rate_mbit=1", "concurrent=9"])
 
 
