@@ -29,10 +29,11 @@ from testbed.cli.options import (
 @seed_option(default=1)
 @as_json
 def check(protocol: str, schedules: int | None, task: str | None, seed: int, as_json: bool) -> int:
-    """Looks for mistakes in a protocol, and tests its promises, without a network.
+    """Checks a protocol for mistakes, without starting a network.
 
-    The protocol runs under many random schedules of messages, losses and crashes. FILE is ./file.py
-    or a name of `testbed list protocols`.
+    The protocol runs under many random schedules of messages, losses and crashes. It fails if it
+    violates a guarantee or, unless it is a failure detector, if it reaches no other host. FILE is
+    ./file.py or a name from `testbed list protocols`.
     """
     from testbed import progress
     from testbed.teaching.checker import report
