@@ -1,8 +1,8 @@
 # -*- mode: ruby -*-
-# A Debian machine, set up like any other by setup.sh. docs/guides/machines.md has each step.
+# A Debian machine, set up like any other by setup.sh. docs/guides/machines.md describes each step.
 #
-#   vagrant up                                             also goes on after it was broken off
-#   vagrant ssh -c 'cd /vagrant && make validate'          results/ has the results afterwards
+#   vagrant up                                             also resumes an interrupted setup
+#   vagrant ssh -c 'cd /vagrant && make validate'          the results are copied to results/
 #   vagrant provision                                      copies files that you have changed here
 #   vagrant up --provider docker                           a container in place of a virtual machine
 

@@ -2,11 +2,11 @@
 
 A test that uses `start_network` or `testbed_lab` runs in a lab: a forked process with private
 namespaces. pytest runs the whole test there, with the hooks of all plugins, so the outcome is
-decided as it is outside. Only reports and warnings come out. Fixtures of a wider scope than
+decided as it is outside. Only reports and warnings are passed back. Fixtures of a wider scope than
 `function` stay outside, so tests still share them.
 
-pytest loads this module for every test suite. So it stands outside the package `testbed`, whose
-import takes time and gives the names `agents` and `topologies` a meaning. It must also load
+pytest loads this module for every test suite, so it is kept outside the package `testbed`, whose
+import takes time and claims the module names `agents` and `topologies`. It must also load
 under old versions of pytest and pluggy, which have no stash and no `wrapper=True`.
 """
 
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 @pytest.fixture
 def testbed_lab(request: pytest.FixtureRequest) -> None:
-    """Runs the test in private namespaces, where a plain user may start a `testbed.Network`."""
+    """Runs the test in private namespaces, where any user can start a `testbed.Network`."""
     if not isinstance(request.node.ihook, _Recorder):
         pytest.fail(
             "testbed_lab, start_network: the test is not in a lab; name the fixture as an argument "

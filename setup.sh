@@ -1,14 +1,14 @@
 #!/bin/sh
-# Sets up a clone: installs the missing packages, and makes .venv with the pinned libraries.
+# Sets up a clone: installs the missing packages, and creates .venv with the pinned libraries.
 #
 #   sh setup.sh                 what the README and the tutorial need; `make validate` runs it first
 #   sh setup.sh --all           also what tests, stock Mininet and Dask need; `make test` runs it first
-#   sh setup.sh --packages      only names the missing packages, as `testbed setup` does
+#   sh setup.sh --packages      only lists the missing packages, as `testbed setup` does
 #
 # You can run it again at any time. It only installs what is missing, and takes a fraction of a
-# second if nothing is. PYTHON=python3.12 chooses another Python than the system's. If no Python fits,
-# uv fetches one into .venv-python. Your configuration of pip counts, for example its mirrors and
-# certificates. A Mac gets no packages, because it only simulates; this script needs no GNU tool there.
+# second if nothing is. PYTHON=python3.12 selects the interpreter. If no suitable Python is found,
+# uv fetches one into .venv-python. Your pip configuration is used, including its mirrors and
+# certificates. macOS only supports simulation, so it needs no system packages or GNU tools.
 set -eu
 
 PATH="${PATH:-/usr/local/bin:/usr/bin:/bin}:/usr/sbin:/sbin" # a plain user's lacks nft and tc
@@ -65,17 +65,17 @@ packages() {
     cat <<'LIST'
 nft nftables nftables nftables counts and drops packets in the routers' kernels
 ip iproute2 iproute iproute2 shows the addresses and routes of a host
-ping iputils-ping iputils iputils pingAll and the command line of a host
-sysctl procps procps-ng procps-ng switches forwarding on in the routers of Mininet scripts
-mnexec mininet mininet aur:mininet starts commands inside hosts; also mn, without Open vSwitch
+ping iputils-ping iputils iputils is used by pingAll and at a host's prompt
+sysctl procps procps-ng procps-ng enables forwarding in the routers of Mininet scripts
+mnexec mininet mininet aur:mininet starts commands inside hosts; also provides mn, without Open vSwitch
 LIST
     [ -n "$all" ] || return 0
     cat <<'LIST'
-brctl bridge-utils bridge-utils aur:bridge-utils the bridges of stock Mininet (mn --switch lxbr)
-iperf iperf iperf iperf net.iperf() between two hosts
-tc iproute2 iproute-tc iproute2 rates, delays and loss in Mininet scripts
-ifconfig net-tools net-tools net-tools how stock Mininet nodes set their addresses
-tcpdump tcpdump tcpdump tcpdump an independent count of packets, to check the routers' own
+brctl bridge-utils bridge-utils aur:bridge-utils creates the bridges of stock Mininet (mn --switch lxbr)
+iperf iperf iperf iperf measures bandwidth for net.iperf()
+tc iproute2 iproute-tc iproute2 sets rates, delays and loss in Mininet scripts
+ifconfig net-tools net-tools net-tools sets the addresses of stock Mininet nodes
+tcpdump tcpdump tcpdump tcpdump captures packets, to check the routers' counters
 LIST
 }
 
@@ -110,7 +110,7 @@ missing_packages() {
     [ "$system" = Linux ] || return 0
     if [ -n "$python" ]; then
         if [ "$manager" = apt-get ] && ! is_ready && ! can_make_venv "$python"; then
-            echo "python$("$python" -c "$version")-venv makes the folder .venv for its libraries"
+            echo "python$("$python" -c "$version")-venv creates the virtual environment .venv"
         fi
     elif ! has uv && ! find_python "$can_install_uv" >/dev/null; then
         reason="runs the testbed, or fetches a Python that can"
@@ -159,7 +159,7 @@ fetch_python() {
     install="python install --no-bin --install-dir .venv-python $fetched_version"
     if unfit=$(find_python pass); then
         if "$unfit" -c "$is_supported"; then
-            say "$unfit cannot make .venv without the Debian package python$("$unfit" -c "$version")-venv"
+            say "$unfit cannot create .venv without the Debian package python$("$unfit" -c "$version")-venv"
         else
             say "$unfit is Python $("$unfit" -c "$version"), and the libraries need $supported"
         fi
@@ -173,13 +173,13 @@ fetch_python() {
     python=$(find_python "$is_usable") && return
     if [ -x "$fetched/uv/bin/uv" ] || has uv; then
         has uv && uv=uv || uv=.venv-python/uv/bin/uv
-        say "this command fetches a Python; UV_PYTHON_INSTALL_MIRROR=URL names another source than uv's:"
+        say "this command fetches a Python; UV_PYTHON_INSTALL_MIRROR=URL selects a mirror:"
     else
         uv=uv
         say "install uv (https://docs.astral.sh/uv/getting-started/installation/); then this command fetches a Python:"
     fi
     say "  $uv $install"
-    fail "no $supported found that can make .venv; fetch one as above and try again, or name one: PYTHON=python3.12 make setup"
+    fail "no $supported found that can create .venv; fetch one as above and try again, or name one: PYTHON=python3.12 make setup"
 }
 
 all_locks="requirements.lock requirements-dev.lock"
@@ -215,9 +215,9 @@ name_packages() {
     apt-get) remedy="as root: apt-get update && $command" ;;
     dnf) remedy="as root: dnf install $names" ;;
     pacman) remedy="${names:+as root: pacman -S --needed $names${from_aur:+; }}${from_aur:+from the AUR:$from_aur}" ;;
-    *) remedy="take your system's names for those in Debian's command: $command" ;;
+    *) remedy="install your system's equivalents of the packages in this Debian command: $command" ;;
     esac
-    say "missing packages, and what needs them:"
+    say "missing packages, and what they do:"
     printf '%s\n' "$1" | while read -r package reason; do say "  ${package#aur:}: $reason"; done
 }
 
@@ -252,7 +252,7 @@ install_packages() {
     name_packages "$1"
     as_root=
     if [ "$manager" != apt-get ]; then
-        say "set-up installs packages only with apt-get; $remedy"
+        say "automatic installation needs apt-get; $remedy"
         return
     elif [ "$(id -u)" -ne 0 ]; then
         # sudo asks for the password now, before the line of progress would hide its question.
@@ -316,11 +316,11 @@ make_environment() {
     size="about 240 MB of libraries to fetch, 0.9 GB on disk"
     [ "$locks" != "$all_locks" ] || size="about 330 MB of libraries to fetch, 1.2 GB on disk"
     if is_sound; then
-        doing="bringing .venv up to date; in all $size"
+        doing="updating .venv; in total $size"
     else
         ! [ -e .venv ] || mv .venv .venv-old
         rm -rf .venv-old
-        doing="making .venv with $python; $size"
+        doing="creating .venv with $python; $size"
         "$python" -m venv --without-pip .venv
         : >.venv/.unfinished
     fi
@@ -332,7 +332,7 @@ make_environment() {
     step "compiling the libraries" compile_libraries || fail "a library cannot be imported, see above"
     printf '%s\n' "$place" "$inputs" "$locks" >.venv/.setup
     rm -f .venv/.unfinished
-    say "ready; to use the command testbed: . .venv/bin/activate"
+    say "ready; to use the testbed command, run: . .venv/bin/activate"
 }
 
 # If set-up runs twice at once, the second one waits here. The lock lasts while the file is open.
@@ -353,7 +353,7 @@ done
 all=
 case "${1:-}" in
 --all | --packages) all=--all ;;
-?*) fail "$1: unknown; give --all, --packages or nothing" ;;
+?*) fail "$1: unknown option; use --all, --packages or no option" ;;
 esac
 if [ "${1:-}" = --packages ]; then
     missing=$(missing_programs)
@@ -366,10 +366,10 @@ if [ "$system" = Darwin ] && [ "$(uname -m)" != arm64 ]; then
     say "to simulate with older ones, in a virtual environment of Python 3.11 to 3.13: pip install --prefer-binary ."
     fail "or use the virtual machine: vagrant up"
 fi
-[ -z "${PYTHON:-}" ] || has "$PYTHON" || fail "PYTHON=$PYTHON: no such program; name a Python, or leave PYTHON out"
+[ -z "${PYTHON:-}" ] || has "$PYTHON" || fail "PYTHON=$PYTHON: no such program; set it to a Python interpreter, or unset it"
 [ "$system" != Darwin ] || supported="$supported for Apple silicon"
 if [ -n "${PYTHON:-}" ] && ! "$PYTHON" -c "$is_supported" 2>/dev/null && [ -f .venv/.setup ]; then
-    say "PYTHON=$PYTHON is left out: it is no $supported"
+    say "PYTHON=$PYTHON is ignored: it is not $supported"
     PYTHON=
 fi
 python=$(find_python "$is_supported") || python=

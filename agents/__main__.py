@@ -52,7 +52,12 @@ def parse(arguments: list[str] | None) -> argparse.Namespace:
         prog="python -m agents", description="Runs one node of a gossip group on this machine."
     )
     add = parser.add_argument
-    add("--node", type=int, required=True, help="this node's place among the peers, from 0")
+    add(
+        "--node",
+        type=int,
+        required=True,
+        help="this node's index in the list of peers, starting at 0",
+    )
     who = parser.add_mutually_exclusive_group(required=True)
     who.add_argument("--peers", help="IPv4 addresses of all nodes, comma-separated")
     who.add_argument(
@@ -66,7 +71,9 @@ def parse(arguments: list[str] | None) -> argparse.Namespace:
         help="the number of nodes in each subnet, in the order of the peers: 8,8",
     )
     add("--port", type=int, default=PORT, help=f"UDP port of every node ({PORT})")
-    add("--protocol", default="push", help="a name, or a file: " + ", ".join(registry.names()))
+    add(
+        "--protocol", default="push", help="a protocol name or file: " + ", ".join(registry.names())
+    )
     add("--set", action="append", default=[], metavar="KEY=VALUE", help="an option of the protocol")
     add("--timing", choices=MODES, default="free")
     add("--round", type=float, default=1.0, metavar="SECONDS", help="gossip period (1.0)")
@@ -78,11 +85,11 @@ def parse(arguments: list[str] | None) -> argparse.Namespace:
     )
     add("--seed", type=int, default=1)
     add("--multicast", metavar="BYTES", type=int, help="multicast a payload of that size")
-    add("--payloads", default="", help="multicast these texts instead, a round apart: 'a; b'")
+    add("--payloads", default="", help="multicast these texts instead, one per round: 'a; b'")
     add(
         "--kept",
         type=Path,
-        help="file for the values that the protocol stores; give it again at a restart",
+        help="file for the values that the protocol stores; use the same file after a restart",
     )
     add("--trace", default="/dev/null", help="where to append the binary trace (/dev/null)")
     return parser.parse_args(arguments)
@@ -97,7 +104,9 @@ def run_node(given: argparse.Namespace) -> None:
     grouped = given.hosts and "groups" in json.loads(given.hosts.read_text())
     if sizes := getattr(given, "subnets", None):
         if grouped:
-            raise OptionError(f"--subnets {sizes}: {given.hosts} has groups; leave one of them out")
+            raise OptionError(
+                f"--subnets {sizes}: {given.hosts} already defines groups; remove one of them"
+            )
         hosts = _subnets.divide_into_subnets(hosts, sizes)
     if given.port != PORT:
         hosts = replace(hosts, port=given.port)
@@ -149,7 +158,7 @@ def count_start(kept: StableStorage, given: argparse.Namespace, group: str) -> i
     """
     lives, _, before = kept.of(given.run).get(LIFE, b"0").decode().partition(" ")
     if kept.torn_bytes:
-        print(f"agents: {given.kept}: cut off an incomplete last value", file=sys.stderr)
+        print(f"agents: {given.kept}: discarded an incomplete last value", file=sys.stderr)
     if before not in ("", group):
         raise OptionError(
             f"{given.kept}: the values belong to {before}, not to {group}; choose another file"

@@ -23,14 +23,14 @@ def parse(text: str, nodes: int) -> tuple[tuple[NodeId, ...], ...]:
             continue
         where = f"line {number}, {line.strip()[:40]!r}"
         if len(words) != 2 or not all(word.isdecimal() and len(word) < 10 for word in words):
-            raise OptionError(f"{where}: write the numbers of two nodes, and nothing else")
+            raise OptionError(f"{where}: each line must contain exactly two node numbers")
         one, other = map(int, words)
         if max(one, other) >= nodes:
             raise OptionError(
                 f"{where}: the nodes are 0..{nodes - 1}; count from 0, or raise nodes"
             )
         if one == other:
-            raise OptionError(f"{where}: joins a node to itself; leave it out")
+            raise OptionError(f"{where}: connects a node to itself; remove it")
         neighbours[one].add(other)
         neighbours[other].add(one)
     return tuple(tuple(sorted(each)) for each in neighbours)

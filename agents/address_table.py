@@ -68,7 +68,9 @@ class AddressTable:
             raise OptionError(f"addresses {list(addresses)[:3]}...: give IPv4 addresses") from None
         nested = groups if groups is not None else [(range(len(addresses)),)] * len(addresses)
         if len(nested) != len(addresses):
-            raise OptionError(f"{len(nested)} groups for {len(addresses)} nodes; give one each")
+            raise OptionError(
+                f"{len(nested)} groups for {len(addresses)} nodes; specify one per node"
+            )
         different = tuple(dict.fromkeys(tuple(g) for g in nested))
         index = {g: i for i, g in enumerate(different)}
         member = array("I", (index[tuple(g)] for g in nested))
@@ -117,7 +119,7 @@ class AddressTable:
                 if not all(
                     g and all(r and r[0] >= 0 and r[-1] < len(addresses) for r in g) for g in nested
                 ):
-                    raise ValueError("groups are ranges of nodes")
+                    raise ValueError("groups must be ranges of consecutive nodes")
             if not (type(port) is int and 0 < port < 1 << 16):
                 raise ValueError(f"port {port!r}")
         except _NO_TABLE as error:

@@ -157,7 +157,7 @@ def _collect_option_infos(kind: Hashable) -> Mapping[str, OptionInfo]:
     cls, infos = cast(type[Any], kind), {}
     for f in fields(cls):
         if f.default is MISSING:
-            raise OptionError(f"{cls.__name__}.{f.name} has no default; give it one, option(1)")
+            raise OptionError(f"{cls.__name__}.{f.name} has no default; add one, such as option(1)")
         about = f.metadata or option(f.default).metadata
         infos[f.name] = OptionInfo(f.name, type(f.default), f.default, **about)
     return infos
@@ -190,12 +190,12 @@ def suggest_names(name: str, known: Iterable[str], most: int | None = LISTED) ->
     """Returns the remedy for a wrong name: similar names, and the first `most` known names (all for
     None).
 
-    suggest_names("pusj", ["push", "pull"]) = "did you mean push? there are pull, push"
+    suggest_names("pusj", ["push", "pull"]) = "did you mean push? available: pull, push"
     """
     names = sorted(set(known))
     listed = names[:most]
     more = f" and {len(names) - len(listed)} more" if listed != names else ""
-    return f"{_format_close_matches(name, names)}there are {', '.join(listed) or 'none'}{more}"
+    return f"{_format_close_matches(name, names)}available: {', '.join(listed) or 'none'}{more}"
 
 
 def _format_close_matches(name: str, known: Iterable[str]) -> str:

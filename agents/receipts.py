@@ -82,8 +82,8 @@ class Receipts:
             return f"{delivers} before any message with DATA arrived; wait for the payload"
         got = f" (multicasts delivered: {self._deliveries + 1}, payloads received: {self._copies})"
         return (
-            f"{delivers} without having received its payload{got if self._copies else ''}; pass "
-            "the source's bytes on unchanged and deliver when they arrive, or set ENCODES = True "
+            f"{delivers} without having received its payload{got if self._copies else ''}; "
+            "forward the payload unchanged and deliver it when it arrives, or set ENCODES = True "
             "if the protocol encodes them"
         )
 

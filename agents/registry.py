@@ -111,7 +111,7 @@ def check_types(plugins: Iterable[Plugin]) -> None:
         if number in owners:
             raise OptionError(
                 f"protocol {plugin.name!r}: TYPE {number:#04x} belongs to {owners[number]!r}; "
-                "leave TYPE out, and the message gets a free number"
+                "omit TYPE to have a free number assigned"
             )
 
 
@@ -137,8 +137,8 @@ def _load_module(path: Path) -> ModuleType:
         remedy = "make the file importable"
         if isinstance(error, ModuleNotFoundError):
             remedy = (
-                "on hosts a protocol can import only the standard library and `agents`, and in "
-                "simulations also what is installed or on PYTHONPATH"
+                "in emulation, a protocol can import only the standard library and `agents`; "
+                "simulations can also import modules that are installed or on PYTHONPATH"
             )
         raise OptionError(
             f"protocol {path}: {type(error).__name__}: {reason[0]}; {remedy}"
@@ -174,8 +174,8 @@ def _make_plugin(path: Path, module: ModuleType) -> Plugin:
         number = message.TYPE
         if not isinstance(number, int) or not 1 <= number <= 0xFF or number in messages:
             raise OptionError(
-                f"protocol {path}: {message.__name__}.TYPE={number!r}; "
-                "choose a number of its own in 0x01..0xff"
+                f"protocol {path}: {message.__name__}.TYPE={number!r}; choose a unique number in "
+                "0x01..0xff"
             )
         if message.DRAWN not in ("", *LAWS):
             raise OptionError(

@@ -71,7 +71,9 @@ def encode(message: Message, *, run: int, protocol: int, sender: NodeId, sent_ns
     """Encodes a message as a datagram. Raises `WireError` if a field or the body is too large."""
     body = message.body
     if len(body) > MAX_BODY:
-        raise WireError(f"body of {len(body)} bytes; a datagram holds {MAX_BODY}: send less")
+        raise WireError(
+            f"body of {len(body)} bytes; a datagram holds at most {MAX_BODY}, so send less data"
+        )
     try:
         head = ENVELOPE.pack(
             message.TYPE,
@@ -87,7 +89,9 @@ def encode(message: Message, *, run: int, protocol: int, sender: NodeId, sent_ns
             len(body),
         )
     except StructError as error:
-        raise WireError(f"{message!r} of run {run}: {error}; keep within the field") from None
+        raise WireError(
+            f"{message!r} of run {run}: {error}; use a value that fits the field"
+        ) from None
     return head + CHECKSUM.pack(crc32(body, crc32(head))) + body
 
 

@@ -1,4 +1,4 @@
-"""The load of two cores in a lossy Topo of three levels.    sudo python3 examples/campus.py"""
+"""Core load in a lossy three-level Topo with two cores.    sudo python3 examples/campus.py"""
 
 import testbed
 from testbed.emulator import Topo
@@ -19,6 +19,6 @@ for hosts in 8, 16, 32, 64, 128:
     with testbed.Network(Campus(hosts)) as net:
         for protocol, rounds in ("push", 30), ("topology_aware", 150):
             gossip = net.start_gossip(protocol, fan_out=6, round_s=0.2, core=["c1", "c2"])
-            print(f"{protocol}, {hosts} hosts: {gossip.measure_load(rounds):.1f} packets a round")
+            print(f"{protocol}, {hosts} hosts: {gossip.measure_load(rounds):.1f} packets per round")
             gossip.save("campus", claims=["C11", "C12"], plots=False)
 gossip.save("campus").show()

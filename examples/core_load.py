@@ -6,10 +6,10 @@ SIZES, ROUNDS = (8, 16, 32, 64, 128), 40
 
 for nodes in SIZES:
     with testbed.Network("hierarchy", nodes=nodes, depth=1) as net:  # two subnets
-        # Few packets take longer to count precisely.
+        # A low packet rate takes more rounds to measure precisely.
         for protocol, rounds in ("push", ROUNDS), ("topology_aware", 6 * ROUNDS):
             gossip = net.start_gossip(protocol, fan_out=4, round_s=0.2)
             packets = gossip.measure_load(rounds)  # while all hosts gossip
-            print(f"{protocol}, {nodes} hosts: {packets:.1f} packets a round through the core")
+            print(f"{protocol}, {nodes} hosts: {packets:.1f} packets per round through the core")
             gossip.save("my_core_load", claims=["C11", "C12"], plots=False)
 gossip.save("my_core_load").show()  # now with the plots

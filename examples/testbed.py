@@ -1,7 +1,7 @@
 """Not an example: it lets the system's Python run the scripts in this folder.
 
-Their `import testbed` finds this file, which starts the script again with the clone's Python, and
-there gives way to the real package. So a script imports `testbed` before pandas or Mininet.
+Their `import testbed` finds this file, which restarts the script with the clone's Python and then
+loads the real package. A script must therefore import `testbed` before pandas or Mininet.
 """
 
 import contextlib

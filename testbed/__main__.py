@@ -31,7 +31,7 @@ def main() -> int:
     try:
         parent_watch.watch_ancestors()
     except parent_watch.OrphanError:
-        message = "testbed: the program that started this command has ended; use nohup to run on"
+        message = "testbed: the parent process has exited; use nohup to keep a command running"
         print(message, file=sys.stderr)
         return 128 + signal.SIGHUP
     gc.set_threshold(*GC_THRESHOLDS)

@@ -78,7 +78,7 @@ def main(locks: list[str]) -> int:
     pinned = requirements(locks)
     settings = _read_pip_settings()
     if left_out := sorted(settings.keys() - FETCHING - WITHOUT_EFFECT):
-        _print_notice(f"these settings of pip are not used for .venv: {', '.join(left_out)}")
+        _print_notice(f"these pip settings are ignored for .venv: {', '.join(left_out)}")
     for_pip = _make_pip_variables(settings)
     if _has_uv() or (_install_with_pip([pinned["uv"]], for_pip) and _has_uv()):
         options, variables = for_uv(settings)
@@ -87,9 +87,9 @@ def main(locks: list[str]) -> int:
             [*uv, *CLONE], variables
         ):
             return 0
-        _print_notice("uv failed, see above; trying pip, which takes some minutes")
+        _print_notice("uv failed, see above; trying pip, which takes a few minutes")
     else:
-        _print_notice("uv does not run here; using pip, which takes some minutes")
+        _print_notice("uv does not run here; using pip, which takes a few minutes")
     pinned.pop("uv", None)
     clone = [*PIP, "install", *UNAIDED, *CLONE]
     return (

@@ -39,12 +39,12 @@ class Notice(UserWarning):
 
 
 class PluginWarning(Notice):
-    """A plug-in failed and is left out; the command continues without it."""
+    """A plug-in failed and is skipped; the command continues without it."""
 
 
 def warn_plugin_failed(plugins: str, error: Exception, file: str | None) -> str:
-    """Warns that plug-ins failed and are left out. `plugins` begins the warning, as in "plot
+    """Warns that plug-ins failed and are skipped. `plugins` begins the warning, as in "plot
     latency is". Returns the error's description, with its location in `file`."""
     reason = error_location.describe_error_in(error, file)
-    warnings.warn(f"{plugins} left out: {reason}", PluginWarning, stacklevel=2)
+    warnings.warn(f"{plugins} skipped: {reason}", PluginWarning, stacklevel=2)
     return reason

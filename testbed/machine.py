@@ -23,8 +23,8 @@ def refuse_windows() -> None:
     such as `fcntl`."""
     if sys.platform == "win32":
         raise UnsupportedSystem(
-            "gossip-testbed does not run on Windows itself; use WSL 2 (wsl --install) or "
-            "a virtual machine of Vagrant (vagrant up)"
+            "gossip-testbed does not run natively on Windows; use WSL 2 (wsl --install) or a "
+            "Vagrant virtual machine (vagrant up)"
         )
 
 

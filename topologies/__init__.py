@@ -1,8 +1,8 @@
 """Networks as data. Each topology is a file, which `catalog` finds by its name.
 
-Four files are no topologies: `graph` has the network and all that a topology imports, `catalog`
-builds one by its name, `mn` offers them to stock Mininet, and `script` runs one as a script.
-`parts/` has what a graph is made of, and `formats/` reads and writes graphs.
+Four files are not topologies: `graph` defines the network and everything that a topology imports,
+`catalog` builds one by its name, `mn` offers them to stock Mininet, and `script` runs one as a
+script. `parts/` contains the components of a graph, and `formats/` reads and writes graphs.
 """
 
 from typing import TYPE_CHECKING

@@ -42,7 +42,7 @@ def find_builder(name: str) -> Callable[..., Graph]:
         hint = suggest_names(name, names())
         with suppress(OSError, ValueError):  # no file can have an empty or overlong name
             for beside in filter(Path.is_file, (Path(name), Path(name).with_suffix(".py"))):
-                hint = f"for the file, write ./{beside}"
+                hint = f"to use the file, write ./{beside}"
         raise GraphError(f"unknown topology {name!r}; {hint}")
     build = getattr(importlib.import_module(f"topologies.{name}"), "build", None)
     if not callable(build):

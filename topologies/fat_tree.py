@@ -30,7 +30,7 @@ def build(
 ) -> Mesh:
     """k^3 / 4 hosts by default: 16 hosts and 20 routers for k = 4."""
     if k % 2:
-        raise GraphError(f"k = {k}: half of a router's ports lead upwards; give an even number")
+        raise GraphError(f"k = {k}: half of a router's ports are uplinks; use an even number")
     half = range(1, k // 2 + 1)
     places = [*product(range(1, k + 1), half)]
     core = {pair: f"core{at}" for at, pair in enumerate(product(half, half), 1)}

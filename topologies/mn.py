@@ -56,7 +56,7 @@ class StaticRouter(Node):
         output = self.cmd(command)
         if output.strip():
             raise GraphError(
-                f"{self.name}: `{command}` said {output.strip()!r}; see the kernel log"
+                f"{self.name}: `{command}` printed {output.strip()!r}; see the kernel log"
             )
 
 
@@ -106,7 +106,9 @@ class GraphTopo(Topo):
 
 def _check_stock_mininet_support(graph: Graph) -> None:
     if graph.static_paths:
-        raise GraphError(f"{graph.name}: has the paths of a script; use `testbed shell` with it")
+        raise GraphError(
+            f"{graph.name}: uses routes defined by a script; use `testbed shell` with it"
+        )
     impaired = [
         host.name for host in graph.hosts if not (host.receive.perfect and host.send.perfect)
     ]
@@ -117,16 +119,16 @@ def _check_stock_mininet_support(graph: Graph) -> None:
     ]
     if impaired:
         raise GraphError(
-            f"{impaired[0]}: loss or delay cannot be set on the links of stock Mininet here; "
-            f"use `testbed shell {graph.name}`, or leave it out"
+            f"{impaired[0]}: loss or delay cannot be set on the links of stock Mininet here; use "
+            f"`testbed shell {graph.name}`, or remove the setting"
         )
     for subnet in graph.subnets:
         hosts = len(graph.hosts_of(subnet.name))
         # One more port is for the router itself.
         if hosts >= BRIDGE_PORTS:
             raise GraphError(
-                f"subnet {subnet.name}: {hosts} hosts, {BRIDGE_PORTS - 1} and the router fit a "
-                "bridge; use more subnets"
+                f"subnet {subnet.name}: {hosts} hosts, but a bridge supports only "
+                f"{BRIDGE_PORTS - 1} plus the router; use more subnets"
             )
 
 
@@ -137,7 +139,7 @@ def _make_topo_factory(name: str) -> Callable[..., GraphTopo]:
         try:
             if len(args) > len(order):
                 raise GraphError(
-                    f"{len(args)} values, there are {len(order)} parameters; drop some"
+                    f"got {len(args)} values for {len(order)} parameters; remove the extra values"
                 )
             texts = dict(zip(order, map(str, args), strict=False))
             texts |= {key: str(value) for key, value in kwargs.items()}

@@ -15,7 +15,7 @@ module Box
   FORMER = { virtualbox: "bento/debian-12", libvirt: "debian/bookworm64" }.freeze
 
   OTHER_WAYS = <<~TEXT.freeze
-    Other ways, which docs/guides/machines.md describes:
+    Alternatives (see docs/guides/machines.md):
       TESTBED_IMAGE=ADDRESS vagrant up   Debian's image from a mirror or a file (VirtualBox, libvirt)
       TESTBED_BOX=ADDRESS vagrant up     a box of your own
       vagrant up --provider docker       a container, which needs no box
@@ -58,7 +58,7 @@ module Box
       name = machine.config.vm.box
       own = name&.start_with?(OWN)
       if name && !own && Box.setting("TESTBED_IMAGE")
-        raise Missing, problem: "TESTBED_IMAGE cannot be used: this machine takes the box #{name}."
+        raise Missing, problem: "TESTBED_IMAGE cannot be used: this machine uses the box #{name}."
       end
 
       (own ? make(machine) : download(env)) if name && !machine.box
@@ -70,21 +70,21 @@ module Box
     # Vagrant adds a box only when it is whole, and the folder goes in any case.
     def make(machine)
       if machine.provider_name == :libvirt && CloudImage.architecture != "amd64"
-        raise CloudImage::Error, "For libvirt, the testbed makes a box only on Intel and AMD processors."
+        raise CloudImage::Error, "For libvirt, the testbed can build a box only on Intel and AMD processors."
       end
 
       name = machine.config.vm.box
-      machine.ui.output("Making the box '#{name}' of Debian's cloud image, once...")
+      machine.ui.output("Building the box '#{name}' from Debian's cloud image (first time only)...")
       Dir.mktmpdir("gossip-testbed", machine.env.tmp_path) do |folder|
         image = CloudImage.fetch(Box.setting("TESTBED_IMAGE") || CloudImage::DEBIAN, folder, machine.ui)
-        machine.ui.detail("Its checksum is right. Converting it for #{machine.provider_name}...")
+        machine.ui.detail("Checksum verified. Converting the image for #{machine.provider_name}...")
         seed = File.join(folder, "seed.raw")
         File.binwrite(seed, Seed.disk(machine.config.vm.hostname))
         box = BoxFormats.make(machine, image, seed)
         machine.box = machine.env.boxes.add(box, name, Time.now.utc.strftime("%Y%m%d%H%M%S"))
       end
     rescue CloudImage::Error, SystemCallError => error
-      raise Missing, problem: "No box was made. #{error.message.strip}"
+      raise Missing, problem: "No box was created. #{error.message.strip}"
     end
 
     def download(env)

@@ -20,7 +20,7 @@ module BoxFormats
 
   class Interrupted < Vagrant::Errors::VagrantError
     def error_message
-      "Interrupted. No box was made; `vagrant up` begins again."
+      "Interrupted. No box was created; run `vagrant up` to start again."
     end
   end
 
@@ -53,7 +53,7 @@ module BoxFormats
   end
 
   def qemu_img(*arguments)
-    raise CloudImage::Error, "No qemu-img here; install the package qemu-utils." unless Vagrant::Util::Which.which("qemu-img")
+    raise CloudImage::Error, "qemu-img was not found; install the package qemu-utils." unless Vagrant::Util::Which.which("qemu-img")
 
     done = Vagrant::Util::Subprocess.execute("qemu-img", *arguments)
     raise CloudImage::Error, done.stderr.strip unless done.exit_code.zero?

@@ -31,7 +31,7 @@ module CloudImage
 
     listed = copy(source.delete_suffix(name) + SUMS, sums, ui)
     wanted = File.binread(sums)[/^(\h{128}) [ *]#{Regexp.escape(name)}\r?$/, 1]
-    raise Error, "#{listed} has no checksum of #{name}." unless wanted
+    raise Error, "#{listed} has no checksum for #{name}." unless wanted
 
     fetched = copy(source, image, ui)
     found = Digest::SHA512.file(image).hexdigest

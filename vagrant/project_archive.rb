@@ -47,7 +47,7 @@ class ProjectArchive
     if File.symlink?(path) && packed?(real) then add_link(entry, real)
     elsif status.file? then add_file(entry, path)
     elsif !status.directory? then leave_out(name, "it is neither a file nor a folder")
-    elsif above.any? { |folder| inside?(folder, real) } then leave_out(name, "it is a link to a folder above it")
+    elsif above.any? { |folder| inside?(folder, real) } then leave_out(name, "it is a link to a parent folder")
     else add_folder(entry, path, [*above, real])
     end
   end
@@ -70,14 +70,14 @@ class ProjectArchive
     # Windows has no run bit. ELF is the format of programs that are compiled for Linux.
     runs = Gem.win_platform? ? first_line.start_with?("#!", "\x7FELF") : file.stat.mode.anybits?(0o100)
     if runs && first_line.start_with?("#!") && first_line.end_with?("\r\n")
-      @warn.call("#{entry.name.scrub} has the line ends of Windows, so Linux cannot start it; save it with LF")
+      @warn.call("#{entry.name.scrub} has Windows line endings, so Linux cannot run it; save it with LF")
     end
     entry.kind, entry.size, entry.mode = :file, file.size, runs ? 0o755 : 0o644
     file.rewind
     Tar.write(@archive, entry) do
       missing = entry.size - IO.copy_stream(file, @archive, entry.size)
       @archive.write("\0" * missing)
-      @warn.call("#{entry.name.scrub} changed while it was copied; type: vagrant provision") if missing.positive?
+      @warn.call("#{entry.name.scrub} changed while it was being copied; run: vagrant provision") if missing.positive?
     end
   ensure
     file&.close
@@ -104,7 +104,7 @@ class ProjectArchive
   end
 
   def leave_out(name, reason)
-    @warn.call("#{name.scrub} is left out: #{reason}")
+    @warn.call("#{name.scrub} is skipped: #{reason}")
     nil
   end
 

@@ -41,7 +41,7 @@ class ResultsFolder
     target = File.absolute_path(entry.target, File.dirname(path))
     return unless new || (copy?(path) && @changed.include?(target))
     return leave_out(entry, "#{entry.target} is not among the results") unless result?(target, path)
-    return leave_out(entry, "a folder has its name; rename that folder") if folder?(path) && !copy?(path)
+    return leave_out(entry, "a folder has the same name; rename that folder") if folder?(path) && !copy?(path)
 
     replace(path) do |partial|
       link_or_copy(target, partial)
@@ -114,6 +114,6 @@ class ResultsFolder
   end
 
   def leave_out(entry, reason)
-    @warn.call("the link #{entry.name.delete_prefix('./')} is left out: #{reason}".scrub)
+    @warn.call("the link #{entry.name.delete_prefix('./')} is skipped: #{reason}".scrub)
   end
 end

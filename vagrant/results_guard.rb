@@ -15,7 +15,7 @@ module ResultsGuard
       command = "vagrant #{extra_data[:command]}"
       insist = Gem.win_platform? ? "$env:#{INSIST}=1; #{command}; $env:#{INSIST}=0" : "#{INSIST}=1 #{command}"
       <<~TEXT
-        The machine is kept, because it may have results that are not copied.
+        The machine is kept, because it may have results that have not been copied.
         To save them, #{extra_data[:remedy]}, and type `#{command}` again.
         To delete them with the machine: #{insist}
       TEXT
@@ -47,7 +47,7 @@ module ResultsGuard
     copied = state == :running ? Transfer.fetch(machine) : !mark(machine).exist?
     return if copied || ENV[INSIST] == "1"
 
-    remedy = state == :running ? "remove the cause that is named above" : "start it with `vagrant up`"
+    remedy = state == :running ? "fix the error above" : "start it with `vagrant up`"
     raise NotCopied, command: command, remedy: remedy
   end
 

@@ -87,7 +87,7 @@ module Tar
 
   def exactly(archive, size)
     bytes = archive.read(size)
-    raise EOFError, "the archive ends early" unless bytes&.bytesize == size
+    raise EOFError, "the archive is truncated" unless bytes&.bytesize == size
 
     bytes.b
   end

@@ -90,12 +90,12 @@ module Transfer
   # Copies new results here, and returns whether all have arrived. Never raises an error, so that a
   # machine can always be switched off.
   def fetch(machine)
-    raise "the machine gives no answer" unless machine.state.id == :running && machine.communicate.ready?
+    raise "the machine is not responding" unless machine.state.id == :running && machine.communicate.ready?
 
     problems = Dir.mktmpdir { |folder| download(machine, folder) }
     problems.first(NAMED).each { |problem| machine.ui.warn("results: not copied: #{problem.scrub}") }
     machine.ui.warn("results: not copied: #{problems.size - NAMED} more files") if problems.size > NAMED
-    machine.ui.warn("results: these files are still in #{THERE}/results; all others have arrived") if problems.any?
+    machine.ui.warn("results: these files are still in #{THERE}/results; all others were copied") if problems.any?
     problems.empty?
   rescue StandardError => error
     machine.ui.warn("results: not copied (#{error.message.scrub.strip.lines.last}); they are still in #{THERE}/results")

@@ -1,6 +1,6 @@
-"""State and rules that protocols are made of, without I/O.
+"""Building blocks for protocols. They perform no I/O.
 
-Several protocols share them, or they would make the file of one protocol too long. A protocol may
-import anything here, besides `agents.api`, `agents.options` and `agents.wire`. The rules for
-protocols hold for these parts too.
+Code belongs here if several protocols share it, or if it would make a protocol's file too long. A
+protocol may import anything here, as well as `agents.api`, `agents.options` and `agents.wire`. The
+rules for protocols apply to these parts too.
 """

@@ -65,8 +65,8 @@ def check_fan_out(fan_out: int, nodes: int, default: int) -> None:
     others = max(nodes - 1, 0)
     if fan_out > others:
         raise OptionError(
-            f"fan_out={fan_out}: {nodes} nodes have {others} other(s) each; "
-            f"choose fan_out <= {others} or more nodes (default {default})"
+            f"fan_out={fan_out}: with {nodes} nodes, each has only {others} peer(s); choose "
+            f"fan_out <= {others} or more nodes (default {default})"
         )
 
 

@@ -109,13 +109,13 @@ class Mongering(Protocol):
             options.direction == "push_pull" and options.feedback and options.interest == "counter"
         ):
             raise OptionError(
-                "minimization=True: it compares counters; choose direction=push_pull, "
+                "minimization=True: this option compares counters; choose direction=push_pull, "
                 "feedback=true and interest=counter (default false)"
             )
         if options.hunt_limit and not options.connection_limit:
             raise OptionError(
-                f"hunt_limit={options.hunt_limit}: nobody is rejected; choose a connection_limit "
-                "(default 0)"
+                f"hunt_limit={options.hunt_limit}: has no effect without a connection limit; set "
+                "connection_limit (default 0)"
             )
 
     def learn(self, message: Message, now: float) -> Actions:

@@ -58,7 +58,9 @@ def unpack(body: bytes) -> Session:
     stamp, origins, echoes = HEAD.unpack_from(body)
     middle = HEAD.size + origins * ORIGIN.size
     if len(body) != middle + echoes * ECHO.size:
-        raise ValueError(f"{len(body)} bytes; {origins} origins and {echoes} echoes are others")
+        raise ValueError(
+            f"{len(body)} bytes; {origins} origins and {echoes} echoes need a different length"
+        )
     return Session(
         stamp,
         tuple(ORIGIN.iter_unpack(body[HEAD.size : middle])),

@@ -189,8 +189,8 @@ class SrmOptions:
         spread = self.c2 if self.randomness else 0.0
         if self.timers == "fixed" and self.c1 + spread <= 0:
             raise OptionError(
-                f"c1={self.c1:g}: requests would wait no time at all; choose c1 over 0, or c2 "
-                "over 0 with randomness=true (defaults c1=2, c2=2)"
+                f"c1={self.c1:g}: requests would be sent without any delay; choose c1 above 0, or "
+                "c2 above 0 with randomness=true (defaults c1=2, c2=2)"
             )
         for name in ("d1", "d2") if self.log_repair else ():
             if getattr(self, name) != getattr(SrmOptions, name):
@@ -211,9 +211,9 @@ class SrmOptions:
             value, default = getattr(self, name), getattr(SrmOptions, name)
             if value != default and not low <= value <= high:  # a default is moved into the bounds
                 raise OptionError(
-                    f"{name}={value:g}: adaptive timers of {nodes} nodes keep it within "
-                    f"{low:g}..{high:g}; choose that, or timers=fixed "
-                    f"(defaults {name}={default:g}, timers=fixed)"
+                    f"{name}={value:g}: with {nodes} nodes, adaptive timers keep it within "
+                    f"{low:g}..{high:g}; choose a value in that range, or timers=fixed (defaults "
+                    f"{name}={default:g}, timers=fixed)"
                 )
 
     def period_s(self, nodes: int, size: int) -> float:

@@ -55,8 +55,8 @@ class TreeOptions(RetryOptions):
         super().check()
         if self.tree == "bfs" and self.k != TreeOptions.k:
             raise OptionError(
-                f"k={self.k}: a bfs tree has as many children as there are; choose tree=kary or "
-                f"topology (defaults k={TreeOptions.k}, tree={TreeOptions.tree})"
+                f"k={self.k}: a bfs tree does not limit the number of children; choose tree=kary "
+                f"or topology (defaults k={TreeOptions.k}, tree={TreeOptions.tree})"
             )
         if not self.aggregate and self.repair != "ack":
             raise OptionError(

@@ -1,1 +1,1 @@
-"""One protocol a file; the file name is the name typed on the command line."""
+"""One protocol per file; the file name is the name typed on the command line."""

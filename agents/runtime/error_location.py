@@ -15,7 +15,7 @@ def describe_error(error: BaseException, protocol: object) -> str:
     text = describe_error_in(error, getattr(module, "__file__", None))
     if isinstance(error, TypeError) and text.endswith("object is not iterable"):
         # The driver looped over what the protocol's method had returned.
-        return f"{text}; each method returns a list of actions"
+        return f"{text}; each method must return a list of actions"
     return text
 
 

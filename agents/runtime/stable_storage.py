@@ -145,7 +145,7 @@ def main(arguments: Sequence[str]) -> int:
         return 2
     for line in every:
         if line.damage:
-            print(f"{source}, byte {line.at}: left out, since {line.damage}: {line.text[:60]!r}")
+            print(f"{source}, byte {line.at}: skipped, because {line.damage}: {line.text[:60]!r}")
     return 0
 
 

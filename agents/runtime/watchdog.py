@@ -58,4 +58,6 @@ class Watchdog:
             signal.setitimer(signal.ITIMER_REAL, _RETRY_S, LOOK_S)
         else:
             self._last_call_frame = None
-            raise Hung(f"one call took over {LOOK_S * LOOKS:.0f} s; return sooner")
+            raise Hung(
+                f"one call took over {LOOK_S * LOOKS:.0f} s; protocol methods must return quickly"
+            )

@@ -1,11 +1,11 @@
-"""The real network: Linux namespaces, driven by Mininet's classes.
+"""The emulated network: Linux namespaces, driven by Mininet's classes.
 
-`lab/` makes private namespaces for a command, and `network/` builds routers, hosts and links in
+`lab/` creates private namespaces for a command, and `network/` builds routers, hosts and links in
 them. `shaping/` adds loss and delay, and `counters/` counts packets at the routers. `hosts/` runs
-an agent on every host and injects faults, and `programs/` does the same for other programs.
+an agent on every host and injects faults, and `programs/` does the same for external programs.
 `shell/` runs scripts that were written for Mininet and reads their networks, and `topology_files`
-reads users' topologies. `kernel/` has the system calls below all of them, and `abilities`
-finds out which of them work on this machine.
+reads users' topologies. `kernel/` wraps the underlying system calls, and `abilities`
+tests which kernel features work on this machine.
 """
 
 from typing import TYPE_CHECKING

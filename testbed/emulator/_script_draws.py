@@ -32,8 +32,8 @@ _PROCESS_SEED = secrets.randbits(32)
 """Without an experiment's seed, all cells must still get the same draws."""
 
 _CLOCK_SEED = (
-    "equal random draws (its seed is the time, so cells may have different networks; "
-    "remove that seed)"
+    "repeatable random numbers (the script seeds them with the time, so cells may have different "
+    "networks; remove that seed)"
 )
 
 _NOT_THE_USERS = {*sys.stdlib_module_names, "agents", "testbed", "topologies", "mininet"}

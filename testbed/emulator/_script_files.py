@@ -158,7 +158,7 @@ def describe_error(error: BaseException, path: Path) -> str:
         where, words = f"{Path(error.filename).name}: line {error.lineno}", error.msg
     words = " ".join(words.split())
     if _PYTHON_2.search(words):
-        return f"{where}: this is Python 2 ({words}); convert it to Python 3, for example by 2to3"
+        return f"{where}: this is Python 2 ({words}); convert it to Python 3, for example with 2to3"
     kind = "" if isinstance(error, TestbedError | GraphError) else type(error).__name__
     return ": ".join(filter(None, (where, kind, words)))
 

@@ -37,7 +37,10 @@ def call_isolated(in_lab: Callable[[], _Result], otherwise: Callable[[], _Result
         returned, value = pickle.loads(child.answer())
     except NoAnswer:
         status = child.end(grace_s=1)  # it closes its pipe just before it has a status
-        problem = f"the topology's process ended with status {status}; run its file alone"
+        problem = (
+            f"the process that loads the topology exited with status {status}; run the file "
+            "directly to see why"
+        )
         raise GraphError(problem) from None
     finally:
         child.end()
@@ -80,7 +83,7 @@ def guard_files() -> None:
         if event in _CHANGES or (writes and args[0] != os.devnull and type(args[0]) is not int):
             raise PermissionError(
                 f"{event}({args[0]!r}) could change your files, since this machine has no "
-                'namespaces; leave it out, or move it below `if __name__ == "__main__":`'
+                'namespaces; remove the call, or move it below `if __name__ == "__main__":`'
             )
 
     builtins.open = io.open = open_discarding_writes

@@ -17,7 +17,7 @@ from testbed.emulator.kernel.netlink import NetlinkError
 from testbed.emulator.kernel.nft import NftError
 from testbed.errors import TestbedError
 
-NO_HOSTS = "all runs on hosts; `testbed simulate` and `testbed check` work"
+NO_HOSTS = "emulation; `testbed simulate` and `testbed check` work without it"
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,13 +66,13 @@ def _check_required_features() -> list[Check]:
         ("bridge", "subnets", self_test.bridge, MODULE("bridge")),
         (
             "nft counters",
-            "counts at routers",
+            "counting packets at routers",
             self_test.router_counters,
             _suggest_nftables_remedy("CONFIG_NF_TABLES and CONFIG_NF_TABLES_IPV4"),
         ),
         (
             "nft at bridges",
-            "counts on the way to hosts",
+            "counting packets to hosts",
             self_test.bridge_counters,
             _suggest_nftables_remedy(
                 "CONFIG_NF_TABLES_BRIDGE, or with CONFIG_NF_TABLES_NETDEV and "
@@ -92,26 +92,26 @@ def of_kernel() -> list[Check]:
         *_check_required_features(),
         _run_check(
             "run",
-            "a multicast to a host",
+            "sending a test multicast",
             self_test.run,
-            "first get the other missing things, or use the virtual machine: vagrant up",
+            "fix the other problems first, or use the virtual machine: vagrant up",
             cost=NO_HOSTS,
             needed=True,
         ),
         *_check_shaping_backends(),
         _run_check(
             "faults",
-            "partitions, loss for a time",
+            "partitions, temporary loss",
             self_test.faults,
             _suggest_nftables_remedy("CONFIG_NFT_NUMGEN"),
-            cost="experiments with such faults",
+            cost="experiments with partitions or temporary loss",
         ),
         _run_check(
             "IP multicast",
             "srm, rmtp, pbcast",
             self_test.multicast,
             _suggest_nftables_remedy("CONFIG_NFT_DUP_IPV4"),
-            cost="these protocols on hosts",
+            cost="emulating srm, rmtp and pbcast",
         ),
         *(
             _run_check(
@@ -135,41 +135,47 @@ def _check_shaping_backends() -> list[Check]:
 
     problems = {}
     for backend in backend_choice.BACKENDS:
-        problem, _ = split_remedy(backend_choice.probe_backend(backend) or "")
-        problems[backend.name] = problem and f"{backend.name}: {problem}"
+        problems[backend.name], _ = split_remedy(backend_choice.probe_backend(backend) or "")
     delaying = [backend.name for backend in backend_choice.BACKENDS if "delay_ms" in backend.can]
 
     def make_check(
         name: str, purpose: str, backends: Sequence[str], remedy: str, cost: str
     ) -> Check:
         able = [each for each in backends if not problems[each]]
-        detail = f"by {' or '.join(able)}"
-        if not able:
-            detail = "; ".join(problems[each] for each in backends)
+        if able:
+            detail = f"using {' or '.join(able)}"
+        elif len(backends) == 1:
+            detail = problems[backends[0]]
+        else:
+            detail = "; ".join(f"{each}: {problems[each]}" for each in backends)
         return Check(name, purpose, name == BY_LOSS, bool(able), detail, remedy, cost)
 
     queue = "sudo modprobe nfnetlink_queue nft_queue (or xt_NFQUEUE, with CONFIG_NFT_COMPAT)"
-    netem = MODULE("sch_netem")
+    netem = "load it with: sudo modprobe sch_netem"
     return [
         make_check(
             BY_LOSS,
             "loss_ratio above 0",
             [*problems],
-            f"{netem}, or use a kernel with CONFIG_NFT_NUMGEN",
-            "experiments with loss, and validations on hosts",
+            "sudo modprobe sch_netem, or use a kernel with CONFIG_NFT_NUMGEN",
+            "experiments with loss, and emulated validations",
         ),
         make_check(
             BY_DELAY,
-            "delay, jitter, bursts, rate, ...",
+            "delay, jitter, rate, ...",
             delaying,
-            f"{netem}, or {queue}",
+            f"sudo modprobe sch_netem, or {queue}",
             "experiments with delay",
         ),
         make_check(
-            "sch_netem", "delay of many packets", ["netem"], netem, "delay at high packet rates"
+            "sch_netem",
+            "delay at high packet rates",
+            ["netem"],
+            netem,
+            "delay at high packet rates",
         ),
         make_check(
-            "nfqueue", "delay without netem", ["nfqueue"], queue, "delay, where netem is missing"
+            "nfqueue", "delay without netem", ["nfqueue"], queue, "delay on kernels without netem"
         ),
     ]
 

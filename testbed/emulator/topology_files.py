@@ -81,7 +81,7 @@ def find_mininet_script(name: str) -> Path | None:
         return path
     except (RecursionError, MemoryError):
         raise GraphError(
-            f"{path.name}: is nested too deep for Python; split its longest line"
+            f"{path.name}: is nested too deeply for Python; split its longest line"
         ) from None
     imports = (node for node in ast.walk(tree) if isinstance(node, ast.ImportFrom))
     names = {f"{node.module}.{each.name}" for node in imports for each in node.names}

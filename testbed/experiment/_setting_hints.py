@@ -68,7 +68,7 @@ def suggest_setting(key: str, known: Collection[str]) -> str:
     if hint := suggest_link_setting(key, ["A", "B"]) or suggest_impairment_key(key, known):
         return hint
     name = key.rpartition(".")[2].casefold()
-    guess, _, _ = suggest_names(key, known).rpartition("there are")
+    guess, _, _ = suggest_names(key, known).rpartition("available:")
     is_misspelt = bool(get_close_matches(key.casefold(), known, cutoff=_MISSPELT))
     topics = (f"{hint}; " for pattern, hint in _TOPICS if re.search(pattern, name))
     return (guess if is_misspelt else next(topics, guess)) + _PAGES

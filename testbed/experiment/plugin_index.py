@@ -73,10 +73,10 @@ def check_claims(names: Sequence[str], *, checks: bool = True) -> tuple[str, ...
     for name in names:
         if name.casefold() not in known:
             guess, _, _ = suggest_names(name, [e[key] for e in listed for key in KEYS]).rpartition(
-                "there are"
+                "available:"
             )
             ids = ", ".join(entry["id"] for entry in listed)
-            raise UsageError(f"unknown claim {name}; {guess}there are {ids}")
+            raise UsageError(f"unknown claim {name}; {guess}available: {ids}")
     numbered = [entry["id"] for entry in listed if checks or entry["id"][1:].isdigit()]
     chosen = [known[name.casefold()] for name in names] or numbered
     return tuple(dict.fromkeys(chosen))

@@ -1,6 +1,6 @@
-"""Epidemics in virtual time, without a network.
+"""Simulates gossip in virtual time, without a network.
 
 `events/` runs the agents' own protocol code on a modelled network. `rounds/` has models of
-synchronous rounds for up to billions of nodes, and `oracles/` independent references for both.
-`sandbox/` runs protocol code under a schedule of faults, to test it.
+synchronous rounds for up to billions of nodes, and `oracles/` has independent reference
+implementations for both. `sandbox/` runs protocol code under a schedule of faults, to test it.
 """

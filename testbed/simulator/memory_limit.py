@@ -16,9 +16,9 @@ def check_memory(nodes: int, bytes_per_node: int, free: int | None = None) -> No
     if nodes * bytes_per_node > free:
         fits = free // bytes_per_node
         raise UsageError(
-            f"nodes = {nodes} needs {_format_gigabytes(nodes * bytes_per_node)} of memory, "
-            f"{_format_gigabytes(free)} are free: up to {_round_down(fits)} nodes fit; "
-            "uniform targets at any size are for testbed.simulator.rounds.counts"
+            f"nodes = {nodes} needs {_format_gigabytes(nodes * bytes_per_node)} of memory, but "
+            f"only {_format_gigabytes(free)} are free: up to {_round_down(fits)} nodes fit; "
+            "testbed.simulator.rounds.counts can simulate uniform gossip at any size"
         )
 
 

@@ -172,7 +172,7 @@ def traverse(
                 break
             time.sleep(0.005)
         doubts = applied.complaints()
-        assert all("had no time for" in doubt for doubt in doubts), doubts
+        assert all("could not keep up" in doubt for doubt in doubts), doubts
         late = applied.late_ms()
         if late > late_ms:
             doubts.append(f"packets left {late:.1f} ms late at p99, limit {late_ms:g} ms")

@@ -101,10 +101,10 @@ axis = result.plot(x="nodes").axes[-1]
 assert "survivors" in axis.get_xlabel() + axis.get_ylabel()
 """
 LEFT_OUT = [
-    "metrics of load.py are left out: NameError: testbed.analysis.metrics has another load; "
-    "rename the file",
-    "metrics of misspelt.py are left out: SyntaxError: invalid syntax (misspelt.py, line 1)",
-    "metric failing is left out: ZeroDivisionError: division by zero (quality.py, line 15)",
+    "metrics of load.py are skipped: NameError: testbed.analysis.metrics has another load; rename "
+    "the file",
+    "metrics of misspelt.py are skipped: SyntaxError: invalid syntax (misspelt.py, line 1)",
+    "metric failing is skipped: ZeroDivisionError: division by zero (quality.py, line 15)",
 ]
 
 
@@ -130,7 +130,7 @@ def test_a_topology_a_column_and_a_kind_of_fault_are_added_where_the_page_says(t
     assert done.returncode == 0, done.stderr
     results = tmp_path / "results/mine/latest"
     subprocess.run([sys.executable, "-c", DRAW, results], cwd=tmp_path, env=wide, check=True)
-    said = [line for line in done.stderr.splitlines() if "left out" in line]
+    said = [line for line in done.stderr.splitlines() if "skipped" in line]
     assert said == [f"testbed: {line}" for line in LEFT_OUT]
 
     manifest = json.loads((results / "manifest.json").read_text())

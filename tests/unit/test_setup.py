@@ -150,7 +150,7 @@ def test_a_venv_of_a_former_version_keeps_all_its_libraries(finished: Clone) -> 
 def test_an_unknown_argument_is_an_error(clone: Clone) -> None:
     done = clone.setup("--al")
     assert (done.returncode, clone.done()) == (1, [])
-    assert "--al: unknown; give --all" in done.stderr
+    assert "--al: unknown option; use --all" in done.stderr
 
 
 def test_a_finished_set_up_does_and_says_nothing(finished: Clone) -> None:
@@ -226,9 +226,9 @@ def test_only_the_tests_need_the_other_programs_of_stock_mininet(user: Clone) ->
 def test_the_package_that_makes_a_venv_fits_the_python(user: Clone) -> None:
     user.program("sudo", LOGS)
     done = user.setup(NO_VENV="1")
-    assert "python3.12-venv: makes the folder .venv" in done.stderr
+    assert "python3.12-venv: creates the virtual environment .venv" in done.stderr
     assert user.done()[-1].endswith("nftables python3.12-venv")
-    assert (done.returncode, "cannot make .venv" in done.stderr) == (1, True)
+    assert (done.returncode, "cannot create .venv" in done.stderr) == (1, True)
 
 
 def test_package_lists_are_updated_only_if_packages_cannot_be_fetched(user: Clone) -> None:
@@ -250,7 +250,7 @@ def test_each_step_is_one_line_and_leaves_no_log(user: Clone) -> None:
     assert done.stdout == ""
     begun = [line.split()[1] for line in done.stderr.splitlines()]
     assert begun[0] == "missing"
-    assert begun[1:] == ["nftables:", "mininet:", "installing", "making", "compiling", "ready;"]
+    assert begun[1:] == ["nftables:", "mininet:", "installing", "creating", "compiling", "ready;"]
     assert not list(user.folder.glob("tmp.*"))
 
 
@@ -318,7 +318,7 @@ def test_without_apt_the_packages_are_named_and_the_libraries_installed(
     user.program(manager, LOGS)
     done = user.setup()
     assert done.returncode == 0
-    assert "only with apt-get; " in done.stderr and f"{remedy}\n" in done.stderr
+    assert "needs apt-get; " in done.stderr and f"{remedy}\n" in done.stderr
     assert user.done() == [VENV, MAIN]
 
 
@@ -351,7 +351,7 @@ def test_a_python_that_does_not_fit_fetches_one_that_does(clone: Clone, version:
     assert done.returncode == 0, done.stderr
     assert f"python3 is Python {version}, and the libraries need Python 3.11 to" in done.stderr
     assert "fetching Python 3.13 with uv" in done.stderr
-    assert re.search(r"making .venv with .*/.venv-python/cpython-3.13", done.stderr)
+    assert re.search("creating .venv with .*/.venv-python/cpython-3.13", done.stderr)
     assert clone.done()[2:] == [VENV, MAIN]
     assert clone.setup(VERSION=version).stderr == ""
 
@@ -396,7 +396,7 @@ def test_an_unfit_python_does_not_replace_a_venv(finished: Clone) -> None:
     finished.program("python3.8", PYTHON.replace("3.12}", "3.8}"))
     done = finished.setup(PYTHON="python3.8")
     assert (done.returncode, finished.done()) == (0, [])
-    assert "PYTHON=python3.8 is left out" in done.stderr
+    assert "PYTHON=python3.8 is ignored" in done.stderr
 
 
 def test_uv_helps_if_the_package_that_makes_a_venv_cannot_be_installed(user: Clone) -> None:

@@ -97,7 +97,7 @@ def test_a_box_is_made_once_of_the_image_and_a_seed(user: User) -> None:
     assert "Importing base box 'gossip-testbed/debian-13-" in said
     assert "Progress: 40%" in said
     assert (user.home / "image").read_text() == IMAGE
-    assert "Making the box" not in user.up(TESTBED_IMAGE=str(user.site))
+    assert "Building the box" not in user.up(TESTBED_IMAGE=str(user.site))
     assert len(user.boxes()) == 1
 
     blkid = [packages.need("blkid", "util-linux"), "-p", user.home / "seed"]
@@ -129,7 +129,7 @@ def test_without_a_network_debians_address_and_the_other_ways_are_named(user: Us
     [
         ("{site}", f"{{site}}/{IMAGE} has a wrong checksum"),
         ("{site}/debian-13-generic-arm64.qcow2", "arm64.qcow2 could not be fetched: The requested"),
-        ("{site}/other.qcow2", "{site}/SHA512SUMS has no checksum of other.qcow2"),
+        ("{site}/other.qcow2", "{site}/SHA512SUMS has no checksum for other.qcow2"),
         ("nowhere", "nowhere/SHA512SUMS could not be copied: No such file or directory"),
     ],
 )
@@ -154,7 +154,7 @@ def test_a_failed_conversion_leaves_nothing_in_virtualbox(user: User) -> None:
 
 @pytest.mark.parametrize("step", ["createvm", "clonemedium", "export"])
 def test_an_interrupted_conversion_leaves_no_box(user: User, step: str) -> None:
-    assert "Interrupted. No box was made" in user.up(TESTBED_IMAGE="{site}", INTERRUPT=step)
+    assert "Interrupted. No box was created" in user.up(TESTBED_IMAGE="{site}", INTERRUPT=step)
     assert user.boxes() == []
     verbs = [line.split()[0] for line in user.commands()]
     assert verbs[verbs.index(step) + 1] == "unregistervm"

@@ -36,7 +36,7 @@ def test_a_libvirt_machine_works_through_its_life_cycle(folder: Path) -> None:
         image = emulated.served(folder / "site")
         small = {"TESTBED_CPUS": "1", "TESTBED_MEMORY_MB": "2048"}
         computer = emulated.with_libvirt(root, TESTBED_IMAGE=image, **small)
-        assert "Its checksum is right" in computer.vagrant("up")
+        assert "Checksum verified" in computer.vagrant("up")
         assert "20G" in computer.there("df -h /"), "the image of 3 GB has grown"
         assert life(computer) != platform.release()
 

@@ -127,7 +127,7 @@ def test_from_windows_the_first_line_decides_the_run_bit(pair: Pair) -> None:
     texts = {"script": "#!/bin/sh\n", "crlf": "#!/bin/sh\r\n", "built": "\x7fELF", "text": "# no"}
     for name, text in texts.items():
         put(pair.here / name, text)
-    assert pair.do(WINDOWS + UPLOAD).startswith("project: crlf has the line ends of Windows")
+    assert pair.do(WINDOWS + UPLOAD).startswith("project: crlf has Windows line endings")
     assert [facts(pair.there / name)[2] for name in texts] == [True, True, True, False]
 
 
@@ -175,7 +175,7 @@ def test_a_link_replaces_no_folder_and_does_not_lead_out_of_the_results(pair: Pa
     mine = put(pair.here / "results/latency/latest/notes")
     pair.run("1")
     (pair.there / "results/out").symlink_to("../vagrant")
-    assert pair.do(FETCH).count("is left out") == 2
+    assert pair.do(FETCH).count("is skipped") == 2
     assert mine.exists() and not (pair.here / "results/out").exists()
 
 

@@ -123,6 +123,6 @@ def cycle(guest: Guest) -> None:
     done("halt")
     done("up")
     guest.end()
-    assert "gives no answer" in done("destroy", "-f", status=1)
+    assert "is not responding" in done("destroy", "-f", status=1)
     os.environ["TESTBED_DISCARD_RESULTS"] = "1"
     done("destroy", "-f")

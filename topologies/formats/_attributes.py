@@ -92,7 +92,7 @@ def parse_amount(
 
 
 def parse_number(name: str, value: Any) -> float:
-    return parse_amount(name, value, {"": 1}, "give a number from 0")
+    return parse_amount(name, value, {"": 1}, "use a non-negative number")
 
 
 def parse_impairment_fields(edge: Attributes) -> dict[str, Any]:
@@ -118,7 +118,10 @@ def parse_coordinates(node: Attributes) -> tuple[float, float] | None:
 
 
 def _parse_degrees(name: str, value: Any, most: int) -> float:
-    remedy = f"give degrees from -{most} to {most}, or call places on a plane x and y"
+    remedy = (
+        f"use degrees from -{most} to {most}, or name the attributes x and y if they are planar "
+        "coordinates"
+    )
     if (degrees := parse_amount(name, value, {"": 1, "°": 1}, remedy, -most)) > most:
         raise GraphError(f"{name} = {value!r}: {remedy}")
     return degrees
@@ -146,7 +149,9 @@ def make_routers(nodes: Mapping[Any, Attributes], notes: list[str]) -> dict[Any,
             place = parse_coordinates(nodes[key])
         names[key] = Router(name, label="" if label == name else label, position=place)
     if like_hosts := [label for label in labels.values() if re.fullmatch(r"h\d+", label)]:
-        notes.append(f"each node is a router with hosts of its own, also {join_few(like_hosts)}")
+        notes.append(
+            f"every node becomes a router with its own hosts, including {join_few(like_hosts)}"
+        )
     if renamed:
         notes.append(f"repeated labels are numbered: {join_few(renamed)}")
     return names

@@ -57,8 +57,8 @@ def find_end_columns(header: Sequence[str]) -> tuple[int, int] | None:
         rest = next((each for each in _NAMES_OF_ENDS if each in common), None)
         if rest is None and common[1:]:
             raise GraphError(
-                f"the ends could be in the columns of {' or '.join(common)}; call two columns from "
-                "and to"
+                f"cannot tell whether the endpoints are in the columns of {' or '.join(common)}; "
+                "name two columns `from` and `to`"
             )
         rest = common[0] if rest is None else rest
         return senders[rest], receivers[rest]
@@ -133,8 +133,8 @@ def make_one_way_factors(heading: str, title: str, notes: list[str]) -> dict[str
     one_way = bool(kind and kind[1])
     if not (kind and unit):
         notes.append(
-            f"entries are taken as {'one-way delays' if one_way else 'round trips'} in "
-            f"{unit or 'ms'}; the heading rtt_ms or one_way_ms says what they are"
+            f"entries are interpreted as {'one-way delays' if one_way else 'round trips'} in "
+            f"{unit or 'ms'}; use the heading rtt_ms or one_way_ms to specify this"
         )
     factors = MS | {"": MS[unit or "ms"]}
     return {name: ms if one_way else ms / 2 for name, ms in factors.items()}

@@ -22,7 +22,7 @@ graph is checked again."""
 def check_regions(regions: int) -> None:
     if regions > MOST_REGIONS:
         raise GraphError(
-            f"has more than {MOST_REGIONS} regions, and each pair is a link; leave some out"
+            f"has more than {MOST_REGIONS} regions, and each pair needs a link; remove some"
         )
 
 
@@ -30,12 +30,13 @@ def check_graph(nodes: int, edges: int) -> None:
     if nodes > MOST_ROUTERS:
         raise GraphError(f"has more than {MOST_ROUTERS:,} nodes; give 1 to {MOST_ROUTERS:,}")
     if edges > MOST_EDGES:
-        raise GraphError(f"has more than {MOST_EDGES:,} edges; leave some out")
+        raise GraphError(f"has more than {MOST_EDGES:,} edges; remove some")
 
 
 UNKNOWN_FORMAT = (
-    "this format is not read; save it as GraphML, GML, networkx's node-link JSON, a Python file "
-    "for Mininet, or a .csv of links with the header source,target,delay_ms,loss_ratio,rate_mbit"
+    "this format is not supported; save it as GraphML, GML, networkx's node-link JSON, a Python "
+    "file for Mininet, or a .csv of links with the header "
+    "source,target,delay_ms,loss_ratio,rate_mbit"
 )
 
 

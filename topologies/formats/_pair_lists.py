@@ -57,20 +57,24 @@ def read_pair_list(
         at = header.index(time)
         if _has_regions(header, title, [*pairs.edges]):
             if "delay" not in time and not _headings.OF_PATHS.search(time):
-                notes.append("the names are regions; for links of routers, call the time delay_ms")
+                notes.append(
+                    "the names are interpreted as regions; for links between routers, name the "
+                    "time column delay_ms"
+                )
             _note_unread_columns([name for name in others.values() if name != time], notes)
             return _build_region_mesh(
                 pairs, at, _headings.make_one_way_factors(time, title, notes), notes
             )
         unit = _headings.find_time_unit(time, title)
-        columns[at] = _Column("delay_ms", MS | {"": MS[unit or "ms"]}, "give a time from 0")
+        columns[at] = _Column("delay_ms", MS | {"": MS[unit or "ms"]}, "use a non-negative time")
         notes.append(
-            f"each row is a link, and {time} its delay one way{'' if unit else ', in ms'}; "
-            "round trips between regions have the heading rtt_ms"
+            f"each row is interpreted as a link, and {time} as its one-way "
+            f"delay{'' if unit else ', in ms'}; for round-trip times between regions, use the "
+            "heading rtt_ms"
         )
     if not columns and (unknown := [name for name in others.values() if _TIMELIKE.search(name)]):
         raise GraphError(
-            f"the column {unknown[0]} could be delay_ms or rtt_ms; rename it, or leave it out"
+            f"the column {unknown[0]} could be delay_ms or rtt_ms; rename or remove it"
         )
     _note_unread_columns([name for at, name in others.items() if at not in columns], notes)
     return _build_link_mesh(pairs, header, columns, notes)
@@ -121,7 +125,7 @@ def check_size(rows: Iterator[list[str]]) -> None:
 
 def _note_unread_columns(names: list[str], notes: list[str]) -> None:
     if names:
-        notes.append(f"columns are left out: {', '.join(names[:20])}")
+        notes.append(f"these columns are ignored: {', '.join(names[:20])}")
 
 
 def _group_rows_by_pair(
@@ -150,7 +154,7 @@ def _group_rows_by_pair(
                 merged.add(f"{labels[name]!r} and {filled[end]!r}")
         rows.setdefault((a, b), []).append((line, filled))
     if merged:
-        notes.append(f"these are taken for one name: {join_few(sorted(merged))}")
+        notes.append(f"these spellings are treated as the same name: {join_few(sorted(merged))}")
     pairs = nx.DiGraph()
     pairs.add_nodes_from((name, {"label": label}) for name, label in labels.items())
     pairs.add_edges_from((*pair, {"rows": own}) for pair, own in rows.items())
@@ -158,7 +162,7 @@ def _group_rows_by_pair(
 
 
 def parse_time_ms(a: str, b: str, cell: str, units: Mapping[str, float]) -> float:
-    remedy = "give a time from 0, such as 40.5, or leave the cell empty"
+    remedy = "use a non-negative time, such as 40.5, or leave the cell empty"
     return parse_amount(f"{a} to {b}", cell, units, remedy)
 
 
@@ -177,7 +181,9 @@ def _build_region_mesh(
         if times[1:]:
             repeated.append(f"{a} to {b}")
     if repeated:
-        notes.append(f"pairs with several times get the median: {join_few(repeated)}")
+        notes.append(
+            f"the median is used for pairs that are listed more than once: {join_few(repeated)}"
+        )
     return networkx_graph.read(graph, notes, measured=True)
 
 
@@ -190,7 +196,7 @@ def _parse_link_heading(heading: str) -> _Column | None:
     ):
         if loss[2] or loss[1] == "_ratio" or heading in ("packet_loss", "packetloss"):
             units = {"%": 0.01, "": 0.01 if loss[2] else 1}
-            return _Column("loss_ratio", units, "give a number from 0")
+            return _Column("loss_ratio", units, "use a non-negative number")
         remedy = "could be a ratio or a percentage; call the column loss_ratio or loss_percent"
         return _Column("loss_ratio", {"%": 0.01}, remedy)
     if rate := re.fullmatch(r"(?:link_)?(?:rate|bw|bandwidth|capacity|speed)(?:_(\w+))?", name):
@@ -203,7 +209,7 @@ def _parse_link_heading(heading: str) -> _Column | None:
         remedy = 'give a time with its unit, such as "2 ms", or call the column jitter_ms'
         return _Column("jitter_ms", MS | ({"": MS[unit]} if unit else {}), remedy)
     if name in ("km", "length_km", "distance_km", "dist_km", "dist"):
-        return _Column("length_km", {"": 1, "km": 1}, "give a length from 0")
+        return _Column("length_km", {"": 1, "km": 1}, "use a non-negative length")
     return _Column(name) if name in FIELDS - {"delay_ms"} else None
 
 
@@ -214,7 +220,7 @@ def _build_link_mesh(
         if times > 1:
             raise GraphError(f"has {times} columns for {attribute}; keep one")
     if loops := [*nx.nodes_with_selfloops(pairs)]:
-        notes.append(f"rows that join a router to itself are left out: {join_few(loops)}")
+        notes.append(f"rows that connect a router to itself are ignored: {join_few(loops)}")
         pairs.remove_edges_from(zip(loops, loops, strict=True))
     # A row is both directions of its link, unless the opposite direction has a row too.
     directed = any(pairs.has_edge(b, a) for a, b in pairs.edges)

@@ -34,9 +34,7 @@ def find_plane_positions(
     if not _could_be_degrees(plane):
         notes.append("the coordinates are not degrees, so only the map uses them")
         if not _do_lengths_fit_positions(plane, edges):
-            notes.append(
-                "the lengths of edges do not fit these coordinates, and may not be real km"
-            )
+            notes.append("the edge lengths do not match these coordinates, and may not be in km")
     size = max((abs(value) for place in plane.values() for value in place), default=0) or 1
     return {name: (x / size, y / size) for name, (x, y) in plane.items()}
 

@@ -45,8 +45,8 @@ def link_regions(mesh: Mesh, ways: Ways, notes: list[str], *, shortest: bool) ->
     kept = {name: Impairment(lost[name], delay_ms=2 * half_ms[name]) for name in names}
     if changed := [name for name in names if kept[name] != inner[name]]:
         notes.append(
-            "a path within a region has only delay and loss, and no more than the paths to other "
-            "regions allow; they are lowered within "
+            "paths within a region support only delay and loss, which are capped by the paths to "
+            "other regions; the values were reduced for "
             + join_few(f"{n} ({kept[n].delay_ms:.3g} ms, loss {lost[n]:g})" for n in changed)
         )
 
@@ -93,7 +93,7 @@ def _find_paths(names: list[str], ways: Ways, notes: list[str], shortest: bool) 
             detours.append("-".join(sorted((a, b))))
     if detours:
         notes.append(
-            "these links stand for the shortest path through other regions, with its delay and "
+            "these links represent the shortest path through other regions, with its delay and "
             f"loss: {join_few(dict.fromkeys(detours))}"
         )
     return links

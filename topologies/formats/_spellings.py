@@ -36,7 +36,7 @@ def parse_link_mac(value: str | None, owner: object) -> str | None:
         octets = bytes(int(n, 16) for n in parts) if parts[5:] else bytes.fromhex("".join(parts))
         if len(octets) == 6 and is_unicast(octets.hex(":")):
             return octets.hex(":")
-    raise GraphError(f"{owner}: mac = {value!r}: {_MAC_REMEDY}; the first must be even")
+    raise GraphError(f"{owner}: mac = {value!r}: {_MAC_REMEDY}; the first byte must be even")
 
 
 def is_unicast(mac: str) -> bool:

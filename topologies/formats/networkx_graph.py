@@ -51,7 +51,7 @@ def parse_graphml(text: str) -> nx.Graph:
     with _translate_parse_errors("GraphML"):
         root = ElementTree.fromstring(text.strip())
     if (tag := root.tag.rpartition("}")[2]) != "graphml" and root.find("{*}graph/{*}node") is None:
-        raise GraphError(f"is XML of the kind <{tag}>: {_limits.UNKNOWN_FORMAT}")
+        raise GraphError(f"is XML with the root element <{tag}>: {_limits.UNKNOWN_FORMAT}")
     with _translate_parse_errors("GraphML"):
         # networkx would let parallel edges with the same id replace each other.
         for at, edge in enumerate(root.iterfind(".//{*}edge"), 1):
@@ -139,7 +139,7 @@ def read(graph: nx.Graph, notes: list[str], *, measured: bool = False) -> Mesh:
     if measured or any(ways[name, name].delay_ms for name in loops):
         return _regions.link_regions(mesh, ways, notes, shortest=not measured)
     if loops:
-        notes.append(f"self-loops without a delay are left out: {join_few(loops)}")
+        notes.append(f"self-loops without a delay are ignored: {join_few(loops)}")
     edges = [Edge(a, b, ways[a, b], ways[b, a]) for a, b in sorted(ways) if a < b]
     return replace(mesh, edges=edges)
 
@@ -158,7 +158,7 @@ def _note_junctions(nodes: Mapping[str, Attributes], notes: list[str]) -> None:
         if node.get("internal") == "0" or node.get("hyperedge") == "1"
     ]:
         notes.append(
-            f"junctions and external nodes are routers like the others: {join_few(foreign)}"
+            f"junctions and external nodes are treated as ordinary routers: {join_few(foreign)}"
         )
 
 
@@ -168,7 +168,7 @@ def _is_complete(graph: nx.Graph) -> bool:
 
 def _note_zero_delays(graph: nx.Graph, notes: list[str]) -> None:
     if zeros := [f"{a} to {b}" for a, b, ms in graph.edges.data("delay_ms") if a != b and ms == 0]:
-        notes.append(f"0 is taken as no delay, not as a missing time: {join_few(zeros)}")
+        notes.append(f"0 is interpreted as zero delay, not as a missing value: {join_few(zeros)}")
 
 
 def _make_routers(
@@ -191,7 +191,8 @@ def _keep_largest_component(
         if len(largest) == 1:
             raise GraphError(f"has no link between its {len(routers)} nodes; add some")
         notes.append(
-            f"left out, with no path to the other {len(largest)} routers: {join_few(loose)}"
+            f"these nodes are ignored, because they have no path to the other {len(largest)} "
+            f"routers: {join_few(loose)}"
         )
     return {key: router for key, router in routers.items() if key in largest}
 
@@ -220,9 +221,13 @@ def _compute_arc_impairments(
                     fields["delay_ms"], by_km = _geography.compute_delay_ms(km), True
             impairments.append(Impairment(**fields))
     if by_km:
-        notes.append(f"delays come from distances, at {_geography.KM_PER_MS} km a millisecond")
+        notes.append(
+            f"delays are calculated from distances, at {_geography.KM_PER_MS} km per millisecond"
+        )
     if guessed := sorted(located - known.keys()):
-        notes.append(f"routers without coordinates lie amid their neighbours: {join_few(guessed)}")
+        notes.append(
+            f"routers without coordinates are placed between their neighbours: {join_few(guessed)}"
+        )
     if unknown:
         notes.append(
             "links of unknown length and delay get core_delay_ms, by default 0: "
@@ -243,13 +248,13 @@ def _map_link_directions(
         ways[a, b] = min(ways.get((a, b), impairment), impairment, key=lambda each: each.delay_ms)
     if parallel:
         notes.append(
-            "of parallel edges, one with the least delay is kept: "
+            "only the lowest-delay edge is kept where edges are parallel: "
             f"{join_few(dict.fromkeys(parallel))}"
         )
     back = {(b, a): impairment for (a, b), impairment in ways.items() if (b, a) not in ways}
     if back and directed:
         missing = join_few(f"{a} to {b}" for a, b in back)
-        notes.append(f"missing directions are like the opposite ones: {missing}")
+        notes.append(f"missing directions use the values of the opposite direction: {missing}")
     return ways | back
 
 
@@ -264,7 +269,7 @@ def _note_unread_edge_attributes(arcs: list[_Arc], notes: list[str]) -> None:
     }
     if unread:
         notes.append(
-            f"attributes of edges are left out: {', '.join(sorted(unread))}; a link takes "
+            f"these edge attributes are ignored: {', '.join(sorted(unread))}; links support "
             "delay_ms, loss_ratio, rate_mbit and the other impairments"
         )
 
@@ -284,6 +289,6 @@ def _note_impaired_nodes(nodes: Mapping[str, Attributes], notes: list[str]) -> N
     }
     if unread:
         notes.append(
-            f"attributes of nodes are left out: {', '.join(sorted(unread))}; a node takes "
-            "rate_mbit, and an edge takes all impairments"
+            f"these node attributes are ignored: {', '.join(sorted(unread))}; nodes support "
+            "rate_mbit, and edges support all impairments"
         )

@@ -52,8 +52,8 @@ def read(rows: Iterable[Row], notes: list[str]) -> Mesh:
             graph = _parse_matrix(cells[labels:], _take_matrix_rows(filled), title, notes)
             return networkx_graph.read(graph, notes, measured=True)
     raise GraphError(
-        "is no table of round trips or of links; name the same regions in the first row and the "
-        "first column, or begin with the line from,to,rtt_ms or source,target,delay_ms"
+        "is not a table of round-trip times or links; name the same regions in the first row and "
+        "the first column, or begin with the line from,to,rtt_ms or source,target,delay_ms"
     )
 
 
@@ -88,22 +88,22 @@ def _parse_matrix(
     last = (column for column in reversed(columns) if column not in ("", *_OF_REGIONS))
     margins = {*takewhile(_MARGIN.fullmatch, last), *filter(_MARGIN.fullmatch, labels - {*columns})}
     if margins:
-        notes.append(f"margins of the table are left out: {join_few(sorted(margins))}")
+        notes.append(f"summary rows and columns are ignored: {join_few(sorted(margins))}")
     graph, units = nx.DiGraph(), _headings.make_one_way_factors(header[0], title, notes)
     for at, (column, label) in enumerate(zip(columns, header[1:], strict=True), 1):
         if column and columns.count(column) > 1:
-            raise GraphError(f"has two columns {label}; leave one out")
+            raise GraphError(f"has two columns named {label}; remove one")
         if column in margins:
             continue
         if column in labels:
             graph.add_node(column, label=label)
         elif column and column not in _OF_REGIONS:
             if not any(row[at][:1].isdigit() for _, row in body if row[at:]):
-                notes.append(f"the column {label!r} is left out")
+                notes.append(f"the column {label!r} is ignored")
                 continue
             raise GraphError(
-                f"column {label!r} has no row; add one of that name, which may be empty, or leave "
-                f"the column out; other columns may be {', '.join(_OF_REGIONS)}"
+                f"column {label!r} has no row; add one of that name, which may be empty, or "
+                f"remove the column; other columns may be {', '.join(_OF_REGIONS)}"
             )
     seen = set()
     for line, (label, *cells) in body:
@@ -112,9 +112,9 @@ def _parse_matrix(
             continue
         with prefix_errors(f"line {line}"):
             if region not in graph:
-                raise GraphError(f"row {label!r} has no column; add one, or leave the row out")
+                raise GraphError(f"row {label!r} has no column; add one, or remove the row")
             if region in seen:
-                raise GraphError(f"a second row {label}; leave one out")
+                raise GraphError(f"duplicate row {label}; remove one")
             seen.add(region)
             _add_matrix_row(graph, region, columns, cells, units)
     return _orient_edges(graph, header[0], notes)
@@ -143,8 +143,8 @@ def _orient_edges(graph: nx.DiGraph, corner: str, notes: list[str]) -> nx.DiGrap
         return graph
     if rows_send is None:
         raise GraphError(
-            f"the corner {corner!r} could mean the rows or the columns; write `from \\ to` if the "
-            "rows are the senders, or else `to \\ from`"
+            rf"the top-left cell {corner!r} could mean the rows or the columns; write `from \ to` "
+            r"if the rows are the senders, or else `to \ from`"
         )
-    notes.append("the rows are the receivers, as the corner says")
+    notes.append("the rows are interpreted as receivers, as the top-left cell specifies")
     return graph.reverse()

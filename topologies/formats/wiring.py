@@ -116,14 +116,14 @@ def extract_usable_network(wiring: Wiring, spanning_tree: bool = True) -> tuple[
     loose = left["nodes without a link to the others ({})"] = [n for n in net if n not in main]
     net.remove_nodes_from(loose)
     if (number := len(net) - len(list_nodes_of_kind(net, "switch"))) < 2:
-        raise GraphError(f"hosts that are linked: {number}; gossip needs 2 at least, so add more")
+        raise GraphError(f"connected hosts: {number}; gossip needs at least 2, so add more")
     single = net.copy()
     further = _reduce_multihomed_hosts(single, net)
     meshed = not list_nodes_of_kind(net, "switch", "router") and min(dict(net.degree).values()) > 1
     if meshed or len(single) == 2 or len(list_nodes_of_kind(single, "host")) < 2:
         _add_switches(net, list_nodes_of_kind(net, "host", "router"))
     else:
-        left["further links of hosts ({})"] = further
+        left["additional links of multihomed hosts ({})"] = further
         left["routers behind these links ({})"] = [
             name for name in list_nodes_of_kind(net, "router") if name not in single
         ]

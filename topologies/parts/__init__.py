@@ -1,7 +1,7 @@
 """The parts of a `Graph`.
 
-`elements` has routers, subnets, hosts and links, and `tree` finds them. `layout` and `addresses`
-number them, `routes` routes between them, and `checks` refuses parts that form no network.
-`impairments` describes loss and delay, and `link_model` draws their effect on a packet.
-`parameters` has the options of topologies, and `radio` the neighbours of radio nodes.
+`elements` has routers, subnets, hosts and links, and `tree` looks them up. `layout` and `addresses`
+number them, `routes` routes between them, and `checks` rejects invalid networks.
+`impairments` describes loss and delay, and `link_model` samples their effect on a packet.
+`parameters` has the options of topologies, and `radio` computes the neighbours of radio nodes.
 """

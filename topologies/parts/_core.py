@@ -74,7 +74,7 @@ def suggest_core(network: Tree) -> str:
     gossip."""
     loads, _ = compute_uniform_load(network, 1)
     first, *others = sorted(loads, key=lambda name: (-round(loads[name], 9), name))[:3]
-    alternatives = f" (next are {' and '.join(others)})" if others else ""
+    alternatives = f" (followed by {' and '.join(others)})" if others else ""
     return f"; name one, such as its busiest router: core={first}{alternatives}"
 
 

@@ -43,7 +43,8 @@ def assign_groups(
     ranges = _find_node_ranges(network, groups)
     if split := [min(group) for group, nodes in zip(groups, ranges, strict=True) if nodes is None]:
         remark = (
-            f"the groups of {', '.join(sorted(split))} (their hosts cannot be numbered in a row)"
+            f"the groups of {', '.join(sorted(split))} (their hosts cannot be numbered "
+            "consecutively)"
         )
         network = replace(network, left_out=(*network.left_out, remark))
     return _set_group_ranges(network, [nodes for nodes in ranges if nodes])

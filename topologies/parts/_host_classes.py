@@ -33,15 +33,17 @@ def make_class_layers(text: str, hosts: int) -> list[tuple[Layer, Layer]]:
     classes = [_parse_host_class(part.strip()) for part in text.split(";") if part.strip()]
     total = sum(each.percent for each in classes)
     if total > 100:
-        raise GraphError(f"host_classes: the shares add up to {float(total):g}%; give at most 100%")
+        raise GraphError(
+            f"host_classes: the percentages add up to {float(total):g}%; the maximum is 100%"
+        )
     classes.append(_HostClass("", Fraction(100 - total), {}, {}))
     shares = [float(each.percent) for each in classes]
     places = list(_assign_classes(shares, hosts)) if text else [0] * hosts
     for place, each in enumerate(classes[:-1]):
         if each.percent and place not in places:
             raise GraphError(
-                f"host_classes: {each.text!r} gets none of the {hosts} hosts; raise its share "
-                "or the number of hosts"
+                f"host_classes: {each.text!r} gets none of the {hosts} hosts; raise its "
+                "percentage or the number of hosts"
             )
     name = "`host_classes`"
     by_class = [(Layer(name, each.receive), Layer(name, each.send)) for each in classes]
@@ -52,8 +54,8 @@ def _parse_host_class(text: str) -> _HostClass:
     match = re.fullmatch(r"(\d+(?:\.\d+)?) ?%\s+([^%]+)", text)
     if match is None:
         raise GraphError(
-            f"host_classes: {text!r}: write a share and impairments for each class, like "
-            "80% rate_mbit=50; 20% rate_mbit=1000"
+            f"host_classes: {text!r}: write a percentage and impairments for each class, like 80% "
+            "rate_mbit=50; 20% rate_mbit=1000"
         )
     fields = [field.strip() for field in match[2].split(",")]
     both = parse(",".join(field for field in fields if not field.startswith(_UP)))

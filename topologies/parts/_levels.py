@@ -71,9 +71,9 @@ def _group_links_by_level(network: Tree) -> dict[int, list[str]]:
 
 def _explain_missing_level(network: Tree, links: Mapping[int, list[str]]) -> str:
     if not network.links:
-        return f"{network.name} has no link between two routers; leave the setting out"
+        return f"{network.name} has no link between two routers; remove the setting"
     if not network.cores:
-        return f"{network.name} has no core, from which levels count{suggest_core(network)}"
+        return f"{network.name} has no core from which to count levels{suggest_core(network)}"
     first, last = min(links), max(links)
     known = f"level{first}" if first == last else f"one of level{first} to level{last}"
     cores = network.cores

@@ -110,7 +110,7 @@ def build_spanning_tree(mesh: Mesh) -> list[Router]:
         more = f" and {len(loose) - LISTED} more" if len(loose) > LISTED else ""
         raise GraphError(
             f"routers {', '.join(loose[:LISTED])}{more}: not connected to the other "
-            f"{len(largest)}; add a link, or leave them out"
+            f"{len(largest)}; add a link, or remove them"
         )
     # The least name, so that the root does not depend on the order of a set.
     root = mesh.root or next(iter(mesh.core), None) or min(nx.center(graph, usebounds=True))
@@ -124,13 +124,15 @@ def build_spanning_tree(mesh: Mesh) -> list[Router]:
 
 def _check_mesh(mesh: Mesh) -> None:
     if not 1 <= len(mesh.routers) <= MOST_ROUTERS:
-        raise GraphError(f"{len(mesh.routers)} routers: give 1..{MOST_ROUTERS}")
+        raise GraphError(
+            f"{len(mesh.routers)} routers: the number must be from 1 to {MOST_ROUTERS}"
+        )
     names = Counter(router.name for router in mesh.routers)
     repeated, times = names.most_common(1)[0]
     if times > 1:
         raise GraphError(f"router name {repeated}: given {times} times; make each unique")
     if "up" in names:
-        raise GraphError("router name up: it stands for a router's parent; choose another")
+        raise GraphError("router name up: reserved for a router's parent; choose another")
     used: dict[str, Sequence[str | Router]] = {
         "link": [end for edge in mesh.edges for end in (edge.a, edge.b)],
         "site": [site.router for site in mesh.sites or ()],
@@ -141,7 +143,7 @@ def _check_mesh(mesh: Mesh) -> None:
         for name in routers:
             if isinstance(name, Router):
                 raise GraphError(
-                    f"{what}: a Router is given in place of its name; write {name.name!r}"
+                    f"{what}: expected a name, but got a Router object; write {name.name!r}"
                 )
             if name not in names:
                 raise GraphError(f"{what}: no router {name!r}; {suggest_names(name, names)}")
@@ -149,7 +151,10 @@ def _check_mesh(mesh: Mesh) -> None:
     for edge in mesh.edges:
         ends = frozenset((edge.a, edge.b))
         if len(ends) == 1 or ends in joined:
-            raise GraphError(f"link {edge.a}-{edge.b}: join two different routers, and only once")
+            raise GraphError(
+                f"link {edge.a}-{edge.b}: a link must connect two different routers, and must not "
+                "be repeated"
+            )
         joined.add(ends)
 
 
@@ -164,16 +169,20 @@ def distribute_hosts(
     sites = [Site(router.name) for router in mesh.routers] if mesh.sites is None else mesh.sites
     fixed = [site.hosts for site in sites if site.hosts is not None]
     if 0 < len(fixed) < len(sites):
-        raise GraphError(f"{len(fixed)} of {len(sites)} sites have `hosts`; give it to all or none")
+        raise GraphError(f"{len(fixed)} of {len(sites)} sites have `hosts`; set it for all or none")
     if fixed or hosts_per_subnet is not None:
         numbers = sizes(hosts, fixed if hosts_per_subnet is None else hosts_per_subnet, len(sites))
     else:
         for site in sites:
             if not 0 <= site.weight < math.inf:
-                raise GraphError(f"site {site.router}: weight {site.weight}; give a number from 0")
+                raise GraphError(
+                    f"site {site.router}: weight {site.weight}; use a non-negative number"
+                )
         sums = [*accumulate((Fraction(site.weight) for site in sites), initial=Fraction(0))]
         if not sums[-1]:
-            raise GraphError("no site has a weight above 0, so no router has hosts; give one")
+            raise GraphError(
+                "no site has a weight above 0, so no router has hosts; set a positive weight"
+            )
         hosts = (mesh.hosts or 4 * len(sites)) if hosts is None else hosts
         ends = [math.floor(hosts * each / sums[-1] + Fraction(1, 2)) for each in sums]
         numbers = [stop - start for start, stop in pairwise(ends)]

@@ -54,7 +54,9 @@ def combine(layers: Iterable[Layer], added_loss: float = 0.0) -> Combined:
             overrides.append(_describe_override("loss_ratio", setter, _EXPERIMENT))
             added_loss = 0.0
         else:
-            overrides.append(f"the experiment's loss_ratio also acts where {setter.place} sets 0")
+            overrides.append(
+                f"the experiment's loss_ratio also applies where {setter.place} sets 0"
+            )
     elif added_loss and setter and values["burst_packets"] and setters["burst_packets"] != setter:
         overrides.append(f"where {setter.place} sets a loss, the experiment's loss has no bursts")
     general = {name: setters[name] for name in BURSTS if name in setters and setters[name].general}
@@ -67,7 +69,7 @@ def combine(layers: Iterable[Layer], added_loss: float = 0.0) -> Combined:
         if setter is None or setter.general:
             raise
     overrides += [
-        f"{name} of {layer.place} is left out where it does not fit the loss of {setter.place}"
+        f"{name} of {layer.place} is ignored where it conflicts with the loss of {setter.place}"
         for name, layer in general.items()
     ]
     values |= {name: _DEFAULTS[name] for name in general}
@@ -131,7 +133,7 @@ def make_topology_layer(impairment: Impairment) -> Layer:
     if impairment is PERFECT:
         return Layer("the topology", _DEFAULTS, spares=True)
     return make_layer("the topology", impairment)._replace(
-        remark="; a 0 in the topology sets nothing"
+        remark="; a value of 0 in the topology counts as unset"
     )
 
 

@@ -23,7 +23,8 @@ def print_if_only_defined(shape: Callable[..., object]) -> None:
     if not any(isinstance(node, ast.Call) for each in actions for node in ast.walk(each)):
         path = shlex.quote(sys.argv[0] if "/" in sys.argv[0] else f"./{sys.argv[0]}")
         print(
-            f"{sys.argv[0]} only defines a topology. To open its network, or to measure on it:\n"
+            f"{sys.argv[0]} only defines a topology. To open its network, or to run an experiment "
+            "on it:\n"
             f"    testbed shell {path}\n"
             f"    testbed run latency --set topology={path}",
             file=sys.stderr,

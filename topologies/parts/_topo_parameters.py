@@ -103,4 +103,6 @@ def find_value_for_size(
     own = name.removeprefix(PREFIX)
     nearest = sorted(sorted(tried[1:], key=lambda each: abs(each[1] - nodes))[:2])
     found = " and ".join(f"{own}={value} gives {hosts} hosts" for value, hosts in nearest)
-    raise GraphError(f"{found}; choose such a size, or set topology.{own} instead of nodes")
+    raise GraphError(
+        f"{found}; choose a size that it can produce, or set topology.{own} instead of nodes"
+    )

@@ -53,8 +53,8 @@ def assign_prefixes(root: Block, space: IPv4Network, what: str) -> dict[str, IPv
         wanted = sum(leaf.size for leaf in leaves)
         if wanted > space.num_addresses:
             raise GraphError(
-                f"{what}: {wanted} addresses wanted, {space} has {space.num_addresses}; "
-                "ask for fewer or smaller subnets"
+                f"{what}: {wanted} addresses are needed, but {space} has only "
+                f"{space.num_addresses}; use fewer or smaller subnets"
             )
         root = Block(parts=leaves)
     return dict(_place_block(root, int(space.network_address)))

@@ -48,7 +48,7 @@ def check(graph: Tree) -> None:
     if graph.lan not in ("routed", "switched"):
         raise GraphError(f"lan = {graph.lan!r}: choose 'routed' or 'switched'")
     if len(graph.hosts) < 2:
-        raise GraphError(f"{graph.name}: {len(graph.hosts)} hosts; gossip needs 2 at least")
+        raise GraphError(f"{graph.name}: {len(graph.hosts)} hosts; gossip needs at least 2")
     _check_tree(graph)
     _check_subnets(graph)
     _check_hosts(graph)
@@ -66,7 +66,8 @@ def _check_tree(graph: Tree) -> None:
     cores = [router.name for router in graph.routers if router.parent is None]
     if len(cores) != 1:
         raise GraphError(
-            f"{graph.name}: {len(cores)} core routers {cores}; leave one without parent"
+            f"{graph.name}: {len(cores)} core routers {cores}; exactly one router must have no "
+            "parent"
         )
     parents = {}
     for router in graph.routers:
@@ -78,8 +79,8 @@ def _check_tree(graph: Tree) -> None:
             raise GraphError(f"router {router.name}: level {router.level}; make it {above + 1}")
         if router.level > DEEPEST:
             raise GraphError(
-                f"router {router.name}: level {router.level}; the highest TTL allows {DEEPEST} "
-                "levels, use fewer"
+                f"router {router.name}: level {router.level}; the maximum TTL allows {DEEPEST} "
+                "levels, so use fewer"
             )
         parents[router.name] = router.parent
     joined = {frozenset(pair) for pair in parents.items()}
@@ -87,16 +88,20 @@ def _check_tree(graph: Tree) -> None:
         if not link.in_tree:
             ends = frozenset((link.upper, link.lower))
             if len(ends & levels.keys()) != 2 or ends in joined:
-                raise GraphError(f"link {link.name}: join two routers of the network, only once")
+                raise GraphError(
+                    f"link {link.name}: a link must connect two of the network's routers, and "
+                    "must not be repeated"
+                )
             joined.add(ends)
         elif link.lower not in parents or parents.pop(link.lower) != link.upper:
             raise GraphError(
-                f"link {link.upper}-{link.lower}: join each router once, to its parent"
+                f"link {link.upper}-{link.lower}: each router must have exactly one link to its "
+                "parent"
             )
         if link.lower_address == link.upper_address or link.lower_address not in link.prefix:
             raise GraphError(
                 f"link {link.upper}-{link.lower}: {link.upper_address} and {link.lower_address} "
-                f"are not one /{link.length}; use two addresses of one prefix"
+                f"are not in the same /{link.length}; use two addresses with the same prefix"
             )
     missing = [name for name, parent in parents.items() if parent is not None]
     if missing:
@@ -112,8 +117,8 @@ def _check_subnets(graph: Tree) -> None:
         size = sizes[subnet.name]
         if not 1 <= size <= SUBNET_HOSTS:
             raise GraphError(
-                f"subnet {subnet.name}: {size} hosts; a subnet takes 1..{SUBNET_HOSTS}, "
-                "use more subnets"
+                f"subnet {subnet.name}: {size} hosts; a subnet must have 1..{SUBNET_HOSTS} hosts, "
+                "so use more subnets"
             )
         ends = (subnet.prefix.network_address, subnet.prefix.broadcast_address)
         if subnet.gateway not in subnet.prefix or subnet.gateway in ends:
@@ -137,7 +142,10 @@ def _check_hosts(graph: Tree) -> None:
     gateways = {int(subnet.gateway) for subnet in graph.subnets}
     for node, host in enumerate(graph.hosts):
         if host.node != node:
-            raise GraphError(f"host {host.name}: node {host.node} in place {node}; number from 0")
+            raise GraphError(
+                f"host {host.name}: node {host.node} is at position {node}; number the nodes "
+                "consecutively from 0"
+            )
         if host.subnet not in subnets:
             raise GraphError(f"host {host.name}: no subnet {host.subnet!r}; add that subnet")
         low, high = spans[host.subnet]
@@ -170,8 +178,8 @@ def _check_names(graph: Tree) -> None:
     for device in devices:
         if len(device) > NAME_LENGTH:
             raise GraphError(
-                f"interface {device}: {len(device)} characters, the kernel takes {NAME_LENGTH}; "
-                "shorten the name of the host or subnet"
+                f"interface {device}: {len(device)} characters, but the kernel allows "
+                f"{NAME_LENGTH}; shorten the name of the host or subnet"
             )
 
 
@@ -203,7 +211,7 @@ def _check_routes(graph: Tree) -> None:
     if not graph.core_is_chosen and (ends := graph.find_reentry()):
         raise GraphError(
             f"the route from {ends[0]} to {ends[1]} leaves the core and enters it again; add the "
-            "routers between to the core"
+            "intermediate routers to the core"
         )
 
 
@@ -215,8 +223,8 @@ def _check_route_lengths(graph: Tree) -> None:
     if length > LONGEST:
         here, there = (graph.routers[end].name for end in ends)
         raise GraphError(
-            f"the route from {here} to {there} has {length} routers; the highest TTL allows "
-            f"{LONGEST}, add links or use fewer routers"
+            f"the route from {here} to {there} has {length} routers; the maximum TTL allows "
+            f"{LONGEST}, so add links or use fewer routers"
         )
 
 
@@ -240,16 +248,16 @@ def check_path(graph: Tree, path: StaticPath) -> None:
         )
     if gateways != path.routers[:1] + path.routers[-1:]:
         raise GraphError(
-            f"{name} does not join the routers of its senders and receivers; let it lead from "
+            f"{name} does not connect the routers of its senders and receivers; it must lead from "
             f"{gateways[0]} to {gateways[1]}"
         )
     hops = [*pairwise(path.routers)]
     for hop in hops:
         graph.link(*hop)
     if len({*hops}) < len(hops):
-        raise GraphError(f"{name} has a loop; take each link once in a direction")
+        raise GraphError(f"{name} has a loop; use each link at most once per direction")
     if len(path.routers) > LONGEST:
-        raise GraphError(f"{name} is too long for the highest TTL; take at most {LONGEST} routers")
+        raise GraphError(f"{name} is too long for the maximum TTL; use at most {LONGEST} routers")
 
 
 def _check_unique(what: str, values: Iterable[object]) -> None:

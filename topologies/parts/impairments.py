@@ -84,14 +84,17 @@ class Impairment:
             if value is None and info.name in _MAY_LACK:
                 continue
             if not info.accepts(value):
-                hint = "; 0.5 is half of the packets" if info.name.endswith("_ratio") else ""
+                hint = "; 0.5 means 50% of the packets" if info.name.endswith("_ratio") else ""
                 raise GraphError(info.refusal(value) + hint)
             if value == math.inf:
                 raise GraphError(f"{info.name} = inf: give a finite number")
         if self.rate_mbit is not None and self.rate_mbit <= 0:
-            raise GraphError(f"rate_mbit = {self.rate_mbit}: give a rate over 0, or none")
+            raise GraphError(f"rate_mbit = {self.rate_mbit}: use a positive rate, or none")
         if not 0 <= self.jitter_correlation < 1:
-            raise GraphError(f"jitter_correlation = {self.jitter_correlation}: give 0 to below 1")
+            raise GraphError(
+                f"jitter_correlation = {self.jitter_correlation}: must be at least 0 and less "
+                "than 1"
+            )
         self._check_dependent_fields()
         if self.burst_packets is not None:
             self._check_burst(self.burst_packets)
@@ -99,31 +102,33 @@ class Impairment:
     def _check_dependent_fields(self) -> None:
         if self.reorder_ratio and not self.delay_ms:
             raise GraphError(
-                f"reorder_ratio = {self.reorder_ratio}: without delay_ms there is nothing to "
-                "overtake; give a delay"
+                f"reorder_ratio = {self.reorder_ratio}: packets cannot be reordered without a "
+                "delay; set delay_ms"
             )
         shaped = self.jitter_correlation or self.jitter_distribution != "uniform"
         if shaped and not self.jitter_ms:
             raise GraphError(
-                "jitter_distribution, jitter_correlation: have no effect without jitter_ms; give it"
+                "jitter_distribution, jitter_correlation: have no effect without jitter_ms; set "
+                "jitter_ms"
             )
         if self.burst_packets is None and (self.bad_loss_ratio, self.good_loss_ratio) != (1.0, 0.0):
             raise GraphError(
-                "bad_loss_ratio, good_loss_ratio: have no effect without burst_packets; give it"
+                "bad_loss_ratio, good_loss_ratio: have no effect without burst_packets; set "
+                "burst_packets"
             )
 
     def _check_burst(self, burst_packets: float) -> None:
         if not self.good_loss_ratio <= self.loss_ratio < self.bad_loss_ratio:
             raise GraphError(
-                f"loss_ratio = {self.loss_ratio}: is the mean of good and bad spells; choose a "
-                f"value from good_loss_ratio = {self.good_loss_ratio} to below bad_loss_ratio = "
-                f"{self.bad_loss_ratio}"
+                f"loss_ratio = {self.loss_ratio}: this is the average over the good and bad "
+                f"states; it must be at least good_loss_ratio = {self.good_loss_ratio} and less "
+                f"than bad_loss_ratio = {self.bad_loss_ratio}"
             )
         worsens = self.transition_probabilities[0]
         if worsens > 1:
             raise GraphError(
-                f"loss_ratio = {self.loss_ratio}, burst_packets = {burst_packets}: such short "
-                "bursts cannot lose so many packets; give more burst_packets"
+                f"loss_ratio = {self.loss_ratio}, burst_packets = {burst_packets}: bursts this "
+                "short cannot produce this much loss; increase burst_packets"
             )
 
     @property
@@ -159,7 +164,7 @@ def parse(text: str) -> dict[str, Any]:
     for part in filter(None, (each.strip() for each in text.split(","))):
         name, equals, value = (each.strip() for each in part.partition("="))
         if not equals:
-            raise GraphError(f"{part!r}: write name=value, joined by commas")
+            raise GraphError(f"{part!r}: write name=value pairs, separated by commas")
         values[name] = parse_field_value(name, value)
     return values
 
@@ -231,7 +236,7 @@ def _parse_tclink_option(
     match = _AMOUNT.fullmatch(str(value).strip().lower())
     if match is None or match[2] not in units:
         known = " or ".join(unit for unit in units if unit) or "none"
-        raise GraphError(f"{name} = {value!r}: give a number from 0; units: {known}")
+        raise GraphError(f"{name} = {value!r}: use a non-negative number; units: {known}")
     return float(match[1]) * units[match[2]]
 
 

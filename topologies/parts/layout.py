@@ -60,14 +60,14 @@ def lay_out(
         children[router.parent].append(router)
         if router.level > DEEPEST:
             raise GraphError(
-                f"{router.level} levels of routers: the highest TTL allows {DEEPEST}; use fewer"
+                f"{router.level} levels of routers: the maximum TTL allows {DEEPEST}; use fewer"
             )
     sizes_of: defaultdict[str, list[int]] = defaultdict(list)
     for name, size in sizes:
         if not 1 <= size <= SUBNET_HOSTS:
             raise GraphError(
-                f"a subnet of {size} hosts: a subnet takes 1..{SUBNET_HOSTS}; "
-                "use more subnets or change their sizes"
+                f"a subnet of {size} hosts: a subnet must have 1..{SUBNET_HOSTS} hosts; use more "
+                "subnets or change their sizes"
             )
         sizes_of[name].append(size)
     levels = {router.name: router.level for router in routers}

@@ -374,7 +374,7 @@ def suggest_ratio_name(
         number = float(str(value).rstrip("%"))
         number = number / 100 if number > 1 else number
         option = f" (--{share.replace('_', '-')} {number:g})" if as_option else ""
-        raise GraphError(f"{error}; for a share, {share} = {number:g}{option}") from None
+        raise GraphError(f"{error}; for a fraction, set {share} = {number:g}{option}") from None
 
 
 def checked(build: Callable[_P, _T]) -> Callable[_P, _T]:
@@ -397,7 +397,9 @@ def sizes(hosts: int | None, hosts_per_subnet: Sizes | None, subnets: int) -> li
     if hosts_per_subnet is None:
         hosts = 4 * subnets if hosts is None else hosts
         if hosts < subnets:
-            raise GraphError(f"hosts = {hosts}: fewer than the {subnets} subnets; each needs one")
+            raise GraphError(
+                f"hosts = {hosts}: fewer than the {subnets} subnets; each subnet needs a host"
+            )
         each, over = divmod(hosts, subnets)
         return [each + (place < over) for place in range(subnets)]
     if isinstance(hosts_per_subnet, int):
@@ -410,6 +412,7 @@ def sizes(hosts: int | None, hosts_per_subnet: Sizes | None, subnets: int) -> li
     total = sum(hosts_per_subnet)
     if hosts is not None and hosts != total:
         raise GraphError(
-            f"hosts = {hosts}: hosts_per_subnet makes {total}; let them agree, or leave one out"
+            f"hosts = {hosts}: hosts_per_subnet adds up to {total}; make them match, or remove "
+            "one of them"
         )
     return list(hosts_per_subnet)

@@ -49,7 +49,8 @@ def scattered(nodes: int, neighbours: int) -> Near:
         if _is_connected(near):
             return near
     raise GraphError(
-        f"neighbours = {neighbours}: {nodes} nodes at random places are not connected; give more"
+        f"neighbours = {neighbours}: the {nodes} randomly placed nodes are not connected; "
+        "increase neighbours"
     )
 
 

@@ -159,7 +159,7 @@ class Tree:
 
     def host(self, node: int) -> Host:
         if not 0 <= node < self.nodes:
-            raise GraphError(f"node {node}: there are 0..{self.nodes - 1}")
+            raise GraphError(f"node {node}: valid nodes are 0..{self.nodes - 1}")
         return self.hosts[node]
 
     def children(self, router: str) -> tuple[Router, ...]:

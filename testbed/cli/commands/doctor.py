@@ -89,18 +89,23 @@ def show(checks: Sequence[Check]) -> None:
 
     from testbed.reports.terminal import Terminal
 
-    table = Table("", "ability", "for", "found", box=None)
+    table = Table("", "feature", "used for", "found", box=None)
     for check in checks:
         mark = Text("yes", "green") if check.ok else Text("no", "red" if check.needed else "yellow")
-        table.add_row(mark, check.name, check.purpose, check.found if check.ok else "")
+        table.add_row(mark, _format_name(check), check.purpose, check.found if check.ok else "")
     console = Terminal()
     console.print(table)
     for check in checks:
         if not check.ok:
-            line = f"{check.name}: {check.found}; {check.remedy}"
-            cost = f" (without it you lose {check.cost})" if check.cost else ""
+            line = f"{_format_name(check)}: {check.found}; {check.remedy}"
+            cost = f" (needed for {check.cost})" if check.cost else ""
             console.unbroken(line + cost)
     console.unbroken(f"\n{summarize_checks(checks)}")
+
+
+def _format_name(check: Check) -> str:
+    """Returns a check's display name. `Check.name` is part of the JSON, so it cannot change."""
+    return "namespaces" if check.name == _PRIVATE_WORLD else check.name
 
 
 def summarize_checks(checks: Sequence[Check]) -> str:
@@ -110,18 +115,18 @@ def summarize_checks(checks: Sequence[Check]) -> str:
         under_sudo = f"sudo {shlex.join(_sudo_command.spell_testbed())}"
         validate = "testbed validate --sudo" if "AppArmor" in refusal else f"{under_sudo} validate"
         return (
-            f"Hosts need root here, and work with sudo. For the main job, type: {validate}\n"
-            f"Begin other commands on hosts with: {under_sudo}"
+            f"Emulation needs root on this machine. To validate the claims, run: {validate}\n"
+            f"Start other emulation commands with: {under_sudo}"
         )
     if not has_needed_abilities(checks):
-        return "The main job, testbed validate, does not work here on hosts, only by simulation."
+        return "Emulation does not work on this machine, so testbed validate can only simulate."
     missing = [check.name for check in checks if check.name in WHOLE and not check.ok]
     if missing:
         return (
-            "The main job, testbed validate --quick, works here; "
-            f"a longer one, without --quick, needs {' and '.join(missing)} too."
+            "testbed validate --quick works on this machine; the full validation also needs "
+            f"{' and '.join(missing)}."
         )
-    return "The main job, testbed validate, works here."
+    return "testbed validate works on this machine."
 
 
 def _check_namespaces(problem: str | None) -> Check:
@@ -150,21 +155,21 @@ def _check_capacity() -> Check:
     cores = machine.count_processors()
     memory_kb = free_bytes() // 1024
     hosts = min(memory_kb // HOST_KB, cores * HOSTS_PER_CORE)
-    detail = f"{cores} cores, {memory_kb // 2**20} GiB free: about {hosts} hosts at 0.5 s a round"
+    detail = f"{cores} cores, {memory_kb // 2**20} GiB free: about {hosts} hosts at 0.5 s per round"
     remedy = "use smaller sizes (--set nodes=...) or a longer round (--set run.round_s=...)"
     return Check("256 hosts", "validate --quick", False, hosts >= 256, detail, remedy)
 
 
 # A program, its Debian package, and its purpose.
 PROGRAMS = (
-    ("mnexec", "mininet", "commands inside hosts"),
+    ("mnexec", "mininet", "running commands in hosts"),
     ("mn", "mininet", "stock Mininet on the same topologies"),
     ("brctl", "bridge-utils", "mn --switch lxbr"),
     ("ifconfig", "net-tools", "stock Mininet nodes"),
     ("ping", "iputils-ping", "pingAll"),
     ("sysctl", "procps", "the routers of Mininet scripts"),
     ("iperf", "iperf", "net.iperf()"),
-    ("tcpdump", "tcpdump", "captures"),
+    ("tcpdump", "tcpdump", "packet captures"),
 )
 
 

@@ -90,12 +90,13 @@ class RunCounters:
             time_ns, elements = self._readers[router].read_set("traffic")
         except NetlinkError as error:
             raise CountersError(
-                f"{router}: its counters are gone; did something flush the rules there?"
+                f"{router}: the packet counters have disappeared; did another program flush the "
+                "nftables rules?"
             ) from error
         if (keyed := sum(packets for packets, _ in elements.values())) < due:
             self._complaints[router] = (
-                f"{router}: counted {due} datagrams, {keyed} of them by run; the set of counters "
-                "is full or was changed during the run; lower run.concurrent"
+                f"{router}: counted {due} datagrams, but the per-run counters add up to {keyed}; "
+                "the counter set is full or was changed during the run; lower run.concurrent"
             )
         names = self._names[router]
         rows: dict[int, list[tuple[str, str, int, int, int]]] = {}

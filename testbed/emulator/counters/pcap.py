@@ -45,7 +45,7 @@ def capture_packets(router: Any, file: Path) -> Iterator[list[str]]:
     command = [sys.executable, "-I", "-S", "-B", __file__, str(file.absolute())]
     process = router.popen(command, stdout=subprocess.PIPE, stderr=None)
     if not process.stdout.readline():  # it prints a line when it listens
-        raise TestbedError(f"no packet capture at {router.name}; the reason is above")
+        raise TestbedError(f"cannot capture packets at {router.name}; see the error above")
     try:
         yield complaints
     finally:

@@ -136,7 +136,8 @@ class Counters:
             return self._nft[router].listed(what)
         except NftError as error:
             raise CountersError(
-                f"{router}: its counters are gone: {error}; did something flush the rules there?"
+                f"{router}: the packet counters have disappeared: {error}; did another program "
+                "flush the nftables rules?"
             ) from error
 
     def complaints(self) -> list[str]:
@@ -151,13 +152,13 @@ class Counters:
             keyed = sum(count.packets for count in self.read(router))
             if not total <= keyed <= self.totals(router).datagrams:
                 problems.append(
-                    f"{router}: counted {total} datagrams, {keyed} of them by type; "
-                    "the set of counters is full or was changed during the run"
+                    f"{router}: counted {total} datagrams, but the per-type counters add up to "
+                    f"{keyed}; the counter set is full or was changed during the run"
                 )
         return problems
 
     def close(self) -> None:
-        """Closes the sockets. The counters end with the namespaces."""
+        """Closes the sockets. The counters are removed with the namespaces."""
         for nft in self._nft.values():
             nft.close()
 
@@ -172,7 +173,7 @@ def table_text(keys: int, port: int, devices: Sequence[str] = ()) -> str:
     `keys` is the maximum number of counters. `devices` are all devices of the router, through which
     multicasts can arrive.
 
-    nftables 1.0.2 takes no raw byte of the payload as a part of a key. So the packet's mark holds
+    nftables 1.0.2 cannot use a raw payload byte in a key, so the packet's mark holds
     the type while the packet is counted, and is restored afterwards.
     """
     marks = multicast_reach.assign_marks(devices)
@@ -288,6 +289,6 @@ def _parse_elements(
 
 def _make_format_error(what: str, error: Exception) -> CountersError:
     return CountersError(
-        f"{what}: nftables lists it in a form that is not known ({error!r}); "
-        "is libnftables older than 1.0.2 or newer than what this was written for?"
+        f"{what}: cannot parse the output of nftables ({error!r}); libnftables may be older than "
+        "1.0.2, or too new for this version of the testbed"
     )

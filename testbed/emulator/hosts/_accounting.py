@@ -42,8 +42,8 @@ BUFFER_OVERFLOW_HINT = (
 )
 
 CORRUPTED_HEADERS_HINT = (
-    "netem's corruption also hits headers; let the backend nfqueue "
-    "do it: `sudo modprobe -a nfnetlink_queue nft_queue`"
+    "netem also corrupts packet headers; enable the nfqueue backend instead: `sudo modprobe -a "
+    "nfnetlink_queue nft_queue`"
 )
 
 

@@ -261,8 +261,8 @@ class AgentControl:
         round_hint = "" if action == "start" else "lengthen round_s, or "
         return SessionError(
             f"{len(missing_nodes)} of {len(self._host_names)} agents did not {action} within "
-            f"{waited_s:.0f} s, {self._host_names[min(missing_nodes)]} first; {round_hint}use "
-            f"fewer nodes or a machine with less to do; {last_log_line(self._trace)}"
+            f"{waited_s:.0f} s, including {self._host_names[min(missing_nodes)]}; {round_hint}use "
+            f"fewer nodes or a less busy machine; {last_log_line(self._trace)}"
         )
 
     def send(self, command: dict[str, Any], nodes: Sequence[int] | None = None) -> None:

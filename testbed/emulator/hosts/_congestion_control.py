@@ -65,8 +65,8 @@ def set_on_routes(net: Network, graph: Graph, name: str) -> None:
                 actual = rtnetlink.congestion_control(channel, subnet.gateway)
             if actual != name:
                 raise TestbedError(
-                    f"{host}: wanted congestion_control = {name}, the kernel says {actual!r}; "
-                    "does it support `ip route ... congctl`?"
+                    f"{host}: requested congestion_control = {name}, but the kernel reports "
+                    f"{actual!r}; does it support `ip route ... congctl`?"
                 )
             intf.setup = (*intf.setup, *routes)  # the kernel forgets routes when a link goes down
 
@@ -75,6 +75,6 @@ def _describe_unknown_algorithm(name: str) -> str:
     # Old kernels lack the list in a namespace. Every kernel has Reno.
     available = _AVAILABLE.read_text().split() if _AVAILABLE.exists() else ["reno"]
     return (
-        f"congestion_control = {name}: this kernel does not have it; choose "
+        f"congestion_control = {name}: this kernel does not support it; choose "
         f"{' or '.join(available)}, or load its module with `sudo modprobe tcp_{name}`"
     )

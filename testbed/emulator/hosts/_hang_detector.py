@@ -115,7 +115,7 @@ class HangDetector:
         if state not in STATES:
             self._stopped.pop(node, None)
             silent = self._owed.get(node) and now_s - self._heard_s[node] > SILENT_S
-            return f"did not answer for {SILENT_S:.0f} s (state {state})" if silent else ""
+            return f"did not respond for {SILENT_S:.0f} s (state {state})" if silent else ""
         known = self._stopped.get(node)
         if known is None:
             self._stopped[node] = Stop(now_s, stat, self._overflows(node))

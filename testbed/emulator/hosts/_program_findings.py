@@ -54,7 +54,7 @@ class ProgramFindings:
         elif kind == "reachable" and self.error_at_end:
             self._stall = self.error_at_end = ""
         elif kind == "stalled":
-            self._stall = f"no multicast has spread with {split_message(text)[0]}"
+            self._stall = f"no multicast reached another host with {split_message(text)[0]}"
             self.error_at_end = text if report.get("may_start_late") else ""
             if (report["is_certain"] or self.is_retry) and not self.is_impaired:
                 self.is_unmatched = report["packets_arrive"]

@@ -38,10 +38,13 @@ class QuiescenceWait:
         if now_s <= self._deadline_s:
             return True
         self.error = (
-            f"links held {held} packets after the end of a run, and no fewer for "
-            f"{self._timeout_s:.0f} s: the rate of a link is too low, or agents continued to send"
+            f"{held} packets were still queued on links after a run, and the queues did not "
+            f"shrink for {self._timeout_s:.0f} s: a link's rate is too low, or agents continued "
+            "to send"
             if held
-            else f"datagrams were still sent {self._timeout_s:.0f} s after the end of a run: the "
-            "agents had no processor time to notice the end"
+            else (
+                f"agents were still sending {self._timeout_s:.0f} s after the end of a run, "
+                "because they did not get enough CPU time to notice that it had ended"
+            )
         )
         return False

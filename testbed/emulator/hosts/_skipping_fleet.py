@@ -11,7 +11,8 @@ from testbed.experiment.void_reasons import FAILED, VoidReason
 from topologies.graph import Graph
 
 OVERTAKEN = VoidReason(
-    "the kernel delivered a datagram after it was taken for lost; this machine needs clock = real"
+    "the kernel delivered a datagram that had already been counted as lost; this machine needs "
+    "clock = real"
 )
 
 
@@ -58,8 +59,8 @@ class SkippingFleet(SharedProcesses):
 
 def _describe_standstill(events: int) -> VoidReason:
     return VoidReason(
-        f"the agents were never idle, so the clock stood still for {events:,} events: every "
-        "message sets off another over links without delay, or a timer in the past sets itself "
-        "again",
+        f"the agents were never idle, so virtual time did not advance for {events:,} events: "
+        "either every message triggers another over links without delay, or a timer keeps "
+        "rescheduling itself in the past",
         FAILED,
     )

@@ -93,7 +93,7 @@ def run() -> None:
         session.stop([1])
         complaints = session.finish().complaints
     if len(reached) < GRAPH.nodes:
-        raise TestbedError(f"a multicast of h1 did not reach h2 in {PATIENCE_S:.0f} s")
+        raise TestbedError(f"a multicast from h1 did not reach h2 within {PATIENCE_S:.0f} s")
     if complaints:
         raise TestbedError(complaints[0])
 
@@ -106,7 +106,7 @@ def run_command(line: str) -> None:
     except FileNotFoundError:
         raise TestbedError(f"{command[0]} is missing") from None
     except subprocess.TimeoutExpired:
-        raise TestbedError(f"{command[0]} did not end in 10 s") from None
+        raise TestbedError(f"{command[0]} did not finish within 10 s") from None
     if done.returncode:
         raise TestbedError(
             (done.stderr.strip() or f"exit status {done.returncode}").splitlines()[0]

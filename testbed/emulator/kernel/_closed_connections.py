@@ -41,7 +41,7 @@ def free_ports(host: str, known_ports: Container[int]) -> None:
                 if not inode and (port in known_ports or not low <= port <= high):
                     body = _REQUEST.pack(*selection, socket_id)
                     with suppress(NetlinkError):  # it may have expired meanwhile
-                        channel.ask([Request(_DESTROY, 0, body, "forget a TCP connection")])
+                        channel.ask([Request(_DESTROY, 0, body, "remove a TCP connection")])
 
 
 def choose_states(release: str) -> int:

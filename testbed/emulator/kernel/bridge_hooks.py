@@ -50,7 +50,10 @@ def detect_family() -> str:
             else:
                 return name
     *_, last = refusals.values()
-    raise NftError(f"no hooks at bridge ports in the family {' or '.join(refusals)}: {last}")
+    raise NftError(
+        f"cannot attach rules to bridge ports in the nftables family {' or '.join(refusals)}: "
+        f"{last}"
+    )
 
 
 def format_chains(

@@ -45,12 +45,14 @@ _REMEDIES = {
     ),
     errno.ENODEV: "the interface is gone; was its peer or its namespace deleted?",
     errno.EOPNOTSUPP: "the kernel lacks this kind of interface; load its module",
-    errno.ENETUNREACH: "no route leads to the gateway; is the interface up and addressed?",
+    errno.ENETUNREACH: (
+        "there is no route to the gateway; is the interface up, and does it have an address?"
+    ),
     errno.ENETDOWN: "bring the interface up first",
-    errno.EXFULL: "a Linux bridge takes 1,023 ports; use more subnets",
+    errno.EXFULL: "a Linux bridge supports at most 1,023 ports; use more subnets",
     errno.ENOBUFS: "the kernel is out of buffers; use fewer hosts or give the machine more memory",
     errno.ENOMEM: "the kernel is out of memory; use fewer hosts or give the machine more memory",
-    errno.EINVAL: "check the value against the kernel's rules",
+    errno.EINVAL: "check that the kernel accepts this value",
 }
 
 

@@ -309,7 +309,7 @@ class Rules:
         for rule in rules:
             body = _pack_rule(rule, action)
             requests.append((_NFT_MSG_NEWRULE, _NLM_F_CREATE | _NLM_F_APPEND, body))
-        self._send_batch(requests, "make the rules of a queue")
+        self._send_batch(requests, "create the rules of a queue")
 
     def remove(self) -> None:
         """Removes all rules. Raises QueueingError, also if there are none (ENOENT)."""

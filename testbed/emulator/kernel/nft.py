@@ -85,7 +85,10 @@ class Nft:
         with _lock, in_netns(netns):
             self._context = library.nft_ctx_new(0)
         if not self._context:
-            raise NftError("libnftables: no netlink socket; is `ulimit -n` used up?")
+            raise NftError(
+                "libnftables: cannot open a netlink socket; check the limit on open files "
+                "(`ulimit -n`)"
+            )
         library.nft_ctx_buffer_output(self._context)
         library.nft_ctx_buffer_error(self._context)
         library.nft_ctx_output_set_flags(self._context, _JSON)
@@ -158,7 +161,7 @@ def parse_listing(text: str) -> list[dict[str, Any]]:
             raise TypeError
     except (ValueError, KeyError, TypeError, RecursionError) as error:
         raise NftError(
-            f"libnftables: not the JSON expected: {text[:80]!r}; is it built with JSON support?"
+            f"libnftables: unexpected JSON output: {text[:80]!r}; is it built with JSON support?"
         ) from error
     return [each for each in objects if "metainfo" not in each]
 

@@ -71,8 +71,8 @@ class SetSwitch:
         code = -struct.unpack_from("=i", data, _HEADER.size)[0] if kind == _ERROR else 0
         if code:
             raise TestbedError(
-                f"{self.where}: cannot change a set of nftables: {os.strerror(code)}; "
-                "did something flush the rules there?"
+                f"{self.where}: cannot update an nftables set: {os.strerror(code)}; did another "
+                "program flush the nftables rules?"
             )
 
     def _pack_message(self, kind: int, flags: int, body: bytes) -> bytes:

@@ -144,7 +144,7 @@ def veth(
         pack_string_attribute(_IFLA_INFO_KIND, "veth")
         + attribute(_IFLA_INFO_DATA, attribute(_VETH_INFO_PEER, far)),
     )
-    return Request(_RTM_NEWLINK, CREATE | EXCL, body, f"make the veth pair {name} - {peer}")
+    return Request(_RTM_NEWLINK, CREATE | EXCL, body, f"create the veth pair {name} - {peer}")
 
 
 def bridge(
@@ -176,7 +176,7 @@ def bridge(
         _IFLA_LINKINFO,
         pack_string_attribute(_IFLA_INFO_KIND, "bridge") + attribute(_IFLA_INFO_DATA, data),
     )
-    return Request(_RTM_NEWLINK, CREATE | EXCL, body, f"make the bridge {name}")
+    return Request(_RTM_NEWLINK, CREATE | EXCL, body, f"create the bridge {name}")
 
 
 def disable_snooping(index: int, name: str) -> Request:
@@ -188,7 +188,7 @@ def disable_snooping(index: int, name: str) -> Request:
         pack_string_attribute(_IFLA_INFO_KIND, "bridge") + attribute(_IFLA_INFO_DATA, data),
     )
     return Request(
-        _RTM_NEWLINK, 0, _pack_link_header(index) + info, f"switch multicast snooping of {name} off"
+        _RTM_NEWLINK, 0, _pack_link_header(index) + info, f"disable multicast snooping on {name}"
     )
 
 
@@ -210,7 +210,7 @@ def limit_gso_segments(index: int, most: int, name: str) -> Request:
     At 1 it passes what a wire would carry: packets of at most the MTU.
     """
     body = _pack_link_header(index) + pack_u32_attribute(_IFLA_GSO_MAX_SEGS, most)
-    return Request(_RTM_SETLINK, 0, body, f"have {name} cut packets to its MTU")
+    return Request(_RTM_SETLINK, 0, body, f"make {name} segment packets to its MTU")
 
 
 def set_link_state(index: int, up: bool, name: str) -> Request:
@@ -323,7 +323,7 @@ def refuse(prefix: Prefix, metric: int = _LAST_METRIC) -> Request:
     body += pack_u32_attribute(_RTA_PRIORITY, metric) + attribute(
         _RTA_DST, prefix.network_address.packed
     )
-    return Request(_RTM_NEWROUTE, CREATE | REPLACE, body, f"refuse packets to {prefix}")
+    return Request(_RTM_NEWROUTE, CREATE | REPLACE, body, f"reject packets to {prefix}")
 
 
 def neighbour(index: int, ip: Address, mac: str, name: str) -> Request:
@@ -386,7 +386,7 @@ def forget_addresses(channel: NetlinkSocket, index: int, name: str) -> None:
     for answer in channel.fetch(_RTM_GETADDR, question, "list the addresses"):
         family, _, _, _, owner = _ADDR.unpack_from(answer)
         if family == socket.AF_INET and owner == index:
-            channel.ask([Request(_RTM_DELADDR, 0, answer, f"take an address from {name}")])
+            channel.ask([Request(_RTM_DELADDR, 0, answer, f"remove an address from {name}")])
 
 
 def device_to(channel: NetlinkSocket, ip: Address) -> int:
@@ -409,7 +409,7 @@ def congestion_control(channel: NetlinkSocket, ip: Address) -> str:
 
 def _look_up_route(channel: NetlinkSocket, ip: Address) -> dict[int, bytes]:
     body = _ROUTE.pack(socket.AF_INET, 32, 0, 0, 0, 0, 0, 0, 0) + attribute(_RTA_DST, ip.packed)
-    answer = channel.fetch(_RTM_GETROUTE, body, f"find the way to {ip}", dump=False)[0]
+    answer = channel.fetch(_RTM_GETROUTE, body, f"find the route to {ip}", dump=False)[0]
     return parse_attributes(answer[_ROUTE.size :])
 
 

@@ -65,8 +65,8 @@ def apply(settings: Mapping[str, str], where: str) -> None:
             os.close(descriptor)
         if actual != value:
             raise TestbedError(
-                f"{where}: wanted net/{name} = {value}, the kernel says {actual};"
-                " does a security module forbid it?"
+                f"{where}: requested net/{name} = {value}, but the kernel reports {actual}; does "
+                "a security module forbid it?"
             )
 
 

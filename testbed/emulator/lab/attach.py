@@ -85,9 +85,11 @@ def main(host: str, command: Sequence[str] = (), run: str | None = None) -> int:
     lab = _select_lab(list_labs(), run, host)
     arguments = [*command] or [_find_user_shell()]
     if not shutil.which(arguments[0]):
-        raise UsageError(f"attach: no command {arguments[0]}; give one that exists")
+        raise UsageError(f"attach: command {arguments[0]} not found; check its name")
     if not command and sys.stdin.isatty():
-        print(f"{host} of lab {lab}; exit leaves it running", file=sys.stderr)
+        print(
+            f"attached to {host} in lab {lab}; the lab keeps running when you exit", file=sys.stderr
+        )
     refusal, refuse = os.pipe()
     with warnings.catch_warnings():
         # Python 3.12 warns about every fork in a process with threads. This one takes no lock
@@ -189,23 +191,24 @@ def _enter_host(runner: int, descriptor: int) -> None:
 
 def _select_lab(running: Sequence[Lab], run: str | None, host: str) -> Lab:
     if not running:
-        raise UsageError(f"attach: no lab of this user is running; {_suggest_other_labs(host)}")
+        raise UsageError(f"attach: you have no running lab; {_suggest_other_labs(host)}")
     exact = [lab for lab in running if str(lab.command) == run]
     matches = exact or [lab for lab in running if run is None or run in lab.arguments]
     if not matches:
-        raise UsageError(f"attach: no lab matches --run {run}; there are {_format_labs(running)}")
+        raise UsageError(
+            f"attach: no lab matches --run {run}; running labs: {_format_labs(running)}"
+        )
     running, matches = matches, [lab for lab in matches if _has_hosts(lab)]
     if not matches:
         raise UsageError(
-            f"attach: no network is up; wait for it, or start one, such as `{_START}`; there are "
-            f"only commands without hosts: {_format_labs(running)}"
+            f"attach: no network is up; wait for it, or start one, such as `{_START}`; these "
+            f"running commands have no hosts: {_format_labs(running)}"
         )
     if len(matches) > 1:
         number = matches[0].command
         raise UsageError(
-            f"attach: several networks are up: {_format_labs(matches)}; choose one by its "
-            f"number or by a part of its command, such as "
-            f"`testbed attach --run {number} {host}`"
+            f"attach: several networks are up: {_format_labs(matches)}; choose one by its number "
+            f"or by part of its command, such as `testbed attach --run {number} {host}`"
         )
     return matches[0]
 
@@ -232,7 +235,7 @@ def _suggest_other_labs(host: str) -> str:
         # sudo looks for commands only in its own folders, not in a virtual environment.
         python = shlex.quote(sys.executable)
         return f"for {_format_labs(by_sudo)} use `sudo {python} -m testbed attach {host}`"
-    return f"{_format_labs(others)} can be entered by the user who started it, without sudo"
+    return f"{_format_labs(others)} can be attached to by the user who started it, without sudo"
 
 
 def _find_user_shell() -> str:

@@ -71,7 +71,7 @@ def call(function: Callable[[], _Result], *outside: Method) -> _Result:
         status = supervisor.run(main)
         pickled_outcome = results.read()
     if not pickled_outcome:
-        raise LabError(f"the lab ended with status {status} before its function did")
+        raise LabError(f"the lab exited with status {status} before its function returned")
     has_succeeded, value = pickle.loads(pickled_outcome)
     if not has_succeeded:
         raise value
@@ -104,4 +104,6 @@ def problem() -> str | None:
         return str(error)
     if supervisor._asked:  # the signal was meant for the caller, which would work on
         signal.raise_signal(supervisor._asked)
-    return None if status == 0 else f"a lab was made, but ended with status {status}; run it again"
+    return (
+        None if status == 0 else (f"a lab was created, but exited with status {status}; try again")
+    )

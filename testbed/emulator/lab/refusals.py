@@ -53,15 +53,15 @@ def explain(
         reason = APPARMOR
     elif forbidden and step == "mounts" and (_has_seccomp_filter(read) or _is_in_container(read)):
         reason = (
-            "this container hides parts of /proc or forbids mounts; "
-            "start it with --privileged, or leave it"
+            "this container hides parts of /proc or forbids mounts; start it with --privileged, "
+            "or run outside the container"
         )
     if reason is None:
-        remedy = "run it with sudo" if not root else "run it on a machine or in a VM of its own"
-        reason = f"the kernel refused it; {remedy}"
+        remedy = "run it with sudo" if not root else "run it on a dedicated machine or VM"
+        reason = f"the kernel denied the request; {remedy}"
     # For unshare, ENOSPC means a limit of namespaces, not "No space left on device".
     what = errno.errorcode.get(number, text) if step == "unshare" else text
-    return f"no private namespaces for the network ({step}: {what}): {reason}"
+    return f"cannot create private namespaces for the network ({step}: {what}): {reason}"
 
 
 def _explain_unshare_error(number: int, root: bool, read: Reader) -> str | None:
@@ -75,8 +75,8 @@ def _explain_unshare_error(number: int, root: bool, read: Reader) -> str | None:
             if value == "0":
                 return f"{name} = 0; sudo sysctl -w {name}=15000"
         return (
-            "a limit of user.max_*_namespaces is reached, or 32 levels of nesting; "
-            "end other labs and containers, or raise the limit with sysctl"
+            "a user.max_*_namespaces limit or the limit of 32 nested namespaces has been reached; "
+            "stop other labs and containers, or raise the limit with sysctl"
         )
     if number not in (errno.EPERM, errno.EACCES):
         return None
@@ -87,12 +87,12 @@ def _explain_unshare_error(number: int, root: bool, read: Reader) -> str | None:
     # AppArmor refuses with EACCES. The filters of containers refuse with EPERM, also on Ubuntu.
     if _has_seccomp_filter(read) and not (by_apparmor and number == errno.EACCES):
         return (
-            "a seccomp filter, as of a container, forbids unshare; start the container with "
+            "a seccomp filter (common in containers) forbids unshare; start the container with "
             "--privileged, or with --security-opt seccomp=unconfined and systempaths=unconfined"
         )
     if by_apparmor:
         return APPARMOR
-    return "forbidden, as in a chroot or by a security module; run outside of it" + sudo
+    return "not permitted, probably because of a chroot or a security module; run outside it" + sudo
 
 
 def _has_seccomp_filter(read: Reader) -> bool:

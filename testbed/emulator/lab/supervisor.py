@@ -121,7 +121,9 @@ class Supervisor:
         if not ready:
             self._deadline = None
             name = signal.Signals(self._asked).name
-            print(f"lab: not over {self._grace_s:g} s after {name}; ending it", file=sys.stderr)
+            print(
+                f"lab: still running {self._grace_s:g} s after {name}; killing it", file=sys.stderr
+            )
             self._close_lifeline()
 
     def _on_message(self) -> None:
@@ -210,7 +212,7 @@ class Supervisor:
             while not self._silent:
                 self._on_message()
         if self._status is None and not self._init:
-            killed = "the lab was killed while it was made; run it again"
+            killed = "the lab was killed during startup; try again"
             self._failure = self._failure or LabError(killed)
 
     def _reap_children(self) -> None:

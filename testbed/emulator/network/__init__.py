@@ -1,8 +1,8 @@
-"""Mininet's classes, made over netlink. `net` has `Network`.
+"""Mininet's classes, implemented with netlink. `net` defines `Network`.
 
-A graph is built in bulk (`bulk_build`), any other network one piece at a time (`nodes`, `links`,
-`switches`). `tclinks` and `impaired_links` are links with loss and delay, `multicast` routes IP
-multicast, and `teardown` and `cleanup` remove a network.
+A graph is built in bulk (`bulk_build`). Any other network is built one piece at a time (`nodes`,
+`links`, `switches`). `tclinks` and `impaired_links` are links with loss and delay, `multicast`
+routes IP multicast, and `teardown` and `cleanup` remove a network.
 """
 
 from testbed.emulator.network import _quick_import  # noqa: F401

@@ -56,7 +56,7 @@ def restore(channel: NetlinkSocket, intf: Any) -> None:
     if lost := [route for route in saved.routes if route not in routes]:
         warn(
             f"{intf.node}: Linux dropped these routes when {intf} {saved.cause}: "
-            f"{', '.join(lost)}; to get one back: {intf.node} ip route add {lost[0]} dev {intf}\n"
+            f"{', '.join(lost)}; to restore one: {intf.node} ip route add {lost[0]} dev {intf}\n"
         )
 
 

@@ -53,8 +53,9 @@ def add_static_entries(net: Network) -> None:
 def describe_oversized_lans(net: Network) -> list[str]:
     """Returns a message for each LAN that is too large for static entries."""
     return [
-        f"a LAN of {len(lan)} nodes keeps ARP, which delays packets, and loses them beyond "
-        f"net.ipv4.neigh.default.gc_thresh3 entries; split it into LANs of up to {_MOST - 1} hosts"
+        f"a LAN of {len(lan)} nodes uses dynamic ARP, which delays packets, and drops them once "
+        "the ARP table exceeds net.ipv4.neigh.default.gc_thresh3 entries; split it into LANs of "
+        f"up to {_MOST - 1} hosts"
         for lan in _find_lans(net)
         if len(lan) > _MOST
     ]

@@ -11,7 +11,7 @@ from mininet.log import error
 
 
 def _print(remark: str) -> None:
-    error(f"left out: {remark}\n")
+    error(f"ignored: {remark}\n")
 
 
 on_refusal: Callable[[str], None] = _print

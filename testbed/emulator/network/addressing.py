@@ -74,8 +74,8 @@ def assign_addresses(found: Sequence[Subnet], base: IPv4Network, routers: Sequen
         if len(prefixes) > 1:
             (one, first), (other, second), *_ = prefixes.items()
             raise UsageError(
-                f"{first} has an address of {one}, {second} one of {other}, and no router is "
-                "between them; choose addresses of one subnet"
+                f"{first} is in {one} and {second} is in {other}, but there is no router between "
+                "them; choose addresses in the same subnet"
             )
         subnet.prefix = next(iter(prefixes), None)
     largest = max((len(each.interfaces) for each in found if not each.prefix), default=0)
@@ -90,8 +90,8 @@ def assign_addresses(found: Sequence[Subnet], base: IPv4Network, routers: Sequen
         subnet.prefix = subnet.prefix or next(free, None)
         if subnet.prefix is None:
             raise UsageError(
-                f"ipBase = {base}: has no room for {len(found)} subnets with a length of {length}; "
-                "give a larger block"
+                f"ipBase = {base}: too small for {len(found)} subnets with prefix length "
+                f"{length}; use a larger block"
             )
         _assign_subnet_addresses(subnet, subnet.prefix, routers)
 

@@ -33,15 +33,15 @@ def limit(netns: int, device: str, commands: Sequence[str]) -> None:
     if refusal := _run_tc(netns, commands):
         line, _, words = refusal.partition(": ")
         raise ShapingError(
-            f"{device}: the kernel refuses `tc {commands[int(line) - 1]}`: {words}; leave this "
-            "option out, or load the kernel module of that queueing discipline"
+            f"{device}: the kernel rejected `tc {commands[int(line) - 1]}`: {words}; remove this "
+            "option, or load the kernel module of that queueing discipline"
         )
     wanted = next(float(match[1]) for each in commands if (match := _WANTED.search(each)))
     for held in _read_limits_mbit(netns, device):
         if not math.isclose(wanted, held, rel_tol=_ROUNDED, abs_tol=8e-6):
             raise ShapingError(
-                f"{device}: wanted a bandwidth of {wanted:g} Mbit/s, the kernel says {held:g}; does"
-                " another program change its queues?"
+                f"{device}: requested a bandwidth of {wanted:g} Mbit/s, but the kernel reports "
+                f"{held:g}; is another program changing its queues?"
             )
 
 

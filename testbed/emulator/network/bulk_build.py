@@ -153,8 +153,8 @@ def _enter_new_namespace(world: BuiltNetwork, name: str) -> int:
 def namespace_problem(name: str, error: OSError) -> str:
     """Returns the error message if a network namespace could not be made, with the remedy."""
     return (
-        f"{name}: cannot make its network namespace: {error.strerror}; run as root or inside a lab,"
-        " and check `ulimit -n` and /proc/sys/user/max_net_namespaces"
+        f"{name}: cannot create its network namespace: {error.strerror}; run as root or inside a "
+        "lab, and check `ulimit -n` and /proc/sys/user/max_net_namespaces"
     )
 
 
@@ -304,7 +304,7 @@ def _wait_until_running(routers: list[_Router]) -> None:
             if time.monotonic() > deadline:
                 names = ", ".join(waiting[:3])
                 raise TestbedError(
-                    f"{router.name}: {names} ({len(waiting)} in all) pass no frames {_READY_S:g} s"
-                    " after being set up; is the machine overloaded?"
+                    f"{router.name}: {names} ({len(waiting)} in total) are still not forwarding "
+                    f"frames {_READY_S:g} s after being set up; is the machine overloaded?"
                 )
             time.sleep(0.002)

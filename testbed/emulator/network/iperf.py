@@ -62,8 +62,8 @@ def _wait_until(done: Callable[[], bool], server: Any, port: int) -> None:
     while not done():
         if time.monotonic() > deadline:
             raise TestbedError(
-                f"{server}: iperf -s on port {port} neither listens nor reports after"
-                f" {_PATIENCE_S:g} s; is the port in use?"
+                f"{server}: iperf -s on port {port} did not start listening or report a result "
+                f"within {_PATIENCE_S:g} s; is the port in use?"
             )
         time.sleep(0.01)
 

@@ -44,8 +44,8 @@ def check_name(name: str, node: Any) -> None:
     """Raises UsageError if the name is too long for an interface."""
     if len(name.encode()) > NAME_LENGTH:
         raise UsageError(
-            f"{node or name}: the name of its interface {name} has {len(name.encode())} letters, "
-            f"and Linux allows {NAME_LENGTH}; shorten the name"
+            f"{node or name}: the interface name {name} has {len(name.encode())} characters, but "
+            f"Linux allows {NAME_LENGTH}; shorten the name"
         )
 
 
@@ -55,8 +55,8 @@ def wait_until_up(channel: NetlinkSocket, name: str) -> None:
     while rtnetlink.get_link(channel, name).settling:
         if time.monotonic() > deadline:
             raise TestbedError(
-                f"{name}: up at both ends and passes no frames after {_SETTLED_S:g} s;"
-                " is the machine overloaded?"
+                f"{name}: both ends are up, but the link is still not forwarding frames after "
+                f"{_SETTLED_S:g} s; is the machine overloaded?"
             )
         time.sleep(0.001)
 
@@ -88,7 +88,7 @@ class Intf(mininet.link.Intf):
         if options and self._impair:
             self._impair(self, params)
         elif options and getattr(self.link, "made", False):
-            warn(f"{self}: {', '.join(options)} left out; make the link with cls=TCLink\n")
+            warn(f"{self}: {', '.join(options)} ignored; create the link with cls=TCLink\n")
         return super().config(*args, **params)
 
     def ifconfig(self, *args: str) -> str:
@@ -143,7 +143,7 @@ class Intf(mininet.link.Intf):
         """Gives the interface another hardware address."""
         mac = _spellings.parse_mac(macstr, self.node)
         if not _spellings.is_unicast(mac):
-            _refused_values.report(self.node, f"mac = {macstr!r}", "it is no unicast address")
+            _refused_values.report(self.node, f"mac = {macstr!r}", "it is not a unicast address")
             return ""
         self.mac = macstr
         with channel_of(self.node) as channel:

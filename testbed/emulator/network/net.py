@@ -1,9 +1,9 @@
-"""A Mininet network of routers and subnets, which is built and removed in bulk. That makes it fast.
+"""A Mininet network of routers and subnets, which is built and removed in bulk for speed.
 
 `Network(graph)` is a `mininet.net.Mininet`: its hosts are in `net.hosts`, its routers in
 `net.routers`, and programs for Mininet networks work on it. `Network(topo=...)` and
 `Mininet(topo=..., host=Host, link=Link, switch=Bridge, controller=None)` build one piece at a time,
-from the same classes. Measured by benchmarks/bringup.py.
+from the same classes. benchmarks/bringup.py measures both methods.
 """
 
 from __future__ import annotations
@@ -37,10 +37,10 @@ _SPARE_DESCRIPTORS = 128
 
 
 class Network(mininet.net.Mininet):
-    """A network of a graph, or of a Mininet topology.
+    """A network built from a graph or a Mininet topology.
 
-    Nodes and links are made by `build`, `start` or the `with` statement. With `topo`, Mininet makes
-    them at once.
+    Nodes and links are created by `build`, `start` or the `with` statement. With `topo`, Mininet
+    creates them immediately.
     """
 
     def __init__(
@@ -72,10 +72,10 @@ class Network(mininet.net.Mininet):
             super().__init__(**{**defaults, **params})
 
     def build(self) -> None:
-        """Makes all nodes and links. A failure leaves nothing behind.
+        """Creates all nodes and links. A failure leaves nothing behind.
 
         Raises UsageError if the limit of open files is too low, ShapingError if no backend supports
-        the impairments here, and TestbedError with the kernel's reason if it refuses something.
+        the impairments here, and TestbedError with the kernel's reason if it rejects a request.
         """
         try:
             if self.graph is None:
@@ -96,7 +96,7 @@ class Network(mininet.net.Mininet):
             self.shaping = shaping.apply(self, graph)
 
     def _wrap_built_network(self, world: bulk_build.BuiltNetwork, graph: Graph) -> None:
-        """Makes Mininet's objects for the nodes and links that the kernel has."""
+        """Creates Mininet's objects for the nodes and links that exist in the kernel."""
         ports: dict[str, int] = {}
         for router in graph.routers:
             node = Router(router.name, netns=world.namespaces[router.name])
@@ -195,7 +195,7 @@ class Network(mininet.net.Mininet):
         return added
 
     def start(self) -> None:
-        """Builds the network if that is not done, and starts its switches and controllers.
+        """Builds the network if necessary, and starts its switches and controllers.
 
         From then on `testbed attach` finds its hosts and routers.
         """
@@ -204,8 +204,8 @@ class Network(mininet.net.Mininet):
         for node in ours:
             if node.add_waiting_route():
                 warn(
-                    f"{node}: no default route {node.waiting_route}: no interface leads there;"
-                    f" give {node} an address in the gateway's network\n"
+                    f"{node}: cannot add the default route {node.waiting_route}: the gateway is "
+                    f"unreachable; give {node} an address in the gateway's network\n"
                 )
         for router in self.routers:
             if isinstance(router, OSPFRouter):
@@ -253,10 +253,10 @@ class Network(mininet.net.Mininet):
         port: int = 5001,
     ) -> list[str]:
         """Runs iperf between two hosts, and returns the rates of server and client. For UDP, the
-        wanted rate comes first."""
+        requested rate comes first."""
         client, server = hosts or (self.hosts[0], self.hosts[-1])
         if l4Type not in ("TCP", "UDP"):
-            raise UsageError(f"iperf: unknown l4Type {l4Type!r}; give TCP or UDP")
+            raise UsageError(f"iperf: unknown l4Type {l4Type!r}; use TCP or UDP")
         udp_rate = udpBw if l4Type == "UDP" else None
         rates = iperf(client, server, udp_rate=udp_rate, fmt=fmt, seconds=seconds, port=port)
         results = [udpBw, *rates] if udp_rate else [*rates]
@@ -293,8 +293,8 @@ def _raise_descriptor_limit(nodes: int) -> None:
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if hard != resource.RLIM_INFINITY and wanted > hard:
         raise UsageError(
-            f"{nodes} nodes need {wanted} open files, the limit is {hard};"
-            " raise it (`ulimit -Hn`) or use fewer hosts"
+            f"{nodes} nodes need {wanted} open files, but the limit is {hard}; raise it (`ulimit "
+            "-Hn`) or use fewer hosts"
         )
     if soft != resource.RLIM_INFINITY and wanted > soft:
         resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))

@@ -247,7 +247,7 @@ class Node(mininet.node.Node):
             except NetlinkError as error:
                 if error.errno not in (errno.ENETUNREACH, errno.EHOSTUNREACH):
                     raise
-                return f"{self}: no ARP entry for {ip}, because no route leads there\n"
+                return f"{self}: no ARP entry for {ip}, because there is no route to it\n"
             channel.ask([rtnetlink.neighbour(index, address, mac, f"interface {index}")])
         return ""
 
@@ -320,8 +320,8 @@ class Host(Node, mininet.node.Host):
 @functools.cache
 def _warn_cpu_share_ignored() -> None:
     warn(
-        "cpu: hosts are not limited to a share of the processors, because that needs control groups"
-        " of version 1; `cores` limits them to some processors\n"
+        "cpu: ignored, because limiting a host's CPU time needs cgroups v1; use `cores` to pin a "
+        "host to specific CPUs\n"
     )
 
 
@@ -353,9 +353,7 @@ class CPULimitedHost(Host):
         self._cores = {int(core) for core in text.split(",") if core.strip()}
         there = os.sched_getaffinity(0)
         if not self._cores <= there:
-            raise UsageError(
-                f"{self}: cores = {cores}: there are {sorted(there)}; choose from them"
-            )
+            raise UsageError(f"{self}: cores = {cores}: not available; choose from {sorted(there)}")
 
     def _popen(self, cmd: list[str], **params: Any) -> subprocess.Popen[bytes]:
         before = os.sched_getaffinity(0)

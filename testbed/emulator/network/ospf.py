@@ -40,7 +40,7 @@ class OSPFRouter(Router):
         """Starts the OSPF daemons; call it once all interfaces have addresses. `prefixes` are the
         subnets that `wait_for_routes` waits for. Raises TestbedError."""
         if not (DAEMONS / "ospfd").exists():
-            raise TestbedError(f"{self}: there is no {DAEMONS}/ospfd; install the package frr")
+            raise TestbedError(f"{self}: {DAEMONS}/ospfd not found; install the package frr")
         self._prefixes = prefixes
         self.cmd(f"chown frr:frr {_FOLDER}; chmod 1777 /var/tmp")
         zebra = self._start_daemon("zebra", "")
@@ -75,12 +75,12 @@ class OSPFRouter(Router):
             if daemon.poll() is not None:
                 stderr = daemon.communicate()[1].decode(errors="replace").strip()
                 raise TestbedError(
-                    f"{self}: a daemon of frr ended: {stderr[-200:]!r}; it needs root, or sudo"
+                    f"{self}: an FRR daemon exited: {stderr[-200:]!r}; it needs root, or sudo"
                 )
             if time.monotonic() > deadline:
                 raise TestbedError(
-                    f"{self}: OSPF found no route to some subnet in {_PATIENCE_S:g} s; are all"
-                    " routers an OSPFRouter?"
+                    f"{self}: OSPF did not find routes to all subnets within {_PATIENCE_S:g} s; "
+                    "is every router an OSPFRouter?"
                 )
             time.sleep(0.05)
 

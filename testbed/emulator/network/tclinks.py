@@ -87,7 +87,7 @@ class TCIntf(Intf, mininet.link.TCIntf):
             )
         elif not impairment.perfect:
             raise ShapingError(
-                f"{self}: its link can neither lose nor delay packets; make it with "
+                f"{self}: this link does not support loss or delay; create it with "
                 "`net.addLink(..., cls=TCLink)`"
             )
         return results
@@ -117,7 +117,9 @@ class TCIntf(Intf, mininet.link.TCIntf):
                     ["ethtool", "-K", self.name, *words], check=True, capture_output=True, text=True
                 )
         except FileNotFoundError as error:
-            raise ShapingError(f"{self}: gro, txo, rxo: need ethtool; install it") from error
+            raise ShapingError(
+                f"{self}: the options gro, txo and rxo need ethtool; install it"
+            ) from error
         except subprocess.CalledProcessError as error:
             raise ShapingError(f"{self}: ethtool: {error.stderr.strip()}") from error
         finally:

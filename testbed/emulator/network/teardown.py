@@ -77,7 +77,9 @@ def _wait_for_kernel_cleanup() -> None:
         deadline = time.monotonic() + _GONE_S
         while any(link.name == _WATCHER for link in rtnetlink.list_links(channel)):
             if time.monotonic() > deadline:
-                _log.warning("namespaces are still dying %g s after their end", _GONE_S)
+                _log.warning(
+                    "the kernel is still removing namespaces %g s after they were closed", _GONE_S
+                )
                 return
             time.sleep(0.002)
 
@@ -89,7 +91,8 @@ def _warn_of_leftover_processes(inodes: dict[int, str]) -> None:
     if processes:
         more = [f"and {len(processes) - _NAMED} more"] if len(processes) > _NAMED else []
         _log.warning(
-            "these processes still run in stopped nodes and keep them; end each by its pid: %s",
+            "these processes are still running in stopped nodes, and keep their namespaces alive; "
+            "kill each by its PID: %s",
             ", ".join(processes[:_NAMED] + more),
         )
 

@@ -28,18 +28,18 @@ from testbed.experiment.programs._plain_text import find_matches
 SAMPLE = 8
 """The most hosts or destinations to examine. A host's table of TCP sockets takes milliseconds."""
 
-PEERS = "give it the other hosts by {peers}, each_peer or {first}"
+PEERS = "pass it the other hosts' addresses with {peers}, each_peer or {first}"
 BIND = "make it bind {address} or 0.0.0.0"
 SAME_PORT = "make it listen on {port}"
 LISTEN = "check base_port, and make it listen on {port}"
 BIND_LOOPBACK = "make it bind 127.0.0.1 or 0.0.0.0"
-PEER_PORTS = "give it its peers' ports by {peer_ports}, each_peer or {first_port}"
+PEER_PORTS = "pass it its peers' ports with {peer_ports}, each_peer or {first_port}"
 ADVERTISE = "make it advertise {address} to its peers"
 UNREAD = (
-    "has not read the command on its standard input; name a client in the key multicast, or write "
+    "has not read the command on its standard input; set `multicast` to a client command, or set "
     "interactive = true if it only reads from a terminal"
 )
-ONLY_MEMBERS = "if it only reports members, run a stream such as the experiment failure_detection"
+ONLY_MEMBERS = "if it only reports membership, run a stream experiment such as failure_detection"
 
 
 class Certainty(Enum):
@@ -145,7 +145,7 @@ class Evidence:
         own = sorted(each for each in sockets if each[1] in {*self._program_ports, base_port})
         if own and all(_is_loopback(address) for address, _ in own):
             address, port = own[0]
-            text = f"port {port} is open on {address} only, where no other host reaches it; {BIND}"
+            text = f"port {port} is open on {address} only, which other hosts cannot reach; {BIND}"
             certainty = Certainty.LIKELY
             if all(_is_loopback(address) for address, _ in sockets):
                 is_proven = is_proven or self._seeks_peers_on_loopback(base_port)
@@ -206,7 +206,9 @@ class Evidence:
                 text = f"{sends}, but no host has that address; {remedy}"
                 yield Cause(text, certain if has_id else Certainty.LIKELY)
             elif not _is_listening(sender, packet):
-                text = f"{sends}, but nobody listens; broadcasts need that port open on 0.0.0.0"
+                text = (
+                    f"{sends}, but nothing is listening; broadcasts need that port open on 0.0.0.0"
+                )
                 yield Cause(text, certain if has_id else Certainty.LIKELY)
         elif target.up and not packet.is_returned:
             # This comes first, because the port may open between two readings of the sockets.
@@ -239,7 +241,7 @@ class Evidence:
                 sure = Certainty.LIKELY
             yield self._diagnose_sending_to_itself(sends, sender, packet, sure)
         elif has_id and self.receivers and not self._has_client:
-            text = f"{sends}, which is {sender.name} itself, and no other host got the message"
+            text = f"{sends}, which is {sender.name} itself, and no other host received the message"
             yield Cause(f"{text}; {ADVERTISE}", Certainty.LIKELY)
 
     def _explain_closed_port(self, target: HostProgram, packet: Packet) -> str:
@@ -249,7 +251,10 @@ class Evidence:
             remedy = BIND_LOOPBACK if self._ports else BIND
             return f"port {packet.port} is open on {same[0]} only; {remedy}"
         remedy = LISTEN if self._ports else "make it send to the port on which it listens"
-        return f"nobody listens there: {target.name} has {target.describe_open_ports()}; {remedy}"
+        return (
+            f"nothing is listening there: {target.name} has {target.describe_open_ports()}; "
+            f"{remedy}"
+        )
 
     def _may_be_starting(self, node: HostProgram, is_awaited: bool) -> bool:
         """Returns whether a program that listens only on loopback may open its port for peers
@@ -289,14 +294,17 @@ class Evidence:
         no_line = (
             f"no line matches the pattern delivered = '{pattern}'"
             if pattern
-            else 'no line is {"deliver": ID}, and the description has no pattern delivered'
+            else (
+                'no output line has the form {"deliver": ID}, and the description has no '
+                "`delivered` pattern"
+            )
         )
         numbers = sorted((self._carriers or self.receivers) - {source.number})[:SAMPLE]
         others = [self._nodes[number] for number in numbers]
         if not others:
             if _has_sent(source):
                 return None
-            how = "the command multicast" if self._program.multicast else "tell, its input line"
+            how = "the `multicast` command" if self._program.multicast else "the `tell` input line"
             text = f"{source.name} has sent no packet to another host; {source.last_words}"
             peers = PEER_PORTS if self._ports else PEERS
             return Cause(f"{text}; check {how}, and {peers}", Certainty.POSSIBLE)
@@ -305,14 +313,16 @@ class Evidence:
             if line := find_nearest_line([each for each in node.lines() if id in each], pattern):
                 found = next(iter(find_matches(pattern, line)), None) if pattern else None
                 if found and found["id"] != id:
-                    no_line = f"the pattern delivered takes {found['id']!r} for the id {id}"
+                    no_line = (
+                        f"the `delivered` pattern extracts {found['id']!r} instead of the id {id}"
+                    )
                     sure = Certainty.UNLESS_SLOW if id in (found["id"] or "") else sure
                 elif found:
-                    no_line = "the program does not end its line"
-                text = f"its packets arrive at {node.name}, but {no_line}; the nearest line: "
+                    no_line = "the program does not end the line with a newline"
+                text = f"its packets arrive at {node.name}, but {no_line}; closest line: "
                 return Cause(f"{text}{make_printable(line)!r}", sure)
         if not self._has_traffic:
-            text = f"no packet has passed between hosts since {source.name} got the command"
+            text = f"no packet has passed between hosts since {source.name} received the command"
             if self._to_itself:
                 return Cause(f"{text}, but {self._to_itself}; {ADVERTISE}", Certainty.LIKELY)
             return Cause(f"{text}; {source.last_words}", Certainty.POSSIBLE)
@@ -325,16 +335,19 @@ def _explain_silence(node: HostProgram, id: str, pattern: str) -> str:
     so it does not replace the usual remedy."""
     error = find_error_line(node.lines())
     if (read := read_host_counters(node)) and not (read["InDatagrams"] or read["InSegs"]):
-        fact = "the program there has read none"
-        usual = "it may wait for its standard input, or its socket may take IPv6 only"
+        fact = "the program on that host has not read any of them"
+        usual = "it may be waiting for standard input, or its socket may accept only IPv6"
     else:
-        fact = f"no line there has the id {id}"
-        usual = "make it print and flush each delivery, or add the pattern sent for its own ids"
+        fact = f"no output line on that host contains the id {id}"
+        usual = (
+            "make it print and flush each delivery, or add a `sent` pattern if it generates its "
+            "own ids"
+        )
         line = find_nearest_line(node.lines(), pattern or "deliver")
         if not line:
             fact += "; it has printed nothing"
         elif line != error:
-            fact += f"; the nearest line: {make_printable(line)!r}"
+            fact += f"; closest line: {make_printable(line)!r}"
     if error:
         usual = f"it reports {make_printable(error)!r}; if that is harmless, {usual}"
     return f"its packets arrive at {node.name}, but {fact}; {usual}"

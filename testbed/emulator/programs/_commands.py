@@ -31,7 +31,7 @@ class Result(NamedTuple):
 
     def __str__(self) -> str:
         late = self.status == -signal.SIGKILL
-        how = "did not end in time" if late else f"ended with {self.status}"
+        how = "timed out" if late else f"exited with status {self.status}"
         lines = [line for line in strip_terminal_codes(self.said).split("\n") if line.strip()]
         return f"{how}: {make_printable(lines[-1]) if lines else ''!r}"
 

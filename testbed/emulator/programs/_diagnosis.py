@@ -204,9 +204,9 @@ class Diagnosis:
             kind = "broadcasts" if sent["OutBcastPkts"] else "IP multicasts"
             self._warn(
                 "broadcasts",
-                f"{self._nodes[first].name} sends {kind}, which cross no router, and no host of "
-                "another subnet has delivered so far; for one LAN, choose the topology star with "
-                "subnets = 1",
+                f"{self._nodes[first].name} sends {kind}, which routers do not forward, and no "
+                "host in another subnet has received a message so far; for a single LAN, choose "
+                "the topology star with subnets = 1",
             )
 
     def _report_cause(self, cause: Cause, now_ns: int, is_over: bool = False) -> None:
@@ -224,7 +224,9 @@ class Diagnosis:
                 "packets_arrive": bool(self._evidence.receivers),
             }
             self._send("stalled", ("stalled", certainty), whole_text, **facts)
-        self._send("warning", certainty, f"nothing has spread so far: {whole_text}")
+        self._send(
+            "warning", certainty, f"no multicast has reached another host so far: {whole_text}"
+        )
 
     def _has_had_time_to_start(self, now_ns: int) -> bool:
         """Returns whether the time to get ready is over on every host."""

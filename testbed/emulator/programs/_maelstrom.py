@@ -37,7 +37,7 @@ LONGEST_MESSAGE = 8_000_000
 LAST_LINES, LINE_LETTERS = 32, 2000
 """How much of a node's standard output its log keeps. Maelstrom keeps as many lines."""
 
-NO_LINE_END = "printed two messages without a line end between them; end each with a newline"
+NO_LINE_END = "printed two messages without a line break between them; end each with a newline"
 
 TIMED = 7
 """One message in so many is timed on its way."""
@@ -258,7 +258,7 @@ class Bridge:
         else:
             names = self._cluster.names
             raise ProtocolError(
-                f"sent a message to {to!r}, but there are only the nodes {names[0]} to {names[-1]}"
+                f"sent a message to {to!r}, but the nodes are {names[0]} to {names[-1]}"
             )
 
     def send_topology(self) -> None:

@@ -96,7 +96,7 @@ class Client:
         """Records the result of the request that a reply answers. Raises `ProtocolError`."""
         number = body.get("in_reply_to")
         if not isinstance(number, int):
-            self._log(f"a reply has no number in_reply_to: {_quote_reply(body)}")
+            self._log(f"a reply has no numeric in_reply_to: {_quote_reply(body)}")
         elif kind := self._set_up.pop(number, ""):
             declined = (kind, body.get("code")) == ("topology", NOT_SUPPORTED)
             if body.get("type") != f"{kind}_ok" and not declined:
@@ -128,7 +128,9 @@ class Client:
             listed = set(values)
         except TypeError:
             text = make_printable(json.dumps(values))
-            raise ProtocolError(f"answered read with {text}; give a list of numbers") from None
+            raise ProtocolError(
+                f"answered read with {text}; reply with a list of numbers"
+            ) from None
         new = listed - self._listed
         forgotten = len(self._listed) - (len(listed) - len(new))
         if forgotten != self._forgotten:

@@ -48,7 +48,7 @@ MOST_UNSENT = 1 << 25
 """The most bytes that wait for a program's standard input: two of the largest payloads."""
 
 FULL = "does not read its standard input, which is full"
-CLOSED = "has closed its standard input, where ids come"
+CLOSED = "has closed its standard input, which the testbed uses to send it message ids"
 
 USUAL = {"PYTHONUNBUFFERED": "1", "GOMAXPROCS": "1"}
 """Python would hold back its output until it has 8 kB. Go would start threads for all processors of
@@ -378,24 +378,31 @@ class HostProgram:
     def explain_not_ready(self, others: int) -> str:
         """Says why a program is not ready. `others` is the number of hosts that it should know."""
         if self.up and self.steps:
-            words = f"{self.steps[0][0]} {self.stumbled}" if self.stumbled else "others were not up"
-            return f"its step once_up is not done: {words}"
+            words = (
+                f"{self.steps[0][0]} {self.stumbled}"
+                if self.stumbled
+                else ("other hosts were not up yet")
+            )
+            return f"its once_up step has not completed: {words}"
         if self.up:
             if not (self.known or self.unknown_name):
                 return (
-                    f"it knows 0 of {others} others "
-                    f"(pattern joined; {self._quote_nearest_line('joined')})"
+                    f"it has discovered 0 of {others} peers (according to the `joined` pattern; "
+                    f"{self._quote_nearest_line('joined')})"
                 )
-            hint = f" ({self.unknown_name!r} is no host's name or address; see hostnames)"
-            known = f"it knows {len(self.known)} of {others} others"
+            hint = (
+                f" ({self.unknown_name!r} is not the name or address of a host; see the "
+                "`hostnames` key)"
+            )
+            known = f"it has discovered {len(self.known)} of {others} peers"
             return known + hint if self.unknown_name else known
         if "ready" in self.program.patterns:
             return (
-                "no line of its output matches the pattern ready "
+                "no line of its output matches the `ready` pattern "
                 f"({self._quote_nearest_line('ready')})"
             )
         closed = ", ".join(map(str, self.closed_ports()))
-        opened, hint = {port for _, port in self.sockets()}, "see ports"
+        opened, hint = {port for _, port in self.sockets()}, "see the `ports` key"
         if self.group.ports:
             first = self.program.port_of(0)
             hint = f"see base_port, which needs consecutive ports: {first}, {first + 1} and so on"
@@ -416,7 +423,7 @@ class HostProgram:
     def describe_missing_id(self) -> str:
         """Returns the error text for a program that has printed no id for its multicast."""
         return (
-            f"printed no new id that matches the pattern sent; {self._quote_nearest_line('sent')}"
+            f"printed no new id that matches the `sent` pattern; {self._quote_nearest_line('sent')}"
         )
 
     def lines(self) -> list[str]:
@@ -426,7 +433,7 @@ class HostProgram:
 
     def _quote_nearest_line(self, pattern: str) -> str:
         line = find_nearest_line(self.lines(), self.program.patterns[pattern])
-        return f"the nearest line: {make_printable(line)!r}" if line else "it has printed nothing"
+        return f"closest line: {make_printable(line)!r}" if line else "it has printed nothing"
 
     def sockets(self, protocol: str = "") -> set[tuple[str, int]]:
         """Returns the addresses and ports that are open on its host: for "udp", "tcp" or both."""
@@ -454,7 +461,7 @@ class HostProgram:
         number = self.group.number(word)
         if number is None and word and not self.unknown_name:
             self.unknown_name = make_printable(word)
-            self.log(f"{self.unknown_name!r} is no host's name or address")
+            self.log(f"{self.unknown_name!r} is not the name or address of a host")
         return number
 
     def _parse_output(
@@ -485,7 +492,7 @@ class HostProgram:
     def _describe_ending(self, ending: Ending | None) -> str:
         who = f"{self.program.name} on {self.name}"
         if self.why:
-            return f"{who} {self.why}, and was ended; {self.last_words}"
+            return f"{who} {self.why}, and was terminated; {self.last_words}"
         if ending is None:
             return f"{who} was killed; {self.last_words}"
         status, left = ending

@@ -21,22 +21,23 @@ from contextlib import suppress
 READ_BYTES = 1 << 16
 
 NONE_LEFT = (
-    "got no pseudo-terminal, so it may hold its output back, and times may be too long; raise "
-    "the sysctl kernel.pty.max, or flush each line and write terminal = false in its description"
+    "could not get a pseudo-terminal, so it may buffer its output, and latencies may be "
+    "overestimated; raise the sysctl kernel.pty.max, or flush each line and set terminal = false "
+    "in its description"
 )
 LATE_NEWLINE_NS = 20_000_000
 """A program may write a line and its newline separately, but not so far apart."""
 LATE_NEWLINES = (
-    "ends the line of a delivery only with its next output, so the times include that wait; make "
-    "it print the newline after the text"
+    "does not finish a delivery's line until its next output, so latencies include that wait; "
+    "make it print the newline after the text"
 )
 BUFFERS = (
-    "prints its deliveries in blocks of many lines, so the times probably include the wait in "
-    "its output buffer; make it flush each line"
+    "prints its deliveries in blocks of many lines, so latencies probably include the wait in its "
+    "output buffer; make it flush each line"
 )
 ECHOES = (
-    "echoes its commands letter by letter, so the times include that; write terminal = false in "
-    "its description, or switch the echo off"
+    "echoes its commands one character at a time, which adds to the measured latencies; set "
+    "terminal = false in its description, or turn off the echo"
 )
 ECHO_PIECES = 8
 """A program that prints a command in so many short pieces echoes it. Others need one or two."""

@@ -221,7 +221,7 @@ class Driver:
             return
         if not node.state.is_in_step:
             node.state.is_in_step = True
-            node.stumbled = "has not ended"
+            node.stumbled = "is still running"
             self._commands.run(node, node.steps[0], partial(self._finish_step, node), patient=True)
 
     def _finish_step(self, node: HostProgram, result: Result) -> None:
@@ -432,7 +432,7 @@ class Driver:
             return
         if usage.resident_mb > self.program.memory_mb:
             limit = f"memory_mb = {self.program.memory_mb:g}"
-            self._kill_host(node, f"took {usage.resident_mb:.0f} MB of memory, above {limit}")
+            self._kill_host(node, f"used {usage.resident_mb:.0f} MB of memory, above {limit}")
         now_ns = monotonic_ns()
         self._runs.note(node.number, MEMORY, usage.proportional_mb(), now_ns)
         if before and usage.processor_s >= before.processor_s:  # otherwise it was restarted
@@ -539,7 +539,7 @@ class Driver:
                 self._runs.rename(multicast, id, monotonic_ns())
             else:
                 node.log(f"{command} printed:\n{result.said}")
-                why = f"could not multicast: no line of {command} matches the pattern sent"
+                why = f"could not multicast: no output line of {command} matches the `sent` pattern"
                 self._void_run(node, multicast.run, why)
         else:
             self._runs.accept(multicast, monotonic_ns())

@@ -34,8 +34,8 @@ def apply(net: Nodes, graph: Graph) -> Shaper:
     backend = choose_for(lossy, [_BACKEND, *BACKENDS]) if lossy else None
     if is_random(graph):
         warnings.warn(
-            "warning: this kernel lacks the module nft_hash, so it loses datagrams at random, and "
-            "runs with clock = skip do not repeat",
+            "warning: this kernel lacks the module nft_hash, so packet loss does not follow the "
+            "seed, and runs with clock = skip are not reproducible",
             Notice,
             stacklevel=2,
         )

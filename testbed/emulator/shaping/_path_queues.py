@@ -189,4 +189,6 @@ class PathQueues(Nfqueue):
         return shaped | (_nftables.counted(netns) if netns in self._with_early_loss else {})
 
     def clear(self, netns: int) -> None:
-        raise ShapingError("queues for whole paths end with their network; make the network anew")
+        raise ShapingError(
+            "per-path queues cannot be removed from a running network; recreate the network"
+        )

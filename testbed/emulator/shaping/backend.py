@@ -152,7 +152,7 @@ class Backend(abc.ABC):
     def change(self, netns: int, port: Port) -> None:
         """Changes the impairment of a port. Packets that are being delayed keep their times. Raises
         ShapingError."""
-        raise ShapingError(f"{port.words}: {self.name} cannot change while traffic runs")
+        raise ShapingError(f"{port.words}: {self.name} cannot change while traffic is flowing")
 
     def redraw_states(self, ports: Sequence[tuple[int, Port]]) -> None:  # noqa: B027 - most have none
         """Draws new random states for burst loss and correlated jitter. `ports` has (namespace,

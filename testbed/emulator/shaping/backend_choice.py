@@ -69,7 +69,7 @@ def unsupported_field(backend: Backend, wanted: list[Port]) -> str | None:
             return f"cannot change {port.to}'s link during a run"
         for field in nondefault_fields(impairment):
             if field not in backend.can:
-                return f"gives {', '.join(sorted(backend.can))} only, not {port.to}'s {field}"
+                return f"supports only {', '.join(sorted(backend.can))}, not {port.to}'s {field}"
         refusal = backend.refusal(impairment)
         if refusal is not None:
             return f"{port.to}: {_format_impairment(impairment)}: {refusal}"
@@ -106,7 +106,10 @@ def probe_backend(backend: Backend) -> str | None:
     try:
         netns = namespaces.new_netns()
     except OSError as error:
-        return f"no network namespace to try it in: {error.strerror}; run as root or inside a lab"
+        return (
+            f"cannot create a network namespace to test it: {error.strerror}; run as root or "
+            "inside a lab"
+        )
     try:
         problem = backend.probe(netns)
     finally:

@@ -180,8 +180,8 @@ class Nfqueue(Backend):
         what = port.impairment
         if node not in self._whole and _effects.has_effect(what, "copies", "corrupts"):
             raise ShapingError(
-                f"{port.words}: duplication and corruption cannot begin while traffic runs; name "
-                "them when shaping is applied"
+                f"{port.words}: duplication and corruption cannot be enabled while traffic is "
+                "flowing; specify them when shaping is first applied"
             )
         impairment = impairment_to_dict(port.impairment)
         order = {"do": "change", "node": node, "way": port.way, "impairment": impairment}
@@ -289,8 +289,8 @@ class QueueProcess:
         if status is None:
             return None
         return (
-            f"a queue process (pid {self.pid}) ended with {status}: its hosts are cut off; "
-            "is the machine out of memory?"
+            f"a queue process (pid {self.pid}) exited with status {status}, so its hosts are "
+            "disconnected; is the machine out of memory?"
         )
 
     def close(self) -> None:

@@ -98,7 +98,10 @@ class Nftables(Backend):
             return None
         if 0 < threshold(impairment.loss_ratio) < MODULUS:
             return None
-        return f"nftables counts in steps of {1 / MODULUS:.2g}; use 0, 1 or a value between"
+        return (
+            f"nftables has a resolution of {1 / MODULUS:.2g}; use exactly 0 or 1, or a value "
+            "further from them"
+        )
 
     def apply(self, nodes: Nodes, node: str, ports: Sequence[Port], seed: int) -> None:
         _replace_tables(nodes.get(node).netns, node, ports, self._hashes_tickets)

@@ -110,7 +110,7 @@ class Link:
         MTU. Raises OSError if the kernel refuses it, for example because the device is down.
         """
         if len(payload) < int.from_bytes(payload[2:4], "big"):
-            raise OSError(errno.EMSGSIZE, "a queue does not show the last bytes of this packet")
+            raise OSError(errno.EMSGSIZE, "the queue received only the beginning of this packet")
         try:
             self._send(payload)
         except OSError as error:

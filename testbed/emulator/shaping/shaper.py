@@ -76,7 +76,8 @@ class Shaper:
         key = (router, way)
         if self._backend is None or key not in self._wanted:
             raise ShapingError(
-                f"{router} {way}: is not shaped; name its later impairments when shaping is applied"
+                f"{router} {way}: is not shaped; declare its later impairments when shaping is "
+                "first applied"
             )
         self._wanted[key] = replace(self._wanted[key], impairment=impairment)
         placed = self._placed[key] = replace(self._placed[key], impairment=impairment)
@@ -150,8 +151,8 @@ class Shaper:
         if dead := self._backend.dead():
             return [dead]
         return [
-            f"{node}: the kernel dropped {more} packets that {self.backend} had no time for; use "
-            "fewer hosts, a longer round or netem"
+            f"{node}: the kernel dropped {more} packets because {self.backend} could not keep up; "
+            "use fewer hosts, a longer round or netem"
             for node, packets in self._backend.dropped().items()
             if (more := packets - self._forgiven.get(node, 0))
         ]
@@ -297,13 +298,13 @@ def compare(backend: Backend, wanted: Sequence[Port], held: Mapping[str, Impairm
                 continue
             if not _is_close(want, have, backend.resolution, 0 if exact else NEARLY):
                 raise ShapingError(
-                    f"{port.words}: wanted {field.name} = {want}, the kernel says {have}; does "
-                    f"something else change {backend.name} there?"
+                    f"{port.words}: requested {field.name} = {want}, but the kernel reports "
+                    f"{have}; is another program changing {backend.name} there?"
                 )
     for way in sorted(set(held) - {port.way for port in wanted}):
         raise ShapingError(
             f"{wanted[0].router} {way}: the kernel has an unexpected impairment, "
-            f"{nondefault_fields(held[way])}; remove it, or make the network anew"
+            f"{nondefault_fields(held[way])}; remove it, or recreate the network"
         )
 
 

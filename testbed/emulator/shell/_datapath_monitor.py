@@ -37,7 +37,7 @@ _INEFFECTIVE = {
     "name find interface ingress_policing_kpkts_rate>0": f"{{}}: {_POLICER}",
     'name find interface options:remote_ip!=""': (
         "{}: in userspace, a tunnel carries nothing unless the route to its remote_ip leads "
-        "through a switch's own interface; join the switches by a link"
+        "through a switch's own interface; connect the switches with a link"
     ),
     "type find qos queues!={}": (
         "set_queue and enqueue have no effect in userspace, so all packets take the default queue "
@@ -95,8 +95,8 @@ class DatapathMonitor:
                     self._dropped[port.getsockname()[0]] += dropped
         except OSError as error:
             self._warn_once(
-                f"Open vSwitch may drop packets of bursts uncounted ({error.filename}: "
-                f"{error.strerror}); limit the links with TCLink's bw"
+                "Open vSwitch may drop packets during bursts without counting them "
+                f"({error.filename}: {error.strerror}); limit the links with TCLink's bw"
             )
 
     def _report_drops(self) -> None:

@@ -45,8 +45,8 @@ _MOST_SAMPLED = 64
 """The same where packets have no choice of paths, so that only gaps in the routes can be found."""
 
 _FIREWALL = "firewall rules ({})"
-_MULTIPATH = "multipath routes ({}: a pair of hosts keeps one path)"
-_SOME_PACKETS = "queues for only some packets ({})"
+_MULTIPATH = "multipath routes ({}: each pair of hosts uses a single path)"
+_SOME_PACKETS = "queues that apply to only some packets ({})"
 _UNTRACED = f"the routes of more than {_MOST_TRACED} hosts ({{}} take shortest paths)"
 
 _Traces = dict[tuple[str, str], Trace | None]
@@ -122,7 +122,7 @@ class _Reader:
         for node in self._nodes:
             if node.name in kinds:
                 old, node.name = node.name, f"{node.name}_{len(kinds)}"
-                self._left["names that are given twice ({})"].append(f"one {old} is {node.name}")
+                self._left["duplicate names ({})"].append(f"one {old} was renamed to {node.name}")
             kinds[node.name] = self._read_node(node)
         return kinds
 
@@ -215,11 +215,11 @@ class _Reader:
     def _note_omitted_settings(self, node: Any, channel: NetlinkSocket) -> None:
         """Notes a node's processor limits and special routes, which an experiment leaves out."""
         if (node.params.get("cpu") or 0) > 0 or node.params.get("cores") is not None:
-            self._left["limits of the processor ({})"].append(node.name)
+            self._left["CPU limits ({})"].append(node.name)
         if _routing.has_multipath(channel):
             self._left[_MULTIPATH].append(node.name)
         if _routing.has_rules_by_service(channel):
-            remark = "routes for other protocols and ports than those of the agents ({})"
+            remark = "routes for protocols and ports that the agents do not use ({})"
             self._left[remark].append(node.name)
         if _routing.has_rules_by_mark(channel):
             self._left["routing rules by mark ({}: no packet has a mark)"].append(node.name)
@@ -262,7 +262,7 @@ class _Reader:
                 rate_mbit = queues.rates_mbit.get(qdisc)
                 parts.append(Impairment(rate_mbit=rate_mbit, queue_packets=qdisc.limit_packets))
                 if qdisc.kind == "tbf":
-                    self._left["the burst and the limit of tbf ({})"].append(intf.name)
+                    self._left["tbf's burst and limit options ({})"].append(intf.name)
                 elif qdisc.kind not in ("htb", "pfifo"):
                     self._left["queueing disciplines ({})"].append(f"{qdisc.kind} on {intf}")
         if intf.name in tc_emulation.replaced or getattr(intf, "reconfigured", False):

@@ -30,7 +30,7 @@ def install(left_out: Callable[[str], None]) -> None:
                     return
             with open(namespaces.network()) as here:
                 lab.ask([rtnetlink.veth(name, 0, None, "unplugged%d", 0, None, here.fileno())])
-        left_out(f"{name} of {node} (a lab has none of the machine's interfaces)")
+        left_out(f"{name} of {node} (a lab cannot use the machine's interfaces)")
 
     def init_with_stand_in(
         intf: Intf, name: str, node: Any = None, *args: Any, **params: Any

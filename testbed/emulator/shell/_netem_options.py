@@ -64,10 +64,10 @@ def _parse_option(option: list[str]) -> dict[str, Any]:
             share != "state"
         ):
             if any(map(_parse_percent, more)):
-                remedy = "; `loss gemodel` makes bursts" if name == "loss" else ""
-                raise GraphError(f"`{' '.join(option)}`: leave the correlation out{remedy}")
+                remedy = "; use `loss gemodel` for burst loss" if name == "loss" else ""
+                raise GraphError(f"`{' '.join(option)}`: remove the correlation{remedy}")
             return {f"{name}_ratio": _parse_percent(share)}
-    raise GraphError(f"`{' '.join(option)}`: not supported; correct it, or leave it out")
+    raise GraphError(f"`{' '.join(option)}`: not supported; correct or remove it")
 
 
 def _convert_gemodel(

@@ -68,7 +68,9 @@ def start_if_needed(script: Path, arguments: Sequence[str]) -> dict[str, Any]:
     if not installed or choice == "0" or not (uses or choice):
         remedy = f"set {CHOICE}=1" if installed else _INSTALL
         if uses:
-            warn(f"{uses}: no effect without Open vSwitch, so switches forward all; {remedy}")
+            warn(
+                f"{uses}: no effect without Open vSwitch, so switches forward all packets; {remedy}"
+            )
         for name in _openflow_use.COMMANDS:
             message = f"{name}: no effect, because the switches are Linux bridges; {remedy}"
             scripts.add_command(name, f"echo '{message}' >&2; exit 1")
@@ -161,7 +163,10 @@ class Controller(mininet.node.Controller):  # type: ignore[misc]
         if self.command == "controller" and type(self).start is Controller.start:
             self.command = shutil.which(self.command) or shutil.which("ovs-testcontroller") or ""
             if not self.command:
-                warn(f"{self}: no ovs-testcontroller, so switches learn by themselves; {_INSTALL}")
+                warn(
+                    f"{self}: ovs-testcontroller is missing, so the switches act as learning "
+                    f"switches; {_INSTALL}"
+                )
         if self.command.endswith("ovs-testcontroller"):  # 3.1 dies of a packet with OpenFlow 1.5
             self.cargs = f"-O OpenFlow10,OpenFlow11,OpenFlow12,OpenFlow13,OpenFlow14 {self.cargs}"
 
@@ -170,7 +175,10 @@ class Controller(mininet.node.Controller):  # type: ignore[misc]
         served."""
         served = self._served | {switch.name}
         if self.command.endswith("ovs-testcontroller") and len(served) > TEST_CONTROLLER_SWITCHES:
-            warn(f"{switch} learns by itself: {self} takes only {len(self._served)} switches")
+            warn(
+                f"{switch} acts as a learning switch, because {self} supports only "
+                f"{len(self._served)} switches"
+            )
             return False
         self._served = served
         return bool(self.command)

@@ -125,7 +125,7 @@ def make_topo(
     Open vSwitch, if it runs. Raises UsageError."""
     known = makers(found)
     if not known:
-        raise UsageError("makes no network and defines no Topo; add one of them")
+        raise UsageError("neither creates a network nor defines a Topo; add one of them")
     given, rest = _parse_mn_options(arguments)
     source = Path(found["__file__"]).read_bytes()
     if _script_files.has_read_arguments() and re.search(rb"\bargv\b|\bparse_args\b", source):

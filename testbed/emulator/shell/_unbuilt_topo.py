@@ -73,7 +73,7 @@ def read(
         raise GraphError(_script_files.describe_error(error, path)) from None
     with_class = [node for node in chosen.topo.nodes() if chosen.topo.nodeInfo(node).get("cls")]
     of_classes = (
-        [f"what the classes of nodes do ({abbreviate_distinct_names(with_class)})"]
+        [f"the behaviour of custom node classes ({abbreviate_distinct_names(with_class)})"]
         if with_class
         else []
     )
@@ -98,7 +98,7 @@ def _add_options_of_class(options: dict[str, Any], maker: Any) -> None:
         if not (isinstance(kind, type) and kind.__module__.startswith(("mininet.", "testbed."))):
             raise GraphError(
                 f"link {options['node1']}-{options['node2']}: without namespaces, the loss and "
-                f"delay of its class {getattr(kind, '__name__', kind)} cannot be read; give them "
+                f"delay of its class {getattr(kind, '__name__', kind)} cannot be read; pass them "
                 "to addLink, with the class TCLink"
             )
 
@@ -109,13 +109,13 @@ def _load_topo(
     names, has_main = _import_file(path, arguments)
     if not _topos.makers(names):
         raise GraphError(
-            "defines no Topo, and without namespaces a script's network cannot be built; "
-            "define a Topo, or use a machine where `testbed doctor` finds hosts"
+            "defines no Topo, and without namespaces a script's network cannot be built; define a "
+            "Topo, or use a machine where `testbed doctor` reports that emulation works"
         )
     chosen = _topos.make_topo(names, arguments, which, **values)
     if has_main and not which:
         chosen.left_out.append(
-            "its main program, with its values for the Topo (set them as topology.NAME) and for "
-            "Mininet(link=...) (give them to addLink)"
+            "its main program, including the arguments that it passes to the Topo (set them as "
+            "topology.NAME) and to Mininet(link=...) (pass them to addLink)"
         )
     return chosen

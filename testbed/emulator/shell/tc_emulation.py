@@ -192,8 +192,8 @@ class Device:
         if lost and _parse_verb(words) == "add":
             kinds = " and ".join("netem" if each in earlier else each.kind for each in lost)
             complaint += (
-                f"{_REPLACES} {kinds} on {self.name}, whose options no longer hold; "
-                "`tc qdisc change` keeps a queue\n"
+                f"{_REPLACES} {kinds} on {self.name}, whose options no longer apply; use `tc "
+                "qdisc change` to modify a queue\n"
             )
         return status, output, complaint
 
@@ -205,7 +205,9 @@ class Device:
         else:
             answer = _run_real_tc(self.netns, words, self.folder)
         if re.search("kind is unknown|classifier not found|Failed to load TC action", answer[2]):
-            raise ShapingError(f"{answer[2].splitlines()[0]} Load its module, or leave it out")
+            raise ShapingError(
+                f"{answer[2].splitlines()[0]} Load its module, or remove it from the command"
+            )
         queues = self.queues()
         netems = self.netems(queues)
         if any(netems.get(qdisc) != netem for qdisc, netem in before.items()):
@@ -252,11 +254,13 @@ class Device:
     def _impair_cable(self, netems: dict[qdiscs.Qdisc, NetemQueue], queues: qdiscs.Queues) -> None:
         if netems.keys() - queues.common:
             raise ShapingError(
-                "netem for only some packets is not supported; make it the root, or give each pair "
-                "its delay by a table of regions (see docs/guides/wide-area.md)"
+                "netem for only some packets is not supported; make it the root qdisc, or set "
+                "per-pair delays in a table of regions (see docs/guides/wide-area.md)"
             )
         if netems and not self._cable:
-            raise ShapingError(f"{self.name} is no end of a link; name one")
+            raise ShapingError(
+                f"{self.name} is not attached to a link; specify an interface that is"
+            )
         # Below another queue, the placeholder has the limit, and the cable has it again.
         parts = (
             replace(each.impairment, queue_packets=None) if qdisc.limit_packets else each.impairment

@@ -28,7 +28,7 @@ def explain_ssh_error(machine: Machine, said: str) -> str:
         shown = re.search(r"(SHA256|MD5):[\w+/:]+", said)
         return describe_changed_key(match[1], shown[0] if shown else "another")
     if match := UNKNOWN_KEY.search(said):
-        return f"{match[1]} shows an unknown key; compare it, and accept it: {ssh}"
+        return f"{match[1]} presented an unknown host key; verify and accept it with: {ssh}"
     if match := re.search(r"Could not resolve hostname (\S+):", said):
         return describe_unknown_host(machine, match[1])
     if match := _NO_CONNECTION.search(said):
@@ -36,27 +36,30 @@ def explain_ssh_error(machine: Machine, said: str) -> str:
     if match := _DENIED.search(said):
         if "publickey" not in match[3]:
             remedy = "log in once with a ControlMaster in ~/.ssh/config"
-            return f"{match[2]} asks for more than a key ({match[3]}); {remedy}"
+            return f"{match[2]} requires more than a key to log in ({match[3]}); {remedy}"
         if not (bad := _BAD_KEY.search(said)):
             return describe_refused_keys(match[2], match[1])
         said = bad[0]
     lines = "; ".join(line.strip(" .") for line in said.splitlines()[-3:])
-    return f"ssh cannot log in ({lines}); make this work first: {ssh}"
+    return f"ssh cannot log in ({lines}); check that this command works: {ssh}"
 
 
 def describe_changed_key(name: str, fingerprint: str) -> str:
     return (
-        f"the key of {name} has changed, to {fingerprint}; if the machine was set up anew, "
+        f"the host key of {name} has changed to {fingerprint}; if the machine was reinstalled, "
         f"remove the old key: ssh-keygen -R {shlex.quote(name)}"
     )
 
 
 def describe_unknown_host(machine: Machine, host: str) -> str:
-    return f"unknown host {host}; name another: testbed remote add {machine.name} USER@HOST"
+    return (
+        f"unknown host {host}; correct the address with: testbed remote add {machine.name} "
+        "USER@HOST"
+    )
 
 
 def describe_unreachable(where: str, reason: str) -> str:
-    return f"{where} cannot be reached ({reason}); is it on, and does it run sshd?"
+    return f"{where} cannot be reached ({reason}); is it up and running sshd?"
 
 
 def describe_refused_keys(where: str, user: str) -> str:

@@ -87,7 +87,7 @@ class PrivateMaster(Master):
             if (status := self._process.poll()) is not None:
                 raise LoginError(log.read_text(errors="replace").strip() or f"status {status}")
             if time.monotonic() > deadline:
-                raise LoginError(f"no login within {limit_s} s")
+                raise LoginError(f"login timed out after {limit_s} s")
             time.sleep(0.02)
 
     def close(self) -> None:

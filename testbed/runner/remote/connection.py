@@ -4,12 +4,12 @@
 If ssh is not installed, paramiko reads ~/.ssh/config alone. The user's keys come from ssh's agent
 and from files, never from an argument.
 
-The machine must show the host key that a file of known hosts has for it. For an unknown machine,
-`add` may ask the user whether its key is right. A key that has changed is always refused.
+The machine must present the host key that `known_hosts` lists for it. For an unknown machine,
+`add` may ask the user whether its key is right. A key that has changed is always rejected.
 
 If the user's ssh keeps a connection to the machine open, that one is used, as ssh does. Otherwise
-paramiko logs in. If it cannot, ssh itself does, and has the last word on the cause of a failure.
-Where that has worked, ssh comes first from then on.
+paramiko logs in. If it cannot, OpenSSH is tried, and its error is reported if it also fails. If
+OpenSSH succeeds, it is tried first for that machine from then on.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ CONNECT_S = 8.0
 """Seconds for each step of a connection. A machine far away needs less than one."""
 
 SILENT_S = 10 * ssh_endpoint.BEAT_S
-"""A connection that is silent for this long is taken for dead."""
+"""A connection that is silent for this long is considered dead."""
 
 PORT = 22
 """The port of ssh, unless the settings name another one."""
@@ -162,10 +162,10 @@ class Connection:
     def _make_no_answer_error(self, channel: Any, output: bytes) -> RemoteError:
         words = (output + channel.recv_stderr(_BLOCK)).decode(errors="replace").strip()
         last = words.splitlines()[-1] if words else f"status {channel.recv_exit_status()}"
-        remedy = "does it have Python? sudo apt-get install python3"
+        remedy = "is Python installed there? sudo apt-get install python3"
         if "python3" not in words:
-            remedy = "does your account there run commands? Try `python3 -V` through ssh"
-        return RemoteError(f"{self.machine.name}: gives no answer ({last[:200]}); {remedy}")
+            remedy = "can your account run commands there? Try `python3 -V` through ssh"
+        return RemoteError(f"{self.machine.name}: is not responding ({last[:200]}); {remedy}")
 
 
 def _prepend_block(first: bytes, rest: Iterator[bytes]) -> Iterator[bytes]:
@@ -179,24 +179,24 @@ class _ParamikoError(Exception):
 
 
 class _ChangedKeyError(_ParamikoError):
-    """A file of known hosts has another key for the machine, or revokes this one."""
+    """`known_hosts` lists a different key for the machine, or revokes this one."""
 
 
 class _UnknownKeyError(_ParamikoError):
-    """paramiko finds the machine in no file of known hosts."""
+    """paramiko cannot find the machine in any `known_hosts` file."""
 
     def __init__(self, machine: Machine, name: str, key: Any) -> None:
         shown = f"{key.get_name()} {key.fingerprint}"
         super().__init__(
-            f"{name} shows an unknown key, {shown}; compare it, and accept it: "
-            f"testbed remote add {machine.name} {machine}"
+            f"{name} presented an unknown host key, {shown}; verify and accept it with: testbed "
+            f"remote add {machine.name} {machine}"
         )
-        self.question = f"{name} shows the key {shown}"
+        self.question = f"{name} presented the host key {shown}"
         self.line = f"{name} {key.get_name()} {key.get_base64()}\n"
 
 
 class _Policy(paramiko.MissingHostKeyPolicy):  # type: ignore[misc]
-    """Refuses the key of an unknown machine, unless the user checks no keys."""
+    """Rejects the key of an unknown machine, unless host key checking is disabled."""
 
     def __init__(self, machine: Machine, unchecked: bool, revoked: Collection[str]) -> None:
         self._machine = machine
@@ -329,7 +329,10 @@ def _log_in_by_paramiko(machine: Machine, options: dict[str, Any]) -> Any:
     except TimeoutError:
         problem = _login_errors.describe_unreachable(where, "no answer")
     except Exception as error:  # paramiko fails in many ways on files that only ssh understands
-        problem = f"no login at {where} ({error}); install openssh-client, which knows more ways"
+        problem = (
+            f"cannot log in to {where} ({error}); install openssh-client, which supports more "
+            "login methods"
+        )
     else:
         client.get_transport().set_keepalive(15)
         on_failure.pop_all()
@@ -353,7 +356,7 @@ def _checks_no_keys(options: dict[str, Any]) -> bool:
 
 
 def _list_known_hosts_files(options: dict[str, Any]) -> list[Path]:
-    """Returns the user's files of known hosts. New keys belong into the first one."""
+    """Returns the user's files of known hosts. New keys are added to the first one."""
     names = _split_option(options, "userknownhostsfile") or ["~/.ssh/known_hosts"]
     return [Path(name).expanduser() for name in names]
 
@@ -368,7 +371,9 @@ def _add_known_host(file: Path, line: str) -> None:
         for path in new:
             atomic_files.chown_to_sudo_user(path)
     except OSError as error:
-        raise _ParamikoError(f"{file}: {error.strerror}; make it writable for the key") from error
+        raise _ParamikoError(
+            f"{file}: {error.strerror}; make it writable so that the host key can be saved"
+        ) from error
 
 
 def _load_known_hosts(client: Any, files: Sequence[Path]) -> set[str]:
@@ -451,7 +456,7 @@ def _read_vagrant_options(machine: Machine) -> dict[str, Any]:
         raise UnreachableError(f"{machine.name}: {problem}") from error
     names = [line.split()[1] for line in result.stdout.splitlines() if line.startswith("Host ")]
     if result.returncode or not names:
-        raise UnreachableError(f"{machine.name}: Vagrant's machine is not running; {up}")
+        raise UnreachableError(f"{machine.name}: the Vagrant machine is not running; {up}")
     return _parse_ssh_config(machine, result.stdout, names[0])
 
 

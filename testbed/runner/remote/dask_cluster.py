@@ -187,7 +187,7 @@ def _connect_to_scheduler(
         client = dask.Client(address.rstrip("/"), timeout=CONNECT_S, set_as_default=False)
     except (OSError, ValueError) as error:
         remedy = "start one there (dask scheduler), or correct the address (tcp://HOST:8786)"
-        raise ClusterError(f"{option}: no scheduler answers; {remedy}") from error
+        raise ClusterError(f"{option}: the scheduler is not responding; {remedy}") from error
     try:
         if starting:
             with suppress(TimeoutError):
@@ -198,7 +198,7 @@ def _connect_to_scheduler(
             raise ClusterError(f"{option}: the scheduler has no workers; start some: dask worker")
         if not workers.workers:
             same = "install this version on a worker"
-            raise ClusterError(f"{option}: none of its workers can take part; {same}")
+            raise ClusterError(f"{option}: none of its workers can be used; {same}")
         yield workers
     finally:
         client.close(timeout=2)
@@ -232,18 +232,20 @@ def _check_workers(
         try:
             answer = future.result(timeout=max(1.0, deadline - monotonic()))
         except Exception as error:  # a worker without this testbed may raise any error
-            answer = {"problem": f"has no such testbed ({type(error).__name__})"}
+            answer = {
+                "problem": (f"cannot load this version of the testbed ({type(error).__name__})")
+            }
         problem = answer.get("problem")
         if not problem and answer["code"] != code:
-            problem = "has another version of the testbed"
+            problem = "has a different version of the testbed"
         facts = {name: answer.get(name) for name in FACTS}
         if not problem and not reference:
             reference.update(facts)
         if not problem and facts != reference:
             other = [name for name in FACTS if facts[name] != reference[name]]
-            problem = f"has another {', '.join(other)} than the workers before it"
+            problem = f"has a different {', '.join(other)} from the previous workers"
         if problem:
-            print(f"testbed: worker {known[each]['name']} is left out: {problem}", file=sys.stderr)
+            print(f"testbed: worker {known[each]['name']} is skipped: {problem}", file=sys.stderr)
         else:
             accepted[each] = answer
     return accepted
@@ -374,4 +376,6 @@ class Cluster(Pool[Task]):
 
     def _make_lost_error(self) -> ClusterError:
         again = f"start them again, and repeat the {_spelling.command_or_call()} to continue"
-        return ClusterError(f"{self._cluster.option}: no scheduler or no worker is left; {again}")
+        return ClusterError(
+            f"{self._cluster.option}: the scheduler or all its workers have stopped; {again}"
+        )

@@ -55,7 +55,7 @@ def perform(data: bytes) -> dict[str, Any]:
         if not (folder / "ended.json").exists():
             lines = (folder / fork_server.LOG).read_text(errors="replace").strip().splitlines()
             last = lines[-1] if lines else "no output"
-            return {"error": f"its process ended with status {status}: {last}"}
+            return {"error": f"its process exited with status {status}: {last}"}
         ended: dict[str, Any] = json.loads((folder / "ended.json").read_text())
         if "run" in ended:
             run = Path(ended["run"])

@@ -101,11 +101,11 @@ def _find_resumable_job(line: _Reconnector, data: bytes, any_seed: bool, is_rand
                 return str(name)
     run = f"run of {wanted['experiment']} on {line.machine.name}"
     if others:
-        remedy = "use the same, or start without --resume"
+        remedy = "use the same value, or start without --resume"
         if any_seed and is_random:
             remedy = f"your network is random, so add its --seed {seeds[0]}"
-        raise UsageError(f"--resume: the {run} was started with another {others[0]}; {remedy}")
-    raise UsageError(f"--resume: no {run} is unfinished; start without --resume")
+        raise UsageError(f"--resume: the {run} was started with a different {others[0]}; {remedy}")
+    raise UsageError(f"--resume: there is no unfinished {run}; start without --resume")
 
 
 def _end_job(line: _Reconnector, name: str, cause: BaseException) -> None:
@@ -113,7 +113,7 @@ def _end_job(line: _Reconnector, name: str, cause: BaseException) -> None:
     `cause` says so."""
     if line.ask("end", name, "keep")["kept"]:
         kept = f"finished runs are kept on {line.machine.name}"
-        cause.add_note(f"{kept}; the same `testbed remote run` with --resume continues")
+        cause.add_note(f"{kept}; to continue, repeat `testbed remote run` with --resume")
 
 
 def fetch(machine: Machine, folder: Path, progress: Progress) -> list[Path]:
@@ -187,7 +187,7 @@ class _Reconnector:
                 lost_at = time.monotonic()
                 self.losses += 1
                 if self.losses == 1:
-                    text = "connection lost; a run there continues; connecting again"
+                    text = "connection lost; any remote run continues; reconnecting"
                     print(f"testbed: {self.machine.name}: {text}", file=sys.stderr)
             except UnreachableError as error:
                 if lost_at is None:
@@ -214,14 +214,17 @@ def follow_job(line: _Reconnector, name: str, folder: Path, progress: Progress) 
     line.retry(relay_log)
     job = next((job for job in line.ask("look")["jobs"] if job["id"] == name), None)
     if job is None or "run" not in job:
-        problem = job["error"] if job else "the run was stopped: testbed remote stop"
+        problem = job["error"] if job else "the run was stopped by `testbed remote stop`"
         failure = RemoteError(f"{line.machine.name}: {problem}")
         _end_job(line, name, failure)
         raise failure
     try:
         path = line.retry(lambda: _fetch_run(line(), job, folder))
     except ResultsError as error:
-        kept = f"the run is kept on {line.machine.name}: testbed remote fetch {line.machine.name}"
+        kept = (
+            f"the run is kept on {line.machine.name}; download it with: testbed remote fetch "
+            f"{line.machine.name}"
+        )
         raise error.keeping(kept) from error
     line.ask("end", name)
     return path
@@ -257,7 +260,9 @@ def _fetch_run(connection: Connection, job: dict[str, Any], folder: Path) -> Pat
                     digest.update(block)
                     copy.write(block)
         if b"".join(rest.read(64)) != digest.hexdigest().encode():
-            raise LostError(f"{connection.machine.name}: the results arrived damaged; try again")
+            raise LostError(
+                f"{connection.machine.name}: the results were corrupted in transit; try again"
+            )
 
     return job_archive.receive(folder, job, job["run"], write_files)
 
@@ -274,7 +279,9 @@ class _Reader:
         while size > 0:
             block = self._rest or next(self._blocks, b"")
             if not block:
-                raise LostError(f"{self._machine}: the results ended early; try again")
+                raise LostError(
+                    f"{self._machine}: the download of the results was incomplete; try again"
+                )
             wanted, self._rest = block[:size], block[size:]
             size -= len(wanted)
             yield wanted
@@ -289,5 +296,5 @@ def set_up(machine: Machine, execute: Callable[[Connection, str], int]) -> None:
         folder = connection.ask("install", data=source_archive.pack())["folder"]
         status = execute(connection, f"sh {shlex.quote(folder)}/setup.sh --all")
         if status:
-            raise TestbedError(f"{machine.name}: setup.sh ended with status {status}; see above")
+            raise TestbedError(f"{machine.name}: setup.sh exited with status {status}; see above")
         connection.ask("finish", provenance.code_hash())

@@ -51,7 +51,7 @@ def _build_archive(job: Job, said: set[str]) -> bytes:
     for source in dict.fromkeys(cell.protocol_source for cell in job.experiment.cells):
         if source.startswith(f"{MAELSTROM}:"):
             raise RemoteError(
-                f"{source}: its files are unknown; describe the node in a TOML file, "
+                f"{source}: cannot tell which files it needs; describe the node in a TOML file, "
                 'start = ["{here}/my-node"], which is sent with the files that it names'
             )
         if os.path.isabs(source):
@@ -103,7 +103,7 @@ def _choose_protocol_files(protocol: Path, sources: Sources, said: set[str]) -> 
         if reason := sources.reasons.get(name):
             problem = f"{protocol.name} reads {name}, which is not sent ({reason})"
             if not os.path.isabs(name):
-                raise RemoteError(f"{problem}; use a visible file in its folder that all may read")
+                raise RemoteError(f"{problem}; use a world-readable, non-hidden file in its folder")
             _warn_once(f"{problem}; put it at that path on the other machine", said)
             del data[path]
     names = data | {protocol: sources.names.get(protocol, protocol.name)}

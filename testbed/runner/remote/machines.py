@@ -47,7 +47,7 @@ class Machine:
 def parse(name: str, address: str) -> Machine:
     """Makes a machine from an address `[USER@]HOST[:PORT]`. Write an IPv6 address in brackets."""
     if not _NAME.fullmatch(name):
-        raise UsageError(f"name {name!r}: choose one of letters, digits, dots and dashes")
+        raise UsageError(f"name {name!r}: use only letters, digits, dots and dashes")
     match = _ADDRESS.fullmatch(address)
     port = int(match["port"] or 0) if match else 0
     if match is None or port > 65535:

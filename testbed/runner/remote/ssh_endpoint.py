@@ -187,7 +187,7 @@ def end(name: str, keep: str = "") -> None:
             os.kill(int(_read_text_or_empty(os.path.join(folder, "pid"))), signal.SIGINT)
         while _is_job_alive(name):
             if time.monotonic() > deadline:
-                raise Refused(f"{name} does not end; kill its process on that machine")
+                raise Refused(f"{name} did not stop; kill its process on that machine")
             time.sleep(0.1)
         with suppress(FileNotFoundError):  # another command may end the same job
             if keep and _has_results(folder):
@@ -256,7 +256,7 @@ def _is_job_alive(name: str) -> bool:
 def _check_code(code: str) -> None:
     stamp = _read_text_or_empty(STAMP)
     if stamp != code:
-        what = "has another version of the testbed" if stamp else "is not set up"
+        what = "has a different version of the testbed" if stamp else "is not set up"
         raise Refused(what + "; testbed remote setup {machine}")
 
 
@@ -271,8 +271,8 @@ def _check_disk_space(request: str) -> None:
     os.makedirs(HOME, exist_ok=True)
     free_mb = shutil.disk_usage(HOME).free // 2**20
     if free_mb < FREE_MB[request]:
-        needed = f"{free_mb} MB of its disk are free, {FREE_MB[request]} are needed"
-        raise Refused(f"{HOME}: {needed}; make room there")
+        needed = f"only {free_mb} MB of disk space is free, but {FREE_MB[request]} MB is needed"
+        raise Refused(f"{HOME}: {needed}; free up space there")
 
 
 def _read_text_or_empty(path: str) -> str:
@@ -299,7 +299,7 @@ def main(request: str, *arguments: str) -> None:
     except Refused as error:
         answer({"refused": str(error)})
     except OSError as error:
-        remedy = "; make room there" if error.errno in (errno.ENOSPC, errno.EDQUOT) else ""
+        remedy = "; free up space there" if error.errno in (errno.ENOSPC, errno.EDQUOT) else ""
         answer({"refused": f"{error.filename or HOME}: {error.strerror}{remedy}"})
 
 

@@ -62,7 +62,10 @@ def forward_remote(connection: Connection, port: int) -> int:
             return int(connection.master.forward("-R", f"{HERE}:0:{HERE}:{port}"))
         return int(connection.transport.request_port_forward(HERE, 0, accept_connection))
     except (OSError, paramiko.SSHException) as error:
-        problem = "its sshd forwards no ports; set AllowTcpForwarding yes in /etc/ssh/sshd_config"
+        problem = (
+            "its sshd does not allow port forwarding; set AllowTcpForwarding yes in "
+            "/etc/ssh/sshd_config"
+        )
         raise RemoteError(f"{connection.machine.name}: {problem}") from error
 
 

@@ -2,5 +2,5 @@
 
 `engine` is the event loop, with a `node` for each host. `_datagrams` or `_tcp` sends their messages
 along `unicast_paths` and `multicast_paths`, over the `hops` and `queues` of a graph.
-`fault_injector` carries out faults, and `trace_recorder` writes the same trace as agents do.
+`fault_injector` injects faults, and `trace_recorder` writes the same trace as agents do.
 """

@@ -228,7 +228,8 @@ class Simulation:
         """
         if time_ns < self.now_ns:
             raise TestbedError(
-                f"{time_ns} ns is in the past, it is {self.now_ns} ns; give a later time"
+                f"{time_ns} ns is in the past (the current time is {self.now_ns} ns); use a later "
+                "time"
             )
         heappush(self._calls, (time_ns, next(self._serials), call))
 
@@ -361,8 +362,9 @@ class Simulation:
             else:
                 return
         raise StandstillError(
-            f"protocol {self._plugin.name}: {self._limit} events at {self._now} s and no end; "
-            "does a timer set in the past set itself again, or every message set off another?"
+            f"protocol {self._plugin.name}: time is stuck after {self._limit} events at "
+            f"{self._now} s; does a timer keep rescheduling itself in the past, or does every "
+            "message trigger another?"
         )
 
     def _handle_wakeup(self, wake: Wake) -> None:

@@ -250,7 +250,7 @@ class Paths(dict[int, UnicastPath]):
         `GraphError` for an unknown port.
         """
         if name not in self.network.ports:
-            raise GraphError(f'{name}: no such port; give one like "h3", "h3>" or "r1>r0"')
+            raise GraphError(f'{name}: no such port; use a name such as "h3", "h3>" or "r1>r0"')
         self._changed[name] = impairment
         self.queued |= _has_queue(impairment)
         of_host = not name.partition(">")[2]

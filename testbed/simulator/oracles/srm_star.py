@@ -42,7 +42,7 @@ def sample(
     same requests.
     """
     if group < 2 or c2 < 0 or backoff < 0:
-        raise ValueError(f"group = {group}, c2 = {c2}, backoff = {backoff}: out of domain")
+        raise ValueError(f"group = {group}, c2 = {c2}, backoff = {backoff}: out of range")
     rng = np.random.default_rng(seed)
     parts = []
     for start in range(0, runs, _ROWS):

@@ -1,5 +1,5 @@
 """Models of synchronous rounds.
 
-`uniform`, `nested`, `rumor` and `median` keep the state of every node. `counts` only draws how many
-nodes are infected, and so serves any size. They take `parameters`, and return `curves`.
+`uniform`, `nested`, `rumor` and `median` keep the state of every node. `counts` only samples how
+many nodes are infected, so it scales to any size. They take `parameters`, and return `curves`.
 """

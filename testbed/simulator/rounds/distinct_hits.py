@@ -66,7 +66,9 @@ def compute_miss_probability(
 def check_fan_out(others: int, fan_out: int) -> None:
     """Raises ValueError if `fan_out` distinct targets cannot be drawn from `others` nodes."""
     if not 1 <= fan_out <= others:
-        raise ValueError(f"fan_out = {fan_out} is not within 1..{others}, the number of others")
+        raise ValueError(
+            f"fan_out = {fan_out} is not within 1..{others}, the number of other nodes"
+        )
 
 
 def check_ratio(name: str, ratio: float) -> None:

@@ -84,9 +84,13 @@ class RumorParameters:
                 "instead of a coin"
             )
         if self.feedback and self.loss_ratio == 1.0:
-            raise UsageError("loss_ratio = 1: with feedback nobody would ever lose interest")
+            raise UsageError(
+                "loss_ratio = 1: with feedback, no node would ever stop spreading the rumor"
+            )
         if self.hunts and self.limit is None:
-            raise UsageError(f"hunts = {self.hunts}: without a limit nobody is rejected; set limit")
+            raise UsageError(
+                f"hunts = {self.hunts}: has no effect without a connection limit; set limit"
+            )
 
 
 @dataclass(frozen=True, slots=True)

@@ -62,8 +62,8 @@ def hides_payloads(plugin: Plugin, options: Any, nodes: int = NODES, groups: _Gr
 def format_hidden_payload_warning(protocol: str) -> str:
     """Returns the warning about a protocol that never sends the source's bytes."""
     return (
-        f"{protocol} never sends the source's bytes, so its deliveries are not checked and no "
-        "claim or bound can hold; pass the payload on, or set ENCODES = True if it compresses, "
+        f"{protocol} never sends the original payload, so its deliveries are not checked and no "
+        "claim or bound can hold; forward the payload, or set ENCODES = True if it compresses, "
         "encrypts or splits its payloads"
     )
 

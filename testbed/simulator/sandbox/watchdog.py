@@ -68,6 +68,6 @@ def describe_hang(error: Hung, *files: str) -> str:
     file = trace.tb_frame.f_code.co_filename if trace else None
     method = trace.tb_frame.f_code.co_name if trace else "the test"
     what = "the file" if method == "<module>" else method
-    text = f"{what} took over {PATIENCE_S:.0f} s; is there a loop that never ends?"
+    text = f"{what} took over {PATIENCE_S:.0f} s; is there an infinite loop?"
     named = Hung(text).with_traceback(error.__traceback__)
     return error_location.describe_error_in(named, file).removeprefix("Hung: ")

@@ -131,8 +131,8 @@ def test_a_set_that_was_full_is_noticed() -> None:
         sockets.send([(0, 1)], types=3, count=300)
         complaints = counted.complaints()
     assert complaints == [
-        "r1: counted 400 datagrams, 300 of them by type; "
-        "the set of counters is full or was changed during the run"
+        "r1: counted 400 datagrams, but the per-type counters add up to 300; the counter set is "
+        "full or was changed during the run"
     ]
 
 

@@ -91,7 +91,9 @@ def test_a_full_set_is_reported_once_and_loses_no_datagram() -> None:
     with Network(graph) as net, closing(RunCounters(net, graph, size=4)) as counters:
         send(net, [(run, 16) for run in range(7)])
         counters.read("r0")
-        assert "r0: counted 7 datagrams, 4 of them by run" in counters.clear()[0]
+        assert (
+            "r0: counted 7 datagrams, but the per-run counters add up to 4" in counters.clear()[0]
+        )
         send(net, [(run, 16) for run in range(7, 11)])
         assert sorted(counters.read("r0")[1]) == [7, 8, 9, 10]
         assert counters.clear() == []

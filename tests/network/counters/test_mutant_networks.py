@@ -78,7 +78,7 @@ def test_counters_balance_on_a_faultless_network(tmp_path: Path) -> None:
     [
         (a_router_drops_one_in_twenty, "r0"),
         (loss_strikes_twice, "h3"),
-        (a_counter_is_reset_half_way, "the set of counters is full or was changed"),
+        (a_counter_is_reset_half_way, "the counter set is full or was changed"),
         (an_agent_sends_twice_what_it_writes_down, "another program"),
     ],
     ids=lambda value: getattr(value, "__name__", ""),

@@ -96,7 +96,7 @@ def test_agents_that_keep_sending_cause_a_complaint_and_no_crash(
         session.stop([1])
         report = session.finish()
     (complaint,) = report.complaints
-    assert "datagrams were still sent" in complaint
+    assert "agents were still sending" in complaint
 
 
 def test_counters_balance_under_loss(tmp_path: Path) -> None:
@@ -208,7 +208,7 @@ def test_a_queue_process_that_dies_voids_the_run(tmp_path: Path) -> None:
         while not deaths and time.monotonic() < deadline:
             session.wait_until(time.monotonic() + 0.01)
             deaths = session.deaths()
-        assert "ended with -9: its hosts are cut off" in deaths[0]
+        assert "exited with status -9, so its hosts are disconnected" in deaths[0]
         session.stop([1])
         complaints = session.finish().complaints
     assert any("queue process" in each for each in complaints)

@@ -87,7 +87,7 @@ def test_each_ending_of_a_test_comes_out_of_its_lab_under_xdist(tmp_path: Path) 
         ("fails", "system-out", "said in the lab"),
         ("skips", "skipped", "not today"),
         ("is_expected_to_fail", "skipped", "pytest.xfail"),
-        ("dies", "failure", "the lab ended with status 0"),
+        ("dies", "failure", "the lab exited with status 0"),
         ("hangs", "failure", "Timeout"),
         ("has_a_failing_subtest", "failure", "assert False"),
         ("asks_too_late", "failure", "name the fixture as an argument"),

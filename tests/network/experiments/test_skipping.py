@@ -96,7 +96,7 @@ def test_datagrams_that_the_kernel_holds_back_void_their_cell(tmp_path, monkeypa
     monkeypatch.setattr(_hashed_loss, "apply", shaper.apply)  # so the kernel really delays them
     tables = run(tmp_path, name, "access_delay_ms=5", "round_s=0.5", size)
     assert tables.runs["voided"].all() and tables.health["repeated_cells"] == 3
-    assert "after it was taken for lost" in tables.health["reasons"][0]
+    assert "had already been counted as lost" in tables.health["reasons"][0]
 
 
 @pytest.mark.parametrize(("name", "size"), [("latency", "repeats=3"), ("core_load", "rounds=8")])
@@ -104,7 +104,7 @@ def test_agents_that_answer_forever_meet_a_limit(tmp_path, name, size):
     echo = mutant(tmp_path, "actions.append(Send(sender, message))")
     tables = run(tmp_path, name, f"protocol={echo}", size)
     assert tables.runs["voided"].all()
-    assert "the clock stood still for 100,000 events" in tables.health["reasons"][0]
+    assert "virtual time did not advance for 100,000 events" in tables.health["reasons"][0]
 
 
 def test_a_slow_agent_changes_nothing(tmp_path):
@@ -123,12 +123,12 @@ def test_a_slow_agent_changes_nothing(tmp_path):
     ("line", "words"),
     [
         ("time.sleep(1000)", "one call took over 2 s"),
-        ("signal.alarm(0); time.sleep(1000)", "did not answer"),
+        ("signal.alarm(0); time.sleep(1000)", "did not respond"),
         ("signal.raise_signal(9)", "died (SIGKILL)"),
     ],
 )
 def test_a_hung_or_dead_agent_voids_its_runs(tmp_path, monkeypatch, line, words):
-    if words == "did not answer":
+    if words == "did not respond":
         monkeypatch.setattr(_hang_detector, "SILENT_S", 3.0)
     protocol = f"protocol={mutant(tmp_path, line)}"
     tables = run(tmp_path, "latency", protocol, "nodes=4", "round_s=0.1", "repeats=2")
@@ -154,7 +154,7 @@ def test_a_kernel_that_cannot_hash_still_skips_and_says_so(tmp_path, monkeypatch
 def test_a_wrong_loss_is_noticed(tmp_path, monkeypatch):
     right = nftables.threshold
     monkeypatch.setattr(nftables, "threshold", lambda ratio: right(0.8 * ratio))
-    with pytest.raises(Error, match="wanted loss_ratio"):
+    with pytest.raises(Error, match="requested loss_ratio"):
         run(tmp_path, "latency", "loss_ratio=0.5")
 
 

@@ -128,18 +128,18 @@ def test_the_command_ends_with_the_lab(start: Callable[[str], subprocess.Popen[s
 
 def test_an_unknown_host_is_answered_with_the_near_ones(start: Callable[[str], object]) -> None:
     start("one")
-    with pytest.raises(UsageError, match=r"unknown host h11; did you mean h1\? there are h1, h2"):
+    with pytest.raises(UsageError, match=r"unknown host h11; did you mean h1\? available: h1, h2"):
         attach.main("h11", ["true"])
 
 
 def test_an_unknown_command_is_an_error_of_usage(start: Callable[[str], object]) -> None:
     start("one")
-    with pytest.raises(UsageError, match="no command nonsense"):
+    with pytest.raises(UsageError, match="command nonsense not found"):
         attach.main("h1", ["nonsense"])
 
 
 def test_without_a_lab_it_says_so() -> None:
-    with pytest.raises(UsageError, match="no lab of this user is running"):
+    with pytest.raises(UsageError, match="you have no running lab"):
         attach.main("h1", ["true"])
 
 

@@ -47,4 +47,4 @@ def test_a_kernel_without_hooks_at_bridge_ports_runs_nothing(
     assert "CONFIG_NF_TABLES_BRIDGE" in missing["nft at bridges"].remedy
     assert "wsl --update" in missing["nft at bridges"].remedy
     assert "apt-get" not in missing["nft at bridges"].remedy
-    assert "runs on hosts" in missing["run"].cost
+    assert "emulation;" in missing["run"].cost

@@ -203,7 +203,7 @@ def test_a_payload_that_does_not_end_itself_is_ended_after_the_grace(
     command.leaves_nothing()
     assert command.process.returncode == 143
     assert command.process.stderr
-    assert "not over 0.2 s after SIGTERM" in command.process.stderr.read()
+    assert "still running 0.2 s after SIGTERM" in command.process.stderr.read()
 
 
 def test_a_shell_takes_each_interrupt_of_its_group_once_and_goes_on(

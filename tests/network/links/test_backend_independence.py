@@ -79,7 +79,10 @@ def test_a_lan_that_keeps_arp_is_named_as_a_likely_cause(
 ) -> None:
     monkeypatch.setattr(_neighbours, "_MOST", 2)
     graph = two_subnets.build(hosts=6, lan="switched")
-    with pytest.warns(Notice, match="keeps ARP"), Session(graph, ["push"], tmp_path) as session:
+    with (
+        pytest.warns(Notice, match="uses dynamic ARP"),
+        Session(graph, ["push"], tmp_path) as session,
+    ):
         drop_at_all_hosts(session)
         (complaint,) = gossip(session)
     assert "arriving: the counts differ" in complaint and "gc_thresh3" in complaint

@@ -341,7 +341,9 @@ def test_a_link_changes_while_traffic_runs(backend: str) -> None:
         sockets.send([(1, 0), (0, 2)], count=1000)
         applied.change("r1", "p0", loss(0.0))
         sockets.send([(1, 0)], count=100)
-        with pytest.raises(ShapingError, match="r1 p1: is not shaped; name its later impairments"):
+        with pytest.raises(
+            ShapingError, match="r1 p1: is not shaped; declare its later impairments"
+        ):
             applied.change("r1", "p1", loss(0.5))
         applied.close()
     assert sockets.received[0] == 600
@@ -402,7 +404,9 @@ def test_external_changes_to_the_rules_are_detected(backend: str) -> None:
         nft = Nft(net.get("r2").netns)
         family = bridge_hooks.detect_family()
         nft.change(f"delete element {family} {TABLE} ports {{ p3 }}")
-        with pytest.raises(ShapingError, match=r"r2 p3 .*wanted loss_ratio = 0.25.* says 0.0"):
+        with pytest.raises(
+            ShapingError, match=r"r2 p3 .*requested loss_ratio = 0.25.* reports 0.0"
+        ):
             applied.check()
         nft.change(f"flush table {family} {TABLE}")
         with pytest.raises(ShapingError, match="r2 p2"):
@@ -419,7 +423,9 @@ def test_external_changes_to_a_queue_are_detected(backend: str) -> None:
             channel = NetlinkSocket("r2")
         channel.ask([make_replace_request(get_link(channel, "p3").index, "p3", loss(0.2))])
         channel.close()
-        with pytest.raises(ShapingError, match=r"r2 p3 .*wanted loss_ratio = 0.25.* says 0.2"):
+        with pytest.raises(
+            ShapingError, match=r"r2 p3 .*requested loss_ratio = 0.25.* reports 0.2"
+        ):
             applied.check()
 
 
@@ -504,7 +510,9 @@ def test_with_queues_for_whole_paths_routers_count_no_packet_lost_before_them(ba
         assert applied.by_ratio()[0.25] == (sent - reached[-1], sum(reached[:-1]))
         with closing(Nft(net["r0"].netns)) as nft:
             nft.change(f"flush table ip {TABLE}")
-        with pytest.raises(ShapingError, match=r"wanted loss_ratio = 0\.25, the kernel says 0"):
+        with pytest.raises(
+            ShapingError, match=r"requested loss_ratio = 0\.25, but the kernel reports 0"
+        ):
             applied.check()
         applied.close()
     for before, after in pairwise(reached):

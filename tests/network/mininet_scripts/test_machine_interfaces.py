@@ -32,7 +32,7 @@ def test_shell_and_experiment_go_on_without_them(tmp_path: Path) -> None:
     file = tmp_path / "mine.py"
     file.write_text(SCRIPT)
     names = ("eth7 of s1", "eth8 of h1", "eth9 of s1")
-    lines = [f"{name} (a lab has none of the machine's interfaces)" for name in names]
+    lines = [f"{name} (a lab cannot use the machine's interfaces)" for name in names]
     said = piped("", str(file)).stdout
     assert all(line in said for line in lines) and "2/2 received" in said, said
     assert [*reading.read(reading.Request(file, 30)).skipped] == lines

@@ -221,13 +221,15 @@ def test_a_share_of_the_processors_is_not_applied_and_one_line_says_so() -> None
     log.lg.addHandler(log.StreamHandlerNoNewline(printed))
     with single(host=util.custom(stock_nodes.CPULimitedHost, cpu=0.5)) as net:
         assert net.pingAll() == 0
-    assert printed.getvalue().count("cpu: hosts are not limited to a share") == 1
+    assert printed.getvalue().count("cpu: ignored, because limiting a host's CPU time") == 1
 
 
 def test_a_core_that_does_not_exist_is_an_error() -> None:
     net = Network(host=stock_nodes.CPULimitedHost)
     net.addHost("h1", cores=[0, 5000])
-    with pytest.raises(UsageError, match=r"^h1: cores = \[0, 5000\]: there are \[\d.*; choose"):
+    with pytest.raises(
+        UsageError, match=r"^h1: cores = \[0, 5000\]: not available; choose from \[\d"
+    ):
         net.build()
     net.stop()
 
@@ -373,8 +375,11 @@ def test_a_gateway_that_nothing_leads_to_is_named_at_the_start() -> None:
     with net:
         assert net.ping([net["h1"], net["h2"]]) == 0
     said = printed.getvalue()
-    assert "h1: no default route via 10.9.9.9: no interface leads there; give h1 an address" in said
-    assert "alone: no default route dev alone-eth0" in said
+    assert (
+        "h1: cannot add the default route via 10.9.9.9: the gateway is unreachable; give h1 an "
+        "address"
+    ) in said
+    assert "alone: cannot add the default route dev alone-eth0" in said
 
 
 def test_a_nat_is_the_gateway_of_hosts_that_were_added_before() -> None:

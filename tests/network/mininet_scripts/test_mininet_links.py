@@ -206,9 +206,9 @@ def test_bandwidth_and_queue_are_in_the_kernel() -> None:
     ("options", "problem"),
     [
         ({"loss": 101}, "h1-eth0: loss = 101: give a percentage from 0 to 100"),
-        ({"loss": "much"}, "h1-eth0: loss = 'much': give a number"),
-        ({"delay": "10 hours"}, "h1-eth0: delay = '10 hours': give a number"),
-        ({"bw": -1}, "h1-eth0: bw = -1: give a number from 0"),
+        ({"loss": "much"}, "h1-eth0: loss = 'much': use a non-negative number"),
+        ({"delay": "10 hours"}, "h1-eth0: delay = '10 hours': use a non-negative number"),
+        ({"bw": -1}, "h1-eth0: bw = -1: use a non-negative number"),
         ({"delay": "1ms", "max_queue_size": 0}, "h1-eth0: queue_packets = 0: give a whole number"),
     ],
 )
@@ -226,7 +226,7 @@ def test_a_tc_command_refused_by_the_kernel_raises_an_error(
     lacking = ["%s qdisc add dev %s root handle 5: nosuch"]
     with pair(cls=TCLink) as net:
         monkeypatch.setattr(TCIntf, "bwCmds", lambda *_, **__: (lacking, "root"))
-        refusal = r"^h1-eth0: the kernel refuses `tc qdisc add dev h1-eth0 root .* nosuch`: .*kind"
+        refusal = "^h1-eth0: the kernel rejected `tc qdisc add dev h1-eth0 root .* nosuch`: .*kind"
         with pytest.raises(ShapingError, match=refusal):
             net.links[0].intf1.config(bw=1)
 
@@ -237,7 +237,7 @@ def test_a_limit_that_the_kernel_does_not_hold_is_an_error(monkeypatch: pytest.M
         commands.append("%s class change dev %s parent 5:0 classid 5:1 htb rate 2Mbit")
         monkeypatch.setattr(TCIntf, "bwCmds", lambda *_, **__: (commands, parent))
         with pytest.raises(
-            ShapingError, match=r"h1-eth0: wanted a bandwidth of 1 Mbit/s, .* says 2"
+            ShapingError, match=r"h1-eth0: requested a bandwidth of 1 Mbit/s, .* reports 2"
         ):
             net.links[0].intf1.config(bw=1)
 
@@ -246,7 +246,7 @@ def test_an_interface_of_a_foreign_link_says_that_it_cannot_delay() -> None:
     with single() as net:
         link = stock.Link(net["h1"], net["h2"], cls1=TCIntf)
         link.intf1.config(bw=1)
-        with pytest.raises(ShapingError, match="h1-eth1: its link can neither lose nor delay"):
+        with pytest.raises(ShapingError, match="h1-eth1: this link does not support loss or delay"):
             link.intf1.config(delay="1ms")
 
 
@@ -282,7 +282,9 @@ def test_packets_that_were_not_relayed_in_time_are_known(caplog: pytest.LogCaptu
         net["h1"].cmd("ping -q -f -c 20000 -l 20000 -s 1400 -W 1", net["h2"].IP())
         for pid in queues:
             os.kill(pid, signal.SIGCONT)
-    assert re.search(r"h1-eth0-h2-eth0: the kernel dropped \d+ packets that relay had", caplog.text)
+    assert re.search(
+        r"h1-eth0-h2-eth0: the kernel dropped \d+ packets because relay could not", caplog.text
+    )
 
 
 def _queues(pid: str) -> bool:

@@ -134,5 +134,5 @@ def test_ospf_without_its_package_is_an_error(monkeypatch: pytest.MonkeyPatch) -
     monkeypatch.setattr(ospf, "DAEMONS", Path("/nonexistent"))
     net = Network()
     net.addLink(net.addRouter("r1", cls=OSPFRouter), net.addHost("h1"))
-    with pytest.raises(TestbedError, match=r"^r1: there is no .*/ospfd; install the package frr"):
+    with pytest.raises(TestbedError, match=r"^r1: .*/ospfd not found; install the package frr"):
         net.start()

@@ -97,7 +97,7 @@ def test_a_topo_takes_the_controller_and_switch_of_mn(installed, tmp_path: Path)
     typed = f"{ping}dpctl add-flow -O OpenFlow13 actions=normal\nh1 ip neigh flush all\n{ping}"
     said = piped(f"{typed}py s1.protocols\n", str(file), "--", *words).stdout
     assert re.findall(r"(\d) received", said) == ["0", "1"], said
-    assert "127.0.0.1:6633" in said and "left out" not in said and "OpenFlow13\n" in said
+    assert "127.0.0.1:6633" in said and "ignored" not in said and "OpenFlow13\n" in said
 
 
 def test_switches_beyond_the_default_controller_forward(installed, tmp_path, monkeypatch) -> None:
@@ -105,7 +105,7 @@ def test_switches_beyond_the_default_controller_forward(installed, tmp_path, mon
     file = tmp_path / "topo.py"
     file.write_text("from mininet.topo import LinearTopo\ntopos = {'row': lambda: LinearTopo(17)}")
     said = piped("h1 ping -c1 -w8 h17\n", str(file)).stdout
-    assert "s17 learns by itself" in said and "bytes from 10.0.0.17" in said, said
+    assert "s17 acts as a learning switch" in said and "bytes from 10.0.0.17" in said, said
 
 
 BURSTS = """

@@ -49,7 +49,7 @@ def test_static_arp_returns_and_lost_routes_are_named(said, how: str) -> None:
         assert f"{net['h2'].MAC()} PERMANENT" in h1.cmd("ip neigh")
         (line,) = said
         assert f": {ROUTE} metric 5 table 7, default via 10.0.0.2;" in line
-        h1.cmd(line.partition("back: h1 ")[2].strip())
+        h1.cmd(line.partition("restore one: h1 ")[2].strip())
         assert ROUTE in h1.cmd("ip route show table 7")
 
 

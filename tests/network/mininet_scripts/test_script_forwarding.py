@@ -50,7 +50,7 @@ def test_each_path_is_the_one_that_real_datagrams_take_in_the_shell(read, tmp_pa
         (
             "rule add to 10.0.2.1 ipproto udp table 7",
             [AROUND],
-            "than those of the agents (r1)",
+            "that the agents do not use (r1)",
         ),
         ("route add blackhole 10.0.2.1", [DIRECT], "the missing route from h1 to h2"),
         (
@@ -66,7 +66,7 @@ def test_a_route_changes_only_its_own_direction(read, command, paths, notice):
     assert predicted(graph)["h2 h1"] == [["r2", "r1"], 1]
     assert graph.nodes == 2
     assert notice in notices
-    assert "; ".join(graph.left_out) == notices.partition("left out: ")[2].split("\n")[0]
+    assert "; ".join(graph.left_out) == notices.partition("ignored: ")[2].split("\n")[0]
 
 
 def test_a_router_with_one_link_is_no_member(read):
@@ -79,7 +79,7 @@ start(r1=["ip addr add 10.0.0.254/24 dev r1-0"], **gateways)
 """)
     assert (graph.nodes, len(graph.subnets)) == (4, 2)
     assert [predicted(graph)[pair] for pair in ("h1 h2", "h1 h3")] == [[["r1"], 40], [[], 0]]
-    assert "left out" not in notices
+    assert "ignored" not in notices
 
 
 def test_a_host_keeps_all_links_that_its_packets_take(read):
@@ -114,4 +114,4 @@ for n, match in enumerate({matches}, 1):
 start(**commands)
 """)
     assert [host.send.rate_mbit for host in graph.hosts] == [0.1, 0.1, 2, None, None], notices
-    assert "queues for only some packets (htb on h4-3, htb on h5-4)" in notices
+    assert "queues that apply to only some packets (htb on h4-3, htb on h5-4)" in notices

@@ -176,7 +176,7 @@ h2.popen("tc qdisc add dev h2-eth0 parent 1:1 tbf rate 1mbit burst 9k limit 9k")
 @pytest.mark.long
 def test_tc_that_an_experiment_cannot_have_is_refused(write):
     command = "h1.cmd('tc qdisc add dev h1-eth0 root netem loss 10% 25%')"
-    with pytest.raises(GraphError, match="`loss 10% 25%`: leave the correlation out"):
+    with pytest.raises(GraphError, match="`loss 10% 25%`: remove the correlation"):
         catalog.build(write(LAN % "" + command))
 
 
@@ -199,7 +199,10 @@ last.intf2.config(loss=20)
 CLI(net)
 open("afterwards", "w")
 """)
-    found = "3 hosts, 1 router, 1 switch, 20 to 50% loss on 3 links; read at its command line"
+    found = (
+        "3 hosts, 1 router, 1 switch, 20 to 50% loss on 3 links; read when the script opened the "
+        "CLI"
+    )
     assert said.endswith(found)
     assert [str(host.address) for host in graph.hosts] == ["10.0.1.1", "10.0.1.2", "10.0.2.7"]
     assert (graph.path_loss(0, 2), graph.path_loss(2, 0)) == pytest.approx((0.6, 0.5))
@@ -211,7 +214,7 @@ def test_a_topo_has_the_arguments_that_its_script_gives(read):
     script = STAR + "if __name__ == '__main__': Mininet(Star(int(sys.argv[1]), 30)).start()"
     assert "4 hosts, 1 switch, 30% loss on 4 links" in read(script, arguments="4")[1]
     assert "3 hosts, 1 switch, no loss" in read(script, arguments="3", loss=0)[1]
-    assert "left out: its main program (mine.py: line 15: IndexError" in read(script)[1]
+    assert "ignored: its main program (mine.py: line 15: IndexError" in read(script)[1]
 
 
 @pytest.mark.long
@@ -253,16 +256,16 @@ def test_a_value_keeps_the_main_program(read, topo):
 def test_a_value_that_the_main_program_cannot_take_is_named(read):
     topo = STAR + "topos = {'t': lambda k=1: Star(2 * k)}"
     graph, said = read(topo + MAIN, k=2)
-    assert graph.nodes == 4 and "left out: its main program" in said
-    assert "left out: topology.k" in read(topo + LAN % "", k=2)[1]
+    assert graph.nodes == 4 and "ignored: its main program" in said
+    assert "ignored: topology.k" in read(topo + LAN % "", k=2)[1]
 
 
 @pytest.mark.long
 def test_arguments_that_a_script_does_not_read_are_named(read):
     script = STAR + "topos = {'star': Star}" + MAIN
-    assert "left out: the arguments 'star,5'" in read(script, arguments="star,5")[1]
+    assert "ignored: the arguments 'star,5'" in read(script, arguments="star,5")[1]
     parser = "import argparse; argparse.ArgumentParser().parse_known_args()"
-    assert "left out" not in read(parser + script, arguments="star,5")[1]
+    assert "ignored" not in read(parser + script, arguments="star,5")[1]
 
 
 @pytest.mark.long
@@ -287,7 +290,9 @@ def test_arguments_reach_a_topo_as_with_mn(shell, write):
 def test_a_long_measurement_is_not_waited_for(wait, read):
     graph, said = read(LAN % "" + wait, wait_s=0.5)
     assert "cut off at the limit of 0.5 s after net.start()" in graph.left_out[0]
-    assert "read after 0.5 s\nmine.py: left out: what it does after mine.py: line 18" in said
+    assert (
+        "read after 0.5 s\nmine.py: ignored: everything that the script does after mine.py: line 18"
+    ) in said
 
 
 @pytest.mark.long
@@ -319,7 +324,7 @@ raise KeyError("result")
     graph, said = read(LAN % "bw=1, enable_red=True" + more)
     assert "the rest of the script, after KeyError in mine.py: line 21" in graph.left_out
     for part in ("(alone)", "(c1:", "rules (h1)", "ovs-ofctl", "line 21: KeyError", "enable_red"):
-        assert part in said.partition("left out")[2]
+        assert part in said.partition("ignored")[2]
 
 
 @pytest.mark.long
@@ -363,7 +368,7 @@ def test_a_script_is_read_without_the_programs_of_mininet(read, monkeypatch, tmp
     monkeypatch.setattr(lab.init_process, "complete_environment", lambda: None)
     graph, said = read(LAN % "bw=3" + "h1.cmd('ifconfig'), h1.pexec('route')")
     assert graph.hosts[0].send.rate_mbit == 3
-    assert "left out: its calls of ifconfig, route" in said
+    assert "ignored: its calls of ifconfig, route" in said
 
 
 @pytest.mark.long
@@ -500,7 +505,9 @@ def add(net, cls):
         net.addLink(net.addHost(name, cls=cls), switch)
 {use}
 """
-    with pytest.warns(Notice, match="left out: the node class Broken, which a plain one replaces"):
+    with pytest.warns(
+        Notice, match="ignored: the node class Broken, which is replaced by a standard node"
+    ):
         assert catalog.build(write(script)).nodes == 3
 
 
@@ -617,7 +624,7 @@ def test_spellings_that_mininet_takes_are_taken(read):
     host = read(PAIR % ("mac='2:0:0:0:0:a', ip='10.0.0.011/8'", link))[0].hosts[0]
     assert (host.mac, str(host.address)) == ("02:00:00:00:00:0a", "10.0.0.9")
     assert host.send == Impairment(delay_ms=5, jitter_ms=1, jitter_distribution="normal")
-    assert "left out: mac = '0:0:0:0:0:0' of h1" in read(PAIR % ("mac='0:0:0:0:0:0'", ""))[1]
+    assert "ignored: mac = '0:0:0:0:0:0' of h1" in read(PAIR % ("mac='0:0:0:0:0:0'", ""))[1]
 
 
 @pytest.mark.long

@@ -82,7 +82,7 @@ def test_a_topo_has_its_own_size_and_parameters(write: Write) -> None:
     graph = catalog.build(name, floors=3, loss=50, core="r")
     assert [host.name for host in graph.hosts] == ["h0a", "h0b", "h1a", "h1b", "h2a", "h2b"]
     assert {host.send.loss_ratio for host in graph.hosts} == {0.5}
-    with pytest.raises(GraphError, match="nodes = 5: mine has 4; leave nodes out"):
+    with pytest.raises(GraphError, match="nodes = 5: mine has 4 hosts; omit nodes"):
         catalog.build(name, hosts=5)
     with pytest.raises(GraphError, match="floors = 'many': give a whole number"):
         catalog.parse(name, {"floors": "many"})
@@ -136,13 +136,16 @@ def test_the_topology_on_the_page_about_networks_works(write: Write) -> None:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("x = 1", "mine.py: makes no network and defines no Topo"),
+        ("x = 1", "mine.py: neither creates a network nor defines a Topo"),
         ("import nothing", "mine.py: line 1: ModuleNotFoundError: No module named 'nothing'"),
-        ("print('usage: N')\nexit(3)", 'line 2: SystemExit: 3, after "usage: N"; give its arg'),
+        ("print('usage: N')\nexit(3)", 'line 2: SystemExit: 3, after "usage: N"; pass its arg'),
         ("x = (", r"mine.py: line 1: SyntaxError: '\(' was never closed"),
         (TOPO.replace("floors=2", "floors"), "Office: missing .*'floors'; write Office,FLOORS"),
         (TOPO.replace('"r", switch', "rooter, switch"), "mine.py: line 9: NameError: .*'rooter'"),
-        (TOPO.replace('"r"', '"borderrouter"'), "borderrouter: .* 17 letters, and Linux allows 15"),
+        (
+            TOPO.replace('"r"', '"borderrouter"'),
+            "borderrouter: .* 17 characters, but Linux allows 15",
+        ),
         (OURS.replace("n / 10", "n / 0"), "mine.py: line 6: ZeroDivisionError"),
         (OURS.replace("n / 10", "exit(0)"), "mine.py: line 6: SystemExit: 0"),
         ("print 'lost'", "mine.py: line 1: this is Python 2 .*2to3"),
@@ -177,7 +180,7 @@ def test_a_file_without_its_path_is_pointed_out(
     (tmp_path / "campus.py").write_text(OURS)
     monkeypatch.chdir(tmp_path)
     with pytest.raises(
-        GraphError, match=r"unknown topology 'campus'; for the file, write ./campus"
+        GraphError, match=r"unknown topology 'campus'; to use the file, write ./campus"
     ):
         catalog.build("campus")
 

@@ -76,5 +76,5 @@ def test_a_name_that_the_kernel_lacks_is_refused_with_the_choices(tmp_path: Path
     program.write_text('start = ["sleep", "99"]')
     settings = [f"grid.protocol={program}", "nodes=2", "congestion_control=cubik"]
     loaded = experiment.load("latency", settings=settings)
-    with pytest.raises(UsageError, match=r"cubik: this kernel does not have it; choose .*reno"):
+    with pytest.raises(UsageError, match=r"cubik: this kernel does not support it; choose .*reno"):
         emulation.emulate(loaded, seed=1, folder=tmp_path, progress=Progress())

@@ -95,5 +95,5 @@ def test_a_node_that_does_not_start_leaves_all_that_it_printed(tmp_path: Path) -
 
 def test_a_node_without_line_ends_is_told_so_at_its_start(tmp_path: Path) -> None:
     (node := tmp_path / "node.sh").write_text(f"{NODE.partition(':')[2]} | stdbuf -o0 tr -d '\\n'")
-    with pytest.raises(SessionError, match="without a line end"):
+    with pytest.raises(SessionError, match="without a line break"):
         run(tmp_path, "", f"protocol=maelstrom:sh {node}")

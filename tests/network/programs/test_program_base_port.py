@@ -153,7 +153,7 @@ def test_a_script_keeps_its_hosts_as_they_were(tmp_path: Path) -> None:
         assert net["h1"].cmd(state) == before
 
 
-@pytest.mark.filterwarnings("error:.*nothing has spread")
+@pytest.mark.filterwarnings("error:.*no multicast has reached another host")
 def test_the_lines_of_the_diagnosis_make_the_program_work(tmp_path: Path) -> None:
     words = "127.0.0.1:800{number}", "127.0.0.1:800{peer_number}"
     file = describe(tmp_path / "mine.toml", "tcp", *words, "ports = [8000]\npatterns.ready = 'up'")

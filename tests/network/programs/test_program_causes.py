@@ -23,7 +23,7 @@ pytestmark = [
     [
         (
             {PRINT: 'source is udp and print("Invalid data, dropped"); print("tick")'},
-            "no line there has the id .* it reports 'Invalid data, dropped'",
+            "no output line on that host contains the id .* it reports 'Invalid data, dropped'",
         ),
         (
             {
@@ -31,7 +31,7 @@ pytestmark = [
                 PRINT: "pass",
                 BIND: f"{BIND}; import threading; threading.Thread(target=udp.recv).start()",
             },
-            "has read none; it reports 'TypeError: recv",
+            "has not read any of them; it reports 'TypeError: recv",
         ),
     ],
     ids=["rejects its packets", "its listener has crashed"],

@@ -26,9 +26,9 @@ pytestmark = [
     pytest.mark.in_lab,
     pytest.mark.filterwarnings("ignore:.*round_s = 0.2 is ignored"),
     pytest.mark.filterwarnings("error:.*(in blocks|pseudo-terminal|broadcasts)"),
-    pytest.mark.filterwarnings("error:.*only with its next output"),
+    pytest.mark.filterwarnings("error:.*until its next output"),
 ]
-NO_ALARM = pytest.mark.filterwarnings("error:.*nothing has spread")
+NO_ALARM = pytest.mark.filterwarnings("error:.*no multicast has reached another host")
 
 SOURCES = Path(__file__).parents[2] / "data/programs"
 PRINT, BIND, PEER = 'print("got", id)', 'udp.bind(("", 7000))', "(peer, 7000)"
@@ -130,7 +130,7 @@ def test_broadcasts_reach_their_subnet(tmp_path: Path) -> None:
     lossy = {"loss_ratio": 1, "repeats": 1, "horizon_rounds": 1}
     tables = play(tmp_path, program, topology="star", subnets=1, **lossy)  # no router is to blame
     assert metrics.per_run(tables)["residue"].tolist() == [0.75]
-    with pytest.warns(Notice, match="sends broadcasts, which cross no router"):
+    with pytest.warns(Notice, match="sends broadcasts, which routers do not forward"):
         tables = play(tmp_path, program, repeats=1, horizon_rounds=2)
     assert metrics.per_run(tables)["residue"].tolist() == [0.5]
 
@@ -156,7 +156,7 @@ def test_newlines_before_the_text_get_a_warning(tmp_path: Path) -> None:
         PRINT: r'print("\ngot", id, end="")',
         "[], [])[0]": r'[], [], 0.2)[0] or print("\ntick", end="") or []',
     }
-    with pytest.warns(Notice, match="only with its next output"):
+    with pytest.warns(Notice, match="until its next output"):
         assert reached_live(flood(tmp_path, ticking)) == 4
 
 
@@ -175,7 +175,7 @@ def test_patterns_that_were_written_for_a_pipe_still_work(tmp_path: Path, more: 
 @NO_ALARM
 def test_programs_run_with_a_warning_when_the_terminals_run_out(tmp_path: Path) -> None:
     namespaces.mount("devpts", "/dev/pts", "devpts", 0, "max=2,ptmxmode=666")  # in this lab alone
-    with pytest.warns(Notice, match="h3 got no pseudo-terminal"):
+    with pytest.warns(Notice, match="h3 could not get a pseudo-terminal"):
         tables = play(tmp_path, flood(tmp_path, {}), repeats=1)
     assert metrics.per_run(tables)["residue"].tolist() == [0]
 
@@ -187,7 +187,7 @@ MISTAKES = {
         "udp.sendto": "socket.socket(type=socket.SOCK_DGRAM).sendto",
     },
     "h1 sends UDP to 127.0.0.1:7001, which is h1 itself": {PEER: '("127.0.0.1", 7001)'},
-    ":7001, but nobody listens there": {PEER: "(peer, 7001)"},
+    ":7001, but nothing is listening there": {PEER: "(peer, 7001)"},
     "has UDP port 7000 open": {SEND: f"socket.socket().connect_ex({PEER})"},
     "10.99.0.1:7000, but no host has that address": {PEER: '("10.99.0.1", 7000)'},
 }
@@ -203,10 +203,10 @@ def test_a_mistaken_address_ends_the_wait_with_its_cause(tmp_path: Path, cause: 
 @pytest.mark.parametrize(
     ("printing", "more", "cause"),
     [
-        ('print("Got", id); print("ok")', "", r"no line matches .* nearest line: 'Got m1s\dn1e'"),
-        ('print("got", id + ".")', "", r"takes 'm1s\dn1e\.' for the id"),
+        ('print("Got", id); print("ok")', "", r"no line matches .* closest line: 'Got m1s\dn1e'"),
+        ('print("got", id + ".")', "", r"extracts 'm1s\dn1e\.' instead of the id"),
         ("pass", "", "its packets arrive at h.* it has printed nothing"),
-        ('print("Made: 7"); print("ok")', SENT, "pattern sent; the nearest line: 'Made: 7'"),
+        ('print("Made: 7"); print("ok")', SENT, "`sent` pattern; closest line: 'Made: 7'"),
     ],
 )
 def test_a_mistaken_pattern_ends_the_experiment(tmp_path, printing, more, cause) -> None:
@@ -216,7 +216,10 @@ def test_a_mistaken_pattern_ends_the_experiment(tmp_path, printing, more, cause)
 
 @pytest.mark.parametrize(
     ("read", "cause"),
-    [("[udp]", "has not read the command"), ("[sys.stdin]", "the program there has read none")],
+    [
+        ("[udp]", "has not read the command"),
+        ("[sys.stdin]", "the program on that host has not read any"),
+    ],
 )
 def test_unread_input_ends_the_experiment(tmp_path: Path, read: str, cause: str) -> None:
     changes = {"[sys.stdin, udp]": read, PRINT: f"source is udp and {PRINT}"}
@@ -277,7 +280,7 @@ def test_a_program_may_open_its_port_on_loopback_long_before(tmp_path, late_s, m
 
 
 def test_a_broken_program_voids_only_its_own_runs(tmp_path: Path) -> None:
-    with pytest.warns(Notice, match="nobody listens there"):
+    with pytest.warns(Notice, match="nothing is listening there"):
         tables = play(tmp_path, flood(tmp_path, {PEER: "(peer, 7001)"}), "push", nodes="4,6")
     assert tables.runs.groupby("protocol")["voided"].all().to_dict() == {
         "mine": True,
@@ -289,7 +292,7 @@ def test_a_broken_program_voids_only_its_own_runs(tmp_path: Path) -> None:
 def test_a_slow_program_may_send_to_itself_and_probe_a_closed_port(tmp_path: Path) -> None:
     first = 'udp.sendto(id.encode(), ("127.0.0.1", 7000)); udp.sendto(b"?", (sys.argv[1], 7001))'
     program = flood(tmp_path, {PRINT: f"{PRINT}; {first}; select.select([], [], [], 3.5)"})
-    with pytest.warns(Notice, match="nothing has spread so far"):
+    with pytest.warns(Notice, match="no multicast has reached another host so far"):
         assert reached_live(program) == 4
 
 
@@ -322,5 +325,5 @@ def test_total_loss_and_slowness_are_results(tmp_path: Path) -> None:
 def test_a_program_that_echoes_letter_by_letter_gets_a_warning(tmp_path: Path) -> None:
     echo = 'for letter in id: print(letter, end=""); __import__("time").sleep(0.002)'
     program = flood(tmp_path, {PRINT: f"exec({echo!r}); print(); {PRINT}"})
-    with pytest.warns(Notice, match="echoes its commands letter by letter"):
+    with pytest.warns(Notice, match="echoes its commands one character at a time"):
         play(tmp_path, program, repeats=2)

@@ -280,7 +280,7 @@ def test_a_command_that_cannot_multicast_is_quoted(tmp_path: Path) -> None:
         'multicast = ["sh", "-c", "echo no such topic; exit 5", "{id}"]\n' + file.read_text()
     )
     tables = play(tmp_path, file, nodes=2, repeats=1, horizon_rounds=5)
-    assert "sh ended with 5: 'no such topic'" in tables.health["reasons"][0]
+    assert "sh exited with status 5: 'no such topic'" in tables.health["reasons"][0]
 
 
 def test_a_host_feels_like_a_host_also_to_a_stubborn_program(tmp_path: Path) -> None:

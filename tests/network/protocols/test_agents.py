@@ -280,7 +280,7 @@ def test_a_protocol_that_does_not_load_is_named(tmp_path: Path) -> None:
 def test_a_node_that_lives_is_not_started_twice(tmp_path: Path) -> None:
     with harness(tmp_path) as lab:
         lab.spawn()
-        with pytest.raises(TestbedError, match="node 0 lives"):
+        with pytest.raises(TestbedError, match="node 0 is still running"):
             lab.spawn(range(1))
 
 

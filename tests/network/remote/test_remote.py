@@ -56,7 +56,7 @@ def test_a_run_survives_its_connection_and_the_command_that_asked_for_it(
         assert command.poll() is None, command.stderr.read()
         time.sleep(0.05)
     assert machine.cut() == 1
-    assert "connection lost; a run there continues" in command.stderr.readline()
+    assert "connection lost; any remote run continues" in command.stderr.readline()
     command.kill()
     command.wait()
     status, out, err = machine.remote("fetch", "lab1", "--json")
@@ -81,7 +81,7 @@ def test_a_run_that_is_stopped_ends_the_command_that_waits_for_it(
         time.sleep(0.05)
     assert machine.remote("stop", "lab1")[0] == 0
     _, said = command.communicate(timeout=60)
-    assert said.splitlines()[-1] == "testbed: lab1: the run was stopped: testbed remote stop"
+    assert said.splitlines()[-1] == "testbed: lab1: the run was stopped by `testbed remote stop`"
     assert (command.returncode, "refused" in said) == (1, False)
 
 
@@ -95,7 +95,7 @@ def test_a_program_of_two_files_is_interrupted_and_resumed(sshd: Path, tmp_path:
     (machine.here / "node.toml").write_text('start = ["python3", "{here}/node.py"]')
     run = ["run", "lab1", "latency", "--protocol", "./node.toml"]
     run += ["--set", "nodes=4,6", "--repeats", "2"]
-    assert "no run of latency on lab1 is unfinished" in machine.remote(*run, "--resume")[2]
+    assert "no unfinished run of latency on lab1" in machine.remote(*run, "--resume")[2]
 
     signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job ignores it
     command = machine.start(*run, "--seed", "5")
@@ -162,7 +162,7 @@ def test_each_remote_failure_is_reported_in_one_line(sshd: Path, tmp_path: Path)
         assert time.monotonic() - began < 30
         return err
 
-    assert "shows an unknown key, ssh-ed25519 SHA256:" in says("add", "lab1", ADDRESS)
+    assert "presented an unknown host key, ssh-ed25519 SHA256:" in says("add", "lab1", ADDRESS)
     machine.known()
     assert machine.remote("add", "lab1", ADDRESS)[0] == 0
     assert "unknown host no.such" in says("add", "x", "no.such")
@@ -173,13 +173,13 @@ def test_each_remote_failure_is_reported_in_one_line(sshd: Path, tmp_path: Path)
     home = machine.there / HOME
     home.mkdir(parents=True)
     ns.mount("tmpfs", str(home), "tmpfs", 0, "size=1m")
-    assert "MB of its disk are free, 1500 are needed; make room" in says("setup", "lab1")
+    assert "MB of disk space is free, but 1500 MB is needed; free up space" in says("setup", "lab1")
     subprocess.run(["umount", home], check=True)
 
     machine.with_libraries()
     assert machine.remote("setup", "lab1")[0] == 0
     (home / "code" / Path(ssh_endpoint.STAMP).name).write_text("older")
-    assert "has another version of the testbed" in says("run", "lab1", "latency")
+    assert "has a different version of the testbed" in says("run", "lab1", "latency")
     assert machine.remote("setup", "lab1")[0] == 0
     Path("/proc/sys/user/max_net_namespaces").write_text("0")
     assert "sysctl -w user.max_net_namespaces" in says("run", "lab1", "latency")

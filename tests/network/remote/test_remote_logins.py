@@ -78,7 +78,7 @@ def test_paramiko_fails_only_the_first_login(sshd: Path, tmp_path: Path, name: s
     ("change", "cause"),
     [
         (f"{OTHER_KEY}; say StrictHostKeyChecking no", "has changed"),
-        ("rm known_hosts", "unknown key, ssh-ed25519 SHA256:"),
+        ("rm known_hosts", "unknown host key, ssh-ed25519 SHA256:"),
     ],
 )
 def test_host_keys_are_checked_where_ssh_comes_first(sshd, tmp_path, change, cause) -> None:
@@ -99,8 +99,8 @@ def test_a_machine_may_ask_for_two_keys(sshd: Path, tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("script", "settings", "cause"),
     [
-        ("rm known_hosts", ONLY_SSH, "unknown key; compare it, and accept it: ssh lab1"),
-        (f"{OTHER_KEY}; say StrictHostKeyChecking no", ONLY_SSH, "has changed, to SHA256:"),
+        ("rm known_hosts", ONLY_SSH, "unknown host key; verify and accept it with: ssh lab1"),
+        (f"{OTHER_KEY}; say StrictHostKeyChecking no", ONLY_SSH, "has changed to SHA256:"),
         (f"{OTHER_KEY}; {PATTERN}; say StrictHostKeyChecking no", "", "has changed"),
         ("say RevokedHostKeys $PWD/../../host_key.pub", "", "revoked"),
         ("say KexAlgorithms curve25519-sha256", ONLY_SSH, "no matching key exchange method"),
@@ -120,7 +120,7 @@ def test_a_key_that_the_user_trusts_is_remembered(sshd, tmp_path, with_ssh) -> N
     if not with_ssh:
         os.environ["PATH"] = str(tmp_path)
         assert not shutil.which("ssh")
-    with pytest.raises(UnreachableError, match="unknown key, ssh-ed25519 SHA256:"):
+    with pytest.raises(UnreachableError, match="unknown host key, ssh-ed25519 SHA256:"):
         connection.connect(LAB1, trust=lambda _: False)
     connection.connect(LAB1, trust=lambda _: True).close()
     with connection.connect(LAB1) as connected:

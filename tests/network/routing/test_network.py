@@ -268,7 +268,9 @@ def test_interfaces_that_never_pass_frames_are_an_error(monkeypatch: pytest.Monk
         "list_links",
         lambda channel: [rtnetlink.LinkInfo(300, "d-r1", "", True, False, True)],
     )
-    with pytest.raises(TestbedError, match=r"r0: d-r1 \(1 in all\) pass no frames 0 s after"):
+    with pytest.raises(
+        TestbedError, match=r"r0: d-r1 \(1 in total\) are still not forwarding frames 0 s after"
+    ):
         Network(two_subnets.build(hosts=2)).start()
 
 
@@ -386,7 +388,9 @@ def test_a_build_that_fails_leaves_nothing(monkeypatch: pytest.MonkeyPatch) -> N
 
 def test_more_nodes_than_open_files_are_refused() -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (150, 150))
-    with pytest.raises(UsageError, match=r"33 nodes need 161 open files, the limit is 150; raise"):
+    with pytest.raises(
+        UsageError, match="33 nodes need 161 open files, but the limit is 150; raise"
+    ):
         Network(two_subnets.build(hosts=30)).build()
 
 
@@ -401,7 +405,7 @@ def test_an_error_quotes_the_kernels_message() -> None:
 
 def test_the_first_refusal_of_a_batch_is_the_one_reported() -> None:
     with NetlinkSocket("here") as channel:
-        with pytest.raises(NetlinkError, match="here: cannot make the bridge br0: EEXIST"):
+        with pytest.raises(NetlinkError, match="here: cannot create the bridge br0: EEXIST"):
             channel.ask(
                 [
                     rtnetlink.bridge("br0"),

@@ -77,7 +77,7 @@ def test_a_copy_of_a_shipped_protocol_may_keep_its_types(tmp_path: Path, name: s
 def test_a_misspelt_name_finds_the_near_one() -> None:
     with pytest.raises(OptionError, match="did you mean push"):
         registry.load("pusch")
-    assert suggest_names("zzz", ["push"]) == "there are push"
+    assert suggest_names("zzz", ["push"]) == "available: push"
 
 
 @pytest.mark.parametrize(

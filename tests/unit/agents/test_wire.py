@@ -93,5 +93,5 @@ def test_the_largest_body_fits_and_one_more_byte_is_refused() -> None:
 
 @pytest.mark.parametrize("message", [Ping(-1, 0), Ping(0, 2**32), Ping(0, 0, hop=2**16)])
 def test_a_number_that_does_not_fit_is_refused(message: Message) -> None:
-    with pytest.raises(WireError, match="keep within"):
+    with pytest.raises(WireError, match="fits the field"):
         datagram(message)

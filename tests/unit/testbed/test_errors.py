@@ -10,11 +10,11 @@ from testbed.errors import LabError, ShapingError, TestbedError, UsageError, sug
 @pytest.mark.parametrize(
     ("name", "known", "words"),
     [
-        ("pusj", ["push", "pull"], "did you mean push? there are pull, push"),
-        ("PUSH", ["push", "flood"], "did you mean push? there are flood, push"),
-        ("zebra", ["push", "pull"], "there are pull, push"),
-        ("", ["push"], "there are push"),
-        ("push", [], "there are none"),
+        ("pusj", ["push", "pull"], "did you mean push? available: pull, push"),
+        ("PUSH", ["push", "flood"], "did you mean push? available: flood, push"),
+        ("zebra", ["push", "pull"], "available: pull, push"),
+        ("", ["push"], "available: push"),
+        ("push", [], "available: none"),
     ],
 )
 def test_similar_names_are_suggested(name: str, known: list[str], words: str) -> None:

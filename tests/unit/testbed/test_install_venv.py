@@ -121,7 +121,7 @@ def test_settings_that_would_install_elsewhere_are_left_out_and_named(
     assert done.returncode == 0, done.stderr
     assert environment.holds("tiny")
     assert not elsewhere.exists()
-    assert "not used for .venv: dry-run, require-hashes, target, user\n" in done.stderr
+    assert "ignored for .venv: dry-run, require-hashes, target, user\n" in done.stderr
     assert "uv failed" not in done.stderr, done.stderr
 
 

@@ -298,12 +298,12 @@ def test_a_claim_or_a_plot_that_fails_spoils_only_itself(tmp_path, monkeypatch):
     monkeypatch.setattr(claims.load("C18"), "judge", judge)
     monkeypatch.setattr(plots.load("dissemination_time"), "draw", judge)
     tables = [synthetic.latency((8, 16), 3)]
-    with pytest.warns(PluginWarning, match="claim C18 is left out: ZeroDivisionError"):
+    with pytest.warns(PluginWarning, match="claim C18 is skipped: ZeroDivisionError"):
         verdicts = claims.judge(["C18", "C12"], tables)
     failed, *others = ({v.reasons for v in verdicts if v.claim == id} for id in ("C18", "C12"))
     assert failed == {("its claim file raised an error: ZeroDivisionError: division by zero",)}
     assert failed.isdisjoint(*others)
-    with pytest.warns(PluginWarning, match="plot dissemination_time is left out"):
+    with pytest.warns(PluginWarning, match="plot dissemination_time is skipped"):
         assert "infection_curve" in plots.draw(tables, tmp_path)
     with pytest.raises(ZeroDivisionError):
         plots.draw(tables, tmp_path, ["dissemination_time"])

@@ -53,7 +53,7 @@ def test_doctor_says_that_hosts_work_with_sudo(capfd: pytest.CaptureFixture[str]
     cli.main(["doctor"])
     shown = capfd.readouterr().out
     assert "testbed validate --sudo" in shown and f"sudo {TESTBED}\n" in shown
-    assert "only by simulation" not in shown
+    assert "can only simulate" not in shown
 
 
 def test_the_command_keeps_the_variables_that_it_needs(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -161,11 +161,11 @@ def test_a_switched_subnet_needs_no_router_inside_itself() -> None:
 
 
 def test_an_unknown_router_subnet_or_node_is_refused_with_the_valid_ones() -> None:
-    with pytest.raises(GraphError, match=r"no router 'r9'; there are r0, r1, r2"):
+    with pytest.raises(GraphError, match=r"no router 'r9'; available: r0, r1, r2"):
         TWO.children("r9")
     with pytest.raises(GraphError, match=r"no subnet 's'; "):
         TWO.hosts_of("s")
-    with pytest.raises(GraphError, match=r"node 7: there are 0\.\.6"):
+    with pytest.raises(GraphError, match=r"node 7: valid nodes are 0\.\.6"):
         TWO.host(7)
 
 
@@ -236,7 +236,7 @@ def test_links_are_named_by_their_lower_ends() -> None:
     assert [host.name for host in graph.hosts if not host.receive.perfect] == ["h3"]
     assert graph.host(2).receive == graph.host(2).send == Impairment(delay_ms=20, jitter_ms=1)
     for wrong in ("r0 loss_ratio=0.2", "loss_ratio=0.2", "x"):
-        with pytest.raises(GraphError, match=r"links: no link above '.*'; .*there are h1"):
+        with pytest.raises(GraphError, match=r"links: no link above '.*'; .*available: h1"):
             two_subnets.build(links=wrong)
 
 

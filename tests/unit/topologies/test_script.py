@@ -28,12 +28,15 @@ def test_options_are_those_of_the_build() -> None:
     [
         (["--hostz", "4"], r"unknown argument '--hostz'; did you mean --hosts"),
         (["--host", "4"], "unknown argument '--host'"),
-        (["8"], "unknown argument '8'; there are --"),
+        (["8"], "unknown argument '8'; available: --"),
         (["--hosts"], "argument --hosts: expected one argument; --help lists"),
         (["--hosts", "many"], "hosts = 'many': give a whole number"),
         (["--loss-ratio", "nan"], "loss_ratio = nan: give a number"),
         (["--hosts", "1"], "hosts = 1: give"),
-        (["--loss", "10"], r"end_to_end\); for a share, loss_ratio = 0.1 \(--loss-ratio 0.1\)"),
+        (
+            ["--loss", "10"],
+            r"end_to_end\); for a fraction, set loss_ratio = 0.1 \(--loss-ratio 0.1\)",
+        ),
     ],
 )
 def test_wrong_arguments_are_one_line_and_status_2(
@@ -137,5 +140,5 @@ def test_without_an_environment_the_remedy_is_make_setup(
     with pytest.raises(SystemExit) as left:
         script.ready("two_subnets.py")
     assert left.value.code == 1
-    assert "has no mininet and there is no" in (said := capsys.readouterr().err)
+    assert "cannot import mininet, and there is no" in (said := capsys.readouterr().err)
     assert said.endswith("; run `make setup`\n")

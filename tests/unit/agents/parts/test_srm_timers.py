@@ -157,7 +157,7 @@ def test_a_group_of_two_has_adaptive_windows_too() -> None:
 
 @pytest.mark.parametrize("options", [{"c1": 0, "c2": 0}, {"c1": 0, "randomness": False}])
 def test_timers_that_wait_no_time_are_refused(options: dict[str, object]) -> None:
-    with pytest.raises(OptionError, match=r"c1=0: .*choose c1 over 0.*default"):
+    with pytest.raises(OptionError, match=r"c1=0: .*choose c1 above 0.*default"):
         make(SrmOptions, options).check(8)
 
 

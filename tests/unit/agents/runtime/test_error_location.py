@@ -43,4 +43,6 @@ def test_returning_no_list_gives_a_hint_to_return_a_list_of_actions() -> None:
         for _ in cast("list[object]", 7):
             pass
 
-    assert words(drive, object()).endswith("not iterable; each method returns a list of actions")
+    assert words(drive, object()).endswith(
+        "not iterable; each method must return a list of actions"
+    )

@@ -75,7 +75,7 @@ def test_damage_is_one_line_with_its_place_and_a_copy_leaves_it_out(
     assert f"byte {at}" in capsys.readouterr().err
     copy = path.with_name("copy")
     assert stable_storage.main([str(path), str(copy)]) == 0
-    assert f"byte {at}: left out" in capsys.readouterr().out
+    assert f"byte {at}: skipped" in capsys.readouterr().out
     assert dict(StableStorage(copy).of(1)) == {key: VALUES[key] for key in "ab"}
     assert stable_storage.main([str(path), str(copy)]) == 2
     assert "File exists" in capsys.readouterr().err

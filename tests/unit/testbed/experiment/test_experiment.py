@@ -443,7 +443,7 @@ def test_a_parameter_that_is_a_list_is_one_value(mine: Path) -> None:
 
 def test_sizes_of_subnets_that_do_not_make_the_nodes_are_refused(mine: Path) -> None:
     settings = ["nodes=8", "repeats=1", "hosts_per_subnet=3,4"]
-    assert "hosts_per_subnet makes 7" in refusal(mine, *settings)
+    assert "hosts_per_subnet adds up to 7" in refusal(mine, *settings)
 
 
 def test_more_cells_than_anybody_wants_are_refused_before_one_is_made(tmp_path: Path) -> None:

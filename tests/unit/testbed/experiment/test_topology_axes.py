@@ -97,7 +97,7 @@ def test_only_the_depth_of_a_shipped_experiment_yields_to_branches(tmp_path: Pat
         ("level1=loss_ratio=0,0.2", r"write level1\.loss_ratio=0,0\.2"),
         ("level2.loss=0.2", r"did you mean level2\.loss_ratio"),
         ("level1=0.2", "such as loss_ratio=0.2"),
-        ("branches=0x3", "a whole number from 1 for each level"),
+        ("branches=0x3", "a positive integer for each level"),
     ],
 )
 def test_a_near_miss_leads_to_the_right_spelling(setting: str, message: str) -> None:

@@ -40,7 +40,7 @@ def test_names_addresses_and_the_core_are_those_of_the_topo() -> None:
 
 def test_the_core_can_be_named() -> None:
     assert read(campus(), "campus", "d1").core.name == "d1"
-    with pytest.raises(GraphError, match="core = 'd7': no such router; there are a1, a2"):
+    with pytest.raises(GraphError, match="core = 'd7': no such router; available: a1, a2"):
         read(campus(), "campus", "d7")
 
 
@@ -123,9 +123,15 @@ RING = "h1-s2 h2-s3 s1-s2:0.5 s2-s3 s3-s1"
         (RING, 2, "s1", 0.5, "links that the spanning tree blocks (s2-s3"),
         (RING.replace("0.5", "down"), 2, "s2", 0, "links that are down (s1-s2)"),
         ("h1-h2:0.5 h1-h2", 2, "", 0.5, "parallel links (h1-h2)"),
-        ("h1-s2:0.5 h1-s1 h2-s1 h2-s2", 2, "", 0.5, "further links of hosts (h1-s1, h2-s1)"),
+        (
+            "h1-s2:0.5 h1-s1 h2-s1 h2-s2",
+            2,
+            "",
+            0.5,
+            "additional links of multihomed hosts (h1-s1, h2-s1)",
+        ),
         ("h1-s1 h2-s1 h3-s2", 2, "", 0, "nodes without a link to the others (h3, s2)"),
-        ("h1-s1 h2-s1 4001-s1", 3, "", 0, "names that do not fit (4001 is h4001)"),
+        ("h1-s1 h2-s1 4001-s1", 3, "", 0, "unsupported names (4001 is h4001)"),
     ],
 )
 def test_any_shape_keeps_its_loss_and_reports_the_omitted_parts(

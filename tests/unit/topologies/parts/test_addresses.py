@@ -46,7 +46,9 @@ def test_a_tree_that_nesting_makes_too_large_is_packed_flat() -> None:
 
 def test_a_plan_that_does_not_fit_gives_the_needed_and_available_addresses() -> None:
     root = Block(parts=[Block("a", 16), Block("b", 1)])
-    with pytest.raises(GraphError, match=r"hosts: 17 addresses wanted, 10\.0\.0\.0/28 has 16; ask"):
+    with pytest.raises(
+        GraphError, match=r"hosts: 17 addresses are needed, but 10\.0\.0\.0/28 has only 16; use"
+    ):
         assign_prefixes(root, SPACE, "hosts")
 
 
@@ -67,5 +69,7 @@ def test_a_lopsided_tree_still_has_room_and_routes() -> None:
 
 
 def test_more_subnets_than_the_address_space_holds_are_refused_before_they_are_made() -> None:
-    with pytest.raises(GraphError, match=r"addresses wanted, 10\.0\.0\.0/8 has 16777216"):
+    with pytest.raises(
+        GraphError, match=r"addresses are needed, but 10\.0\.0\.0/8 has only 16777216"
+    ):
         Graph.grow("x", [Router("r0", 0, None)], [("r0", 1023)] * 8200)

@@ -62,7 +62,7 @@ def crowded(size: int) -> dict[str, Any]:
 
 BAD: list[tuple[Callable[[], dict[str, Any]], str]] = [
     (lambda: {"lan": "wifi"}, r"lan = 'wifi': choose 'routed' or 'switched'"),
-    (lambda: {"hosts": GOOD.hosts[:1]}, "two_subnets: 1 hosts; gossip needs 2 at least"),
+    (lambda: {"hosts": GOOD.hosts[:1]}, "two_subnets: 1 hosts; gossip needs at least 2"),
     (lambda: {"hosts": ()}, "two_subnets: 0 hosts; "),
     (lambda: router(0, parent="r1"), "0 core routers"),
     (lambda: router(1, parent=None, level=0), r"2 core routers \['r0', 'r1'\]"),
@@ -71,18 +71,27 @@ BAD: list[tuple[Callable[[], dict[str, Any]], str]] = [
     (lambda: router(2, parent="r2"), "router r2: level 1; make it 2"),
     (lambda: router(2, name="r1"), "router name r1: given 2 times"),
     (lambda: {"links": GOOD.links[:1]}, "router r2: not linked to its parent; add the link"),
-    (lambda: {"links": GOOD.links * 2}, "link r0-r1: join each router once, to its parent"),
-    (lambda: link(0, upper="r2"), "link r2-r1: join each router once"),
-    (lambda: link(0, lower="r9"), "link r0-r9: join each router once"),
-    (lambda: link(0, lower_address=IPv4Address("172.16.0.2")), "are not one /31; use"),
+    (
+        lambda: {"links": GOOD.links * 2},
+        "link r0-r1: each router must have exactly one link to its parent",
+    ),
+    (lambda: link(0, upper="r2"), "link r2-r1: each router must have exactly one link"),
+    (lambda: link(0, lower="r9"), "link r0-r9: each router must have exactly one link"),
+    (lambda: link(0, lower_address=IPv4Address("172.16.0.2")), "are not in the same /31; use"),
     (lambda: link(1, **_addresses(GOOD.links[0])), "r0-r1 .* and r0-r2 .* overlap; move one"),
     (lambda: subnet(0, router="r9"), "subnet s1: no router 'r9'; add"),
     (lambda: subnet(0, gateway=IPv4Address("10.0.0.7")), "gateway 10.0.0.7 is not a host address"),
     (lambda: subnet(0, gateway=IPv4Address("10.0.9.1")), "gateway 10.0.9.1 is not a host address"),
     (lambda: subnet(0, prefix=IPv4Network("10.0.0.0/28")), "s1 .* and s2 .* overlap"),
-    (with_empty_subnet, r"subnet s3: 0 hosts; a subnet takes 1\.\.65533"),
-    (lambda: crowded(65_534), r"subnet s1: 65534 hosts; a subnet takes 1\.\.65533, use more"),
-    (lambda: host(1, node=2), "host h2: node 2 in place 1; number from 0"),
+    (with_empty_subnet, r"subnet s3: 0 hosts; a subnet must have 1\.\.65533"),
+    (
+        lambda: crowded(65_534),
+        r"subnet s1: 65534 hosts; a subnet must have 1\.\.65533 hosts, so use more",
+    ),
+    (
+        lambda: host(1, node=2),
+        "host h2: node 2 is at position 1; number the nodes consecutively from 0",
+    ),
     (lambda: host(5, subnet="s9"), "host h6: no subnet 's9'; add"),
     (
         lambda: host(1, address=IPv4Address("10.0.0.9")),
@@ -131,7 +140,7 @@ def chain(levels: int) -> Graph:
 
 def test_the_number_of_router_levels_is_limited_by_the_highest_ttl() -> None:
     assert len(chain(253).path(0, 3)) == 254
-    with pytest.raises(GraphError, match="254 levels of routers: the highest TTL allows 253"):
+    with pytest.raises(GraphError, match="254 levels of routers: the maximum TTL allows 253"):
         chain(254)
 
 
@@ -139,7 +148,7 @@ def test_a_level_too_deep_is_refused_in_a_graph_of_one_s_own_too() -> None:
     graph = chain(253)
     deeper = Router("r254", 254, "r253")
     link = replace(graph.links[-1], upper="r253", lower="r254", **_free_pair())
-    with pytest.raises(GraphError, match="router r254: level 254; the highest TTL allows 253"):
+    with pytest.raises(GraphError, match="router r254: level 254; the maximum TTL allows 253"):
         replace(graph, routers=(*graph.routers, deeper), links=(*graph.links, link))
 
 

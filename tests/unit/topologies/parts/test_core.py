@@ -74,7 +74,7 @@ class TestNetworksOfMininet:
 
     @pytest.mark.parametrize("listed", [["r1", "r3"], ["10.0.0.1"]])
     def test_a_list_that_is_no_core_is_left_out(self, tmp_path: Path, listed: list[str]) -> None:
-        with pytest.warns(Notice, match="the list `core` is left out"):
+        with pytest.warns(Notice, match="ignoring the list `core`"):
             assert cores_of(chain(tmp_path, f"core = {listed}")) == [{"r2"}]
 
     def test_a_name_replaces_the_impairments_of_an_experiment(self, tmp_path: Path) -> None:
@@ -92,7 +92,7 @@ def test_a_users_own_parameter_called_core_is_an_axis(tmp_path: Path) -> None:
 
 
 def test_an_unknown_router_is_refused() -> None:
-    with pytest.raises(GraphError, match="core = 'c9': no such router; there are r0"):
+    with pytest.raises(GraphError, match="core = 'c9': no such router; available: r0"):
         catalog.build("star", core="r0,c9")
 
 

@@ -27,8 +27,8 @@ def test_a_single_link_comes_before_its_class():
     ("text", "words"),
     [
         ("80% rate_mbit=5; 30% rate_mbit=9", "add up to 110%"),
-        ("0.8 rate_mbit=5", "write a share and impairments"),
-        ("80% rate_mbit=5, 20% rate_mbit=9", "write a share and impairments"),
+        ("0.8 rate_mbit=5", "write a percentage and impairments"),
+        ("80% rate_mbit=5, 20% rate_mbit=9", "write a percentage and impairments"),
         ("1% rate_mbit=5", "gets none of the 16 hosts"),
         ("50% rate=5", "unknown impairment 'rate'"),
     ],

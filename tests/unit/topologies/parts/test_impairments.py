@@ -19,19 +19,19 @@ from topologies.parts.impairments import PERFECT, Impairment, convert_tclink_opt
         ({"jitter_distribution": "gauss", "jitter_ms": 1}, "give uniform, normal or pareto"),
         ({"jitter_distribution": "normal"}, "have no effect without jitter_ms"),
         ({"jitter_correlation": 0.5}, "have no effect without jitter_ms"),
-        ({"jitter_ms": 1, "jitter_correlation": 1.0}, "give 0 to below 1"),
-        ({"reorder_ratio": 0.1}, "nothing to overtake; give a delay"),
+        ({"jitter_ms": 1, "jitter_correlation": 1.0}, "at least 0 and less than 1"),
+        ({"reorder_ratio": 0.1}, "without a delay; set delay_ms"),
         ({"bad_loss_ratio": 0.5}, "without burst_packets"),
         ({"loss_ratio": 0.1, "burst_packets": 0.5}, "give a number from 1"),
         (
             {"loss_ratio": 0.5, "burst_packets": 2, "bad_loss_ratio": 0.5},
-            "is the mean of good and bad",
+            "is the average over the good and bad",
         ),
         (
             {"loss_ratio": 0.1, "burst_packets": 2, "good_loss_ratio": 0.2},
-            "is the mean of good and bad",
+            "is the average over the good and bad",
         ),
-        ({"loss_ratio": 0.9, "burst_packets": 2}, "such short bursts cannot lose so many"),
+        ({"loss_ratio": 0.9, "burst_packets": 2}, "bursts this short cannot produce"),
         ({"queue_packets": 0}, "give a whole number from 1"),
         ({"queue_packets": 1.5}, "give a whole number from 1"),
     ],
@@ -133,6 +133,6 @@ def test_options_of_tclink_are_converted() -> None:
 @pytest.mark.parametrize("options", [{"delay": "5 parsecs"}, {"bw": "5ms"}, {"loss": -1}])
 def test_an_option_of_tclink_that_makes_no_sense_is_refused(options: dict[str, Any]) -> None:
     with pytest.raises(
-        GraphError, match=f"{next(iter(options))} = .*: give a number from 0; units"
+        GraphError, match=f"{next(iter(options))} = .*: use a non-negative number; units"
     ):
         convert_tclink_options(options)

@@ -36,7 +36,7 @@ def test_a_topology_has_the_new_parameters_only_if_they_are_given() -> None:
         ("hierarchy", {"branches": "2x3x2", "depth": 2}, "depth = 2 contradicts branches = 2x3x2"),
         ("hierarchy", {"branches": "2x3", "fan_out": 2}, "fan_out = 2 contradicts branches = 2x3"),
         ("hierarchy", {"branches": "2,3"}, "joined by x, such as 2x3x2"),
-        ("hierarchy", {"branches": "2x0"}, "a whole number from 1 for each level"),
+        ("hierarchy", {"branches": "2x0"}, "a positive integer for each level"),
         ("hierarchy", {"branches": "999x999"}, "at most 31 levels and 65536 subnets"),
         (
             "hierarchy",
@@ -56,7 +56,7 @@ def test_a_wrong_setting_is_refused_with_the_valid_choices(name, values, message
 
 
 def test_a_network_without_a_core_has_no_levels() -> None:
-    with pytest.raises(GraphError, match=r"level1: star has no core, .*; name one, .* core=r0"):
+    with pytest.raises(GraphError, match=r"level1: star has no core from .*; name one, .* core=r0"):
         impaired(replace(star.build(), core_routers=()), "", level1="delay_ms=1")
 
 

@@ -148,12 +148,16 @@ LINE = list(pairwise(f"r{n}" for n in range(255)))
     ("pairs", "fields", "said"),
     [
         (["AB", "BC", "DE"], {}, "routers D, E: not connected to the other 3"),
-        (["AB", "BA"], {}, "link B-A: join two different routers, and only once"),
+        (
+            ["AB", "BA"],
+            {},
+            "link B-A: a link must connect two different routers, and must not be repeated",
+        ),
         (["AB", "BB"], {}, "link B-B"),
         (["AB"], {"core": ["Z"]}, "core: no router 'Z'"),
         (["AB"], {"routing": "hop"}, "did you mean hops"),
         (["AB", "BC"], {"core": ["A", "C"]}, "leaves the core and enters it again"),
-        (LINE, {"sites": ["r0", "r254"]}, "has 255 routers; the highest TTL allows 254"),
+        (LINE, {"sites": ["r0", "r254"]}, "has 255 routers; the maximum TTL allows 254"),
     ],
 )
 def test_a_wrong_mesh_is_refused_by_name(pairs, fields, said):

@@ -130,8 +130,8 @@ def test_hosts_are_spread_evenly_unless_told(
     [
         (3, None, 4, "hosts = 3: fewer than the 4 subnets"),
         (None, (3, 4), 3, r"hosts_per_subnet = \[3, 4\]: 2 numbers for 3 subnets"),
-        (8, (3, 4), 2, "hosts = 8: hosts_per_subnet makes 7; let them agree"),
-        (8, 5, 2, "hosts = 8: hosts_per_subnet makes 10"),
+        (8, (3, 4), 2, "hosts = 8: hosts_per_subnet adds up to 7; make them match"),
+        (8, 5, 2, "hosts = 8: hosts_per_subnet adds up to 10"),
     ],
 )
 def test_hosts_that_do_not_fit_the_subnets_are_refused(
@@ -144,4 +144,4 @@ def test_hosts_that_do_not_fit_the_subnets_are_refused(
 def test_many_names_are_cut_short() -> None:
     listed = suggest_names("r9999", [f"r{n}" for n in range(100)])
     assert listed.endswith(" and 88 more")
-    assert suggest_names("x", []) == "there are none"
+    assert suggest_names("x", []) == "available: none"

@@ -83,7 +83,7 @@ def test_the_loss_of_the_experiment_acts_in_addition_to_every_other(load):
     [
         ({"access": "0.1,loss_ratio=0.5"}, 0.75, "only loss_ratio=0.5 is used"),
         ({"links": 0}, 0, "links overrides the experiment"),
-        ({"host_classes": 0}, 0.5, "also acts where host_classes sets 0"),
+        ({"host_classes": 0}, 0.5, "also applies where host_classes sets 0"),
         ({"access": "0,burst_packets=4", "links": 0.5}, 0.75, "loss has no bursts"),
         ({"the topology": PERFECT}, 0, "the topology overrides the experiment"),
         ({"access": "0.2,burst_packets=4", "weather": 0}, 0.5, "weather fault overrides"),

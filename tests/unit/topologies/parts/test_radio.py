@@ -24,7 +24,9 @@ def test_random_places_are_the_same_each_time_connected_and_as_dense_as_asked() 
     assert near == radio.scattered(400, 12)
     assert all(me in near[other] for me, mine in enumerate(near) for other in mine)
     assert 9 < sum(map(len, near)) / 400 < 12.5  # nodes at the edges have fewer
-    with pytest.raises(GraphError, match=r"neighbours = 3: 400 nodes .* give more"):
+    with pytest.raises(
+        GraphError, match=r"neighbours = 3: the 400 randomly placed nodes .* increase neighbours"
+    ):
         radio.scattered(400, 3)
 
 

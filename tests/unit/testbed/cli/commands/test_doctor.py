@@ -46,7 +46,7 @@ def test_a_failed_check_is_shown_with_its_remedy(capsys: pytest.CaptureFixture[s
     doctor.show([check(False, needed=True)])
     shown = capsys.readouterr().out
     assert "nft: missing; install it" in shown
-    assert "does not work here" in shown
+    assert "does not work on this machine" in shown
 
 
 def test_without_a_lab_the_kernel_is_not_tried(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -126,6 +126,6 @@ def test_a_quick_validation_needs_only_loss_and_a_longer_one_all() -> None:
 
 def test_the_summary_tells_a_quick_validation_from_a_longer_one() -> None:
     run, delay = check(True, needed=True), replace(check(False, needed=False), name="delay")
-    assert "validate, works" in doctor.summarize_checks([run])
-    assert "validate --quick, works" in doctor.summarize_checks([run, delay])
-    assert "needs delay too" in doctor.summarize_checks([run, delay])
+    assert "validate works" in doctor.summarize_checks([run])
+    assert "validate --quick works" in doctor.summarize_checks([run, delay])
+    assert "also needs delay" in doctor.summarize_checks([run, delay])

@@ -61,7 +61,7 @@ def test_an_empty_set_has_no_elements() -> None:
 
 
 def test_a_listing_of_another_form_is_an_error() -> None:
-    with pytest.raises(CountersError, match="set traffic: nftables lists it in a form"):
+    with pytest.raises(CountersError, match="set traffic: cannot parse the output of nftables"):
         parse_traffic([{"set": {"name": "traffic", "elem": [{"elem": {"val": "eth0"}}]}}])
 
 

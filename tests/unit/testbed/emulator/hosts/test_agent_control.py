@@ -28,7 +28,7 @@ def test_agents_that_do_not_start_again_are_named_with_a_remedy_and_their_log(
         deaf.await_ready([1, 2])
     said = str(refusal.value)
     assert said.startswith("2 of 4 agents did not start again within")
-    assert "h2 first" in said
+    assert "including h2" in said
     assert "lengthen round_s" in said
     assert said.endswith("their log ends with 'MemoryError'")
 

@@ -62,7 +62,7 @@ def test_an_agent_that_does_not_answer_for_60_s_is_ended(process: Any) -> None:
     watch.note_answer(3, 7, 110.0)
     assert watch.poll(fleet(process), 109.0 + SILENT_S) == []
     assert watch.poll(fleet(process), 111.0 + SILENT_S) == [3]
-    assert watch.ended[3].startswith("did not answer for 60 s (state ")
+    assert watch.ended[3].startswith("did not respond for 60 s (state ")
 
 
 def test_a_death_spoils_the_runs_whose_end_the_agent_has_not_confirmed() -> None:

@@ -29,7 +29,7 @@ def test_a_stall_ends_the_session_if_nothing_else_explains_it(is_impaired, is_ce
 def test_a_stall_is_stored_until_a_multicast_spreads():
     findings = ProgramFindings(is_impaired=True)
     findings.record_report(STALLED)
-    assert findings.notes() == ["no multicast has spread with program p: why"]
+    assert findings.notes() == ["no multicast reached another host with program p: why"]
     findings.record_report({"kind": "spread", "text": ""})
     assert not findings.notes()
 

@@ -36,14 +36,14 @@ def test_a_backlog_is_waited_for_as_long_as_it_falls() -> None:
 def test_a_backlog_that_does_not_fall_is_named(step: int) -> None:
     seconds, complaint = waited((17, step * second) for second in range(99))
     assert seconds == 6
-    assert complaint.startswith("links held 17 packets")
-    assert "the rate of a link is too low" in complaint
+    assert complaint.startswith("17 packets were still queued")
+    assert "a link's rate is too low" in complaint
 
 
 def test_datagrams_that_do_not_stop_are_named() -> None:
     seconds, complaint = waited((0, second) for second in range(99))
     assert seconds == 6
-    assert complaint.startswith("datagrams were still sent 5 s after the end of a run")
+    assert complaint.startswith("agents were still sending 5 s after the end of a run")
 
 
 def test_an_oscillating_backlog_does_not_extend_the_wait() -> None:
@@ -61,4 +61,4 @@ def test_the_rest_of_a_large_message_is_awaited_as_long_as_it_moves() -> None:
     rest = QuiescenceWait(5, backlog=True)
     assert all(rest.should_wait(now_s, 90, (now_s, now_s)) for now_s in range(20))
     assert not rest.should_wait(25, 90, (19, 19))
-    assert "links held 90 packets" in rest.error
+    assert "90 packets were still queued" in rest.error

@@ -38,5 +38,5 @@ def test_a_listing_is_read_without_its_version_line() -> None:
 
 @pytest.mark.parametrize("text", ["", "table ip t {}", "[]", "{}", '{"nftables": [1]}', "null"])
 def test_a_malformed_listing_is_an_error(text: str) -> None:
-    with pytest.raises(nft.NftError, match="not the JSON expected"):
+    with pytest.raises(nft.NftError, match="unexpected JSON output"):
         nft.parse_listing(text)

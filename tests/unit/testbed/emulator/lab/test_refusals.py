@@ -52,7 +52,7 @@ SECCOMP = {"/proc/self/status": "Name:\tpython\nSeccomp:\t2\n"}
             {"/proc/sys/user/max_net_namespaces": "0"},
             "user.max_net_namespaces = 0",
         ),
-        ("unshare", errno.ENOSPC, True, {}, "end other labs"),
+        ("unshare", errno.ENOSPC, True, {}, "stop other labs"),
         ("unshare", errno.EINVAL, False, {}, "CONFIG_USER_NS"),
         ("unshare", errno.EPERM, True, SECCOMP, "seccomp=unconfined"),
         ("unshare", errno.EPERM, True, {}, "chroot"),
@@ -67,7 +67,7 @@ def test_a_refusal_is_explained_on_one_line_with_its_remedy(
     text = refusals.explain(step, number, "refused", root=root, read=files.get)
     assert words in text
     what = errno.errorcode[number] if step == "unshare" else "refused"
-    assert text.startswith(f"no private namespaces for the network ({step}: {what}): ")
+    assert text.startswith(f"cannot create private namespaces for the network ({step}: {what}): ")
     assert "\n" not in text
 
 

@@ -82,10 +82,10 @@ def test_impossible_addresses_are_an_error() -> None:
     found = find_subnets(links("h1-h2"), [])
     one, other = found[0].interfaces
     found[0].chosen = {one: IPv4Interface("10.0.0.1/24"), other: IPv4Interface("10.0.1.1/24")}
-    with pytest.raises(UsageError, match=r"h1-eth has an address of .* no router is between them"):
+    with pytest.raises(UsageError, match=r"h1-eth is in .* no router between them"):
         assign_addresses(found, BASE, [])
     found = find_subnets(links("h1-h2", "h3-h4"), [])
-    with pytest.raises(UsageError, match=r"ipBase = 10\.0\.0\.0/24: has no room for 2 subnets"):
+    with pytest.raises(UsageError, match=r"ipBase = 10\.0\.0\.0/24: too small for 2 subnets"):
         assign_addresses(found, IPv4Network("10.0.0.0/24"), [])
     found = find_subnets(links("h1-s1", "h2-s1", "h3-s1"), ["s1"])
     found[0].chosen = {found[0].interfaces[0]: IPv4Interface("10.0.0.1/30")}

@@ -164,7 +164,7 @@ def test_only_a_bare_and_timely_broadcast_ok_counts(node, reply, after_ns, count
 @pytest.mark.parametrize("messages", [7, [[0, 1]]])
 def test_an_answer_that_is_no_list_of_numbers_is_named(node, messages) -> None:
     node.client.read(2 * IDLE_NS)
-    with pytest.raises(ProtocolError, match="give a list of numbers"):
+    with pytest.raises(ProtocolError, match="reply with a list of numbers"):
         node.answers(messages=messages)
 
 
@@ -195,9 +195,9 @@ def test_a_node_that_does_not_read_delays_the_network_and_loses_nothing(players)
     ("line", "said"),
     [
         ("got a message", "printed 'got a message' on its standard output"),
-        ('{"dest": "n1", "body": {}}{"dest": "n2", "body": {}}', "without a line end"),
+        ('{"dest": "n1", "body": {}}{"dest": "n2", "body": {}}', "without a line break"),
         ('{"dest": "n1"}', "which is only for messages; print to standard error"),
-        ('{"dest": "n9", "body": {"type": "x"}}', "only the nodes n0 to n2"),
+        ('{"dest": "n9", "body": {"type": "x"}}', "the nodes are n0 to n2"),
         ('{"dest": "seq-kv", "body": {"type": "read"}}', "sent a message to 'seq-kv'"),
         (
             '{"dest": "c0", "body": {"type": "error", "in_reply_to": 1, "code": 13, "text": "oh"}}',

@@ -69,8 +69,8 @@ def test_every_backends_reason_is_given(monkeypatch: pytest.MonkeyPatch) -> None
     with pytest.raises(ShapingError) as caught:
         backend_choice.choose(graph_of(Impairment(delay_ms=20)))
     assert str(caught.value) == (
-        "h1: delay_ms = 20: no backend supports it here; "
-        "plain: gives loss_ratio only, not h1's delay_ms; rich: no module"
+        "h1: delay_ms = 20: no backend supports it here; plain: supports only loss_ratio, not "
+        "h1's delay_ms; rich: no module"
     )
 
 

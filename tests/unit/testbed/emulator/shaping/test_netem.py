@@ -103,7 +103,7 @@ def test_every_field_comes_back_but_the_form_of_the_jitter(impairment: Impairmen
 def test_a_field_that_is_held_otherwise_is_noticed(field: str, value: Any) -> None:
     held = parse(answer_to(replace(WEATHER, **{field: value})))
     assert held is not None
-    with pytest.raises(ShapingError, match=r"wanted .* the kernel says"):
+    with pytest.raises(ShapingError, match=r"requested .* the kernel reports"):
         compare(Netem(), [Port("r1", "va", "h1", True, WEATHER)], {"va": held.impairment})
 
 

@@ -109,4 +109,4 @@ def test_ratios_that_can_be_held_are_not_refused(ratio: float) -> None:
 @pytest.mark.parametrize("ratio", [1e-12, 1 - 1e-12])
 def test_ratios_that_would_become_0_or_1_are_refused(ratio: float) -> None:
     refusal = Nftables().refusal(Impairment(loss_ratio=ratio))
-    assert refusal is not None and "steps of 4.7e-10" in refusal
+    assert refusal is not None and "resolution of 4.7e-10" in refusal

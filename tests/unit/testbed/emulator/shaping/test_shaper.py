@@ -40,17 +40,19 @@ def test_discarded_losses_cause_no_complaint() -> None:
     assert isinstance(fresh, Fake)
     fresh.overflows = {"r1": 7, "r2": 0}
     (complaint,) = applied.complaints()
-    assert complaint.startswith("r1: the kernel dropped 7 packets that fake had no time for; use")
+    assert complaint.startswith(
+        "r1: the kernel dropped 7 packets because fake could not keep up; use"
+    )
     applied.discard_losses()
     assert applied.complaints() == []
     fresh.overflows = {"r1": 9, "r2": 0}
     assert [each.split(";")[0] for each in applied.complaints()] == [
-        "r1: the kernel dropped 2 packets that fake had no time for"
+        "r1: the kernel dropped 2 packets because fake could not keep up"
     ]
 
 
 def test_a_ratio_that_is_not_held_is_an_error() -> None:
-    with pytest.raises(ShapingError, match=r"^r1 p0 \(towards h1\): wanted loss_ratio = 0.3"):
+    with pytest.raises(ShapingError, match=r"^r1 p0 \(towards h1\): requested loss_ratio = 0.3"):
         shaping(Fake("fake", distortion=1e-5), graph_of(Impairment(loss_ratio=0.3))).apply()
 
 
@@ -61,7 +63,7 @@ def test_a_ratio_within_the_resolution_is_no_error() -> None:
 @pytest.mark.parametrize(("ratio", "distortion"), [(1.0, -1e-9), (1e-9, -1e-9)])
 def test_zero_and_one_are_held_exactly(ratio: float, distortion: float) -> None:
     graph = graph_of(Impairment(loss_ratio=ratio))
-    with pytest.raises(ShapingError, match="the kernel says"):
+    with pytest.raises(ShapingError, match="the kernel reports"):
         shaping(Fake("fake", distortion=distortion), graph).apply()
 
 
@@ -70,7 +72,7 @@ def test_a_port_that_is_not_held_is_an_error() -> None:
     applied = shaping(backend)
     applied.apply()
     del backend.holds[R2]["up"]
-    with pytest.raises(ShapingError, match=r"r2 up .*wanted loss_ratio = 0.1, .* says 0.0"):
+    with pytest.raises(ShapingError, match=r"r2 up .*requested loss_ratio = 0.1, .* reports 0.0"):
         applied.check()
 
 

@@ -29,5 +29,5 @@ def test_the_words_of_netem_are_understood(words, fields):
 
 @pytest.mark.parametrize("words", ["loss 10% 25%", "loss state 1", "delay 1ms slot 1ms", "loss"])
 def test_no_word_is_ignored(words):
-    with pytest.raises(GraphError, match=r"leave (it|the correlation) out"):
+    with pytest.raises(GraphError, match=r"remove (it|the correlation)"):
         parse(words.split())

@@ -127,7 +127,7 @@ def test_a_value_that_misses_all_links_or_one_direction_is_named(read):
 def test_near_regions_keep_their_distance(read):
     graph, notes = read("csv", "rtt_ms,a,b\na,20,8\nb,8,20")
     assert between(graph, "a", "b") == (4, 0)
-    assert "lowered within a (4 ms" in notes
+    assert "reduced for a (4 ms" in notes
 
 
 def test_each_flaw_of_a_real_backbone_is_named(read):
@@ -136,7 +136,7 @@ def test_each_flaw_of_a_real_backbone_is_named(read):
     assert between(graph, "London", "London_2") == (5570.2 / 400, 0)
     for words in (
         *("numbered: London_2", "routers: Atlantis", "neighbours: London_2"),
-        *("kept: London-New_York", "left out: linkspeed", "left out: New_York"),
+        *("parallel: London-New_York", "ignored: linkspeed", "ignored: New_York"),
     ):
         assert words in notes
 
@@ -144,7 +144,7 @@ def test_each_flaw_of_a_real_backbone_is_named(read):
 def test_the_impairments_of_a_node_are_named(read):
     more = '"middle" loss_ratio 0.3 delay_ms 5 jitter_ms 0 rate_mbit 9 asn 7'
     _, notes = read("gml", SHADOW.replace('"middle"', more))
-    assert "attributes of nodes are left out: delay_ms, loss_ratio;" in notes
+    assert "node attributes are ignored: delay_ms, loss_ratio;" in notes
 
 
 def test_the_defaults_of_graphml_hold(read):
@@ -155,12 +155,12 @@ def test_the_defaults_of_graphml_hold(read):
 @pytest.mark.parametrize(
     ("suffix", "content", "message"),
     [
-        ("csv", "0,40,90\n40,0,70\n90,70,0", "no table of round trips"),
-        ("csv", "", "no table of round trips"),
+        ("csv", "0,40,90\n40,0,70\n90,70,0", "not a table of round-trip times"),
+        ("csv", "", "not a table of round-trip times"),
         ("csv", MATRIX.replace("42", "-42"), "line 3: east to north = '-42'"),
         ("csv", MATRIX.replace(".", ","), "line 2: '100' has no column"),
         ("csv", MATRIX.replace("\neast", "\neats"), "column 'east' has no row"),
-        ("csv", MATRIX + "east,1,2,3", "a second row east"),
+        ("csv", MATRIX + "east,1,2,3", "duplicate row east"),
         ("gml", SHADOW.replace('"30 ms"', "30"), "west-middle: latency = '30': .* unit"),
         ("gml", SHADOW[:-1], "not valid GML"),
         ("gml", ZOO.replace("51.5074", "515"), "node London: latitude"),
@@ -256,18 +256,22 @@ def test_links_are_read_as_people_save_them(read, saved):
 @pytest.mark.parametrize(
     ("table", "delay_ms", "note"),
     [
-        ("from,to,avg_ms,rtt_stddev_ms\na,b,120,3", 60, "left out: rtt_stddev_ms"),
-        ("src,dst,min,avg\na,b,1,20\na,b,1,900\na,b,1,22", 11, "get the median: a to b"),
-        ("to \\ from (one way ms),a,b\na,1,10\nb,90,1", 90, "rows are the receivers"),
+        ("from,to,avg_ms,rtt_stddev_ms\na,b,120,3", 60, "ignored: rtt_stddev_ms"),
+        (
+            "src,dst,min,avg\na,b,1,20\na,b,1,900\na,b,1,22",
+            11,
+            "median is used for pairs that are listed more than once: a to b",
+        ),
+        ("to \\ from (one way ms),a,b\na,1,10\nb,90,1", 90, "rows are interpreted as receivers"),
         ("to \u2192 from \u2193 (one way ms),a,b\na,1,10\nb,90,1", 10, ""),
-        ("rtt_ms,a,b,Grand Total\na,2,40,21\nb,40,2,21\nAverage,21,21,21", 20, "margins"),
+        ("rtt_ms,a,b,Grand Total\na,2,40,21\nb,40,2,21\nAverage,21,21,21", 20, "summary rows"),
         ("from,to,latency_ms,jitter\na,b,100,2\nb,a,100,2", 50, "round trips"),
-        ("from,to,pings,avgRttUs\na,b,10,80000", 40, "left out: pings"),
-        ("src_port,dst_port,src_node,dst_node,rtt_ms\n1,2,a,b,8", 4, "left out: src_port"),
-        ("from,to,rtt_worst,rtt_avg\na,b,90,10", 5, "left out: rtt_worst"),
+        ("from,to,pings,avgRttUs\na,b,10,80000", 40, "ignored: pings"),
+        ("src_port,dst_port,src_node,dst_node,rtt_ms\n1,2,a,b,8", 4, "ignored: src_port"),
+        ("from,to,rtt_worst,rtt_avg\na,b,90,10", 5, "ignored: rtt_worst"),
         ("source / destination (columns),a,b\na,1,10\nb,90,1", 5, ""),
-        ("from,to,rtt_ms\na,b,10\nb,A,10", 5, "one name: 'a' and 'A'"),
-        ("from;to;date;rtt_ms\na;b;01.05.2024;20,5", 10.25, "left out: date"),
+        ("from,to,rtt_ms\na,b,10\nb,A,10", 5, "same name: 'a' and 'A'"),
+        ("from;to;date;rtt_ms\na;b;01.05.2024;20,5", 10.25, "ignored: date"),
     ],
 )
 def test_the_time_between_two_regions(read, table, delay_ms, note):
@@ -298,9 +302,9 @@ def test_plane_coordinates_only_serve_the_map(read):
     node [ id 2 lon 500 lat 200 ] edge [ source 0 target 1 dist 400 ]
     edge [ source 1 target 2 dist 200 ] ]"""
     graph, notes = read("gml", plane)
-    assert between(graph, "r0", "r2") == (3, 0) and "real km" not in notes
+    assert between(graph, "r0", "r2") == (3, 0) and "in km" not in notes
     assert graph.router("r0").position == (0.2, 0.8)
-    assert "may not be real km" in read("gml", plane.replace("dist 200", "dist 9000"))[1]
+    assert "may not be in km" in read("gml", plane.replace("dist 200", "dist 9000"))[1]
     bare = plane.replace("lon", "x").replace("lat", "y").replace("dist", "id")
     assert between(read("gml", bare)[0], "r0", "r2") == (0, 0)
 
@@ -316,7 +320,7 @@ def test_the_long_units_and_old_names_of_shadow(read):
     assert graph.hosts_of(graph.subnets_of("west")[0].name)[0].send.rate_mbit == pytest.approx(
         1.024
     )
-    assert "attributes of nodes are left out: packetloss;" in notes
+    assert "node attributes are ignored: packetloss;" in notes
 
 
 @pytest.mark.parametrize(

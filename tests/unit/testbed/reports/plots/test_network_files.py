@@ -10,7 +10,10 @@ from matplotlib.figure import Figure
 
 import testbed
 
-pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore:.*each row is a link")]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.filterwarnings("ignore:.*each row is interpreted as a link"),
+]
 
 LINE = "source,target,delay_ms\na,b,5\nb,c,5\n"
 

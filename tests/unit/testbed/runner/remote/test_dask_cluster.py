@@ -21,7 +21,7 @@ def test_a_slash_after_the_address_of_the_scheduler_does_not_matter(
 
     monkeypatch.setattr(dask_cluster, "_import_dask", lambda _: SimpleNamespace(Client=client))
     with (
-        pytest.raises(dask_cluster.ClusterError, match="no scheduler answers"),
+        pytest.raises(dask_cluster.ClusterError, match="the scheduler is not responding"),
         dask_cluster.connect_workers("tcp://127.0.0.1:8786/", None, simulated=True),
     ):
         pass

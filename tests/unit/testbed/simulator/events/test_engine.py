@@ -200,8 +200,8 @@ def test_nothing_is_heard_while_the_radio_is_off() -> None:
         (Send("all", Word(1, 1)), "Scripted sends to groups"),
         (Broadcast(Word(1, 1)), "Scripted sends to groups; set GROUPS = True in its class"),
         (Send(0, Unlisted(1, 1)), "Unlisted is not listed in MESSAGES"),
-        (Send(0, Word(1, 1, body=bytes(MAX_BODY + 1))), f"a datagram holds {MAX_BODY}"),
-        (Send(0, Word(1, -1)), "keep within the field"),
+        (Send(0, Word(1, 1, body=bytes(MAX_BODY + 1))), f"a datagram holds at most {MAX_BODY}"),
+        (Send(0, Word(1, -1)), "fits the field"),
     ],
 )
 def test_an_invalid_action_ends_the_run_at_that_node_only(action: Action, words: str) -> None:
@@ -234,7 +234,9 @@ def test_time_that_stands_still_is_an_error(
     action: Action, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("testbed.simulator.events.engine.STANDSTILL", 1)
-    with pytest.raises(StandstillError, match="protocol scripted: 1004 events at 0"):
+    with pytest.raises(
+        StandstillError, match="protocol scripted: time is stuck after 1004 events at 0"
+    ):
         follow(lambda me, call, now: [action] if me == 1 else (), 1.0)
 
 

@@ -297,7 +297,7 @@ def test_the_same_seed_gives_the_same_runs_bit_for_bit() -> None:
         ({"nodes": 8, "limit": 0}, "limit = 0"),
         ({"nodes": 8, "hunts": 2}, "set limit"),
         ({"nodes": 8, "minimization": True}, "works only with push_pull"),
-        ({"nodes": 8, "loss_ratio": 1.0}, "with feedback nobody"),
+        ({"nodes": 8, "loss_ratio": 1.0}, "with feedback, no node"),
         ({"nodes": 8, "loss_ratio": -0.1}, "loss_ratio"),
     ],
 )

@@ -39,7 +39,7 @@ STRANGE = {
     "forks.py": ("import os\nwhile True: os.fork()\n" + solution(), "starts a process"),
     "sleeps.py": (
         f"{SOONER}\nwhile True: pass\n{solution()}",
-        "loop that never ends? (sleeps.py, line 2)",
+        "infinite loop? (sleeps.py, line 2)",
     ),
     "raw.py": ("import os; os.write(1, b'no JSON')\n" + solution(), "imports os"),
     "ends.py": ("import os; os._exit(0)\n" + solution(), "was terminated"),
