@@ -9,7 +9,6 @@ leave the claim open.
 from __future__ import annotations
 
 import shlex
-import warnings
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import asdict, fields, replace
@@ -73,8 +72,7 @@ def _rebuild_experiment(tables: RunTables, bounds: Sequence[Bound]) -> Experimen
 
 def _check_cells_exist(folder: Path, experiments: Sequence[Experiment], tables: RunTables) -> None:
     try:
-        with warnings.catch_warnings(action="ignore"):  # the verdicts give the same reasons
-            check_claims(experiments)
+        check_claims(experiments, warn=False)
     except UsageError as error:
         place = "a new experiment"
         if _can_extend(tables):
