@@ -246,6 +246,12 @@ def test_a_bound_on_a_mean_is_decided_by_the_interval_in_the_table(claim, values
 
 
 @pytest.mark.long
+def test_more_runs_are_not_advised_for_a_mean_that_no_runs_can_confirm() -> None:
+    verdict = judge_mean("mean residue = 0", [0.0] * 6)
+    assert "claim a looser limit" in verdict.reasons[-1] and not verdict.details[0]["change"]
+
+
+@pytest.mark.long
 def test_a_verdict_counts_the_partitioned_hosts_that_it_excludes(tmp_path) -> None:
     path = tmp_path / "split.toml"
     path.write_text("[grid]\nnodes = 8\n[[faults]]\nkind = 'partition'\nsets = ['s1']\nat_s = 0\n")
