@@ -93,7 +93,7 @@ def convert(
     if cut := [(a, b) for a, b in gaps if graph.path_loss(node[a], node[b]) < 1]:
         pairs = abbreviate_distinct_names(map(" to ".join, cut))
         left_out.append(
-            f"the lack of a route from {pairs} (the experiment uses the path with the fewest hops)"
+            f"the missing route from {pairs} (the experiment uses the path with the fewest hops)"
         )
     if renamed := [f"{old} is {new}" for old, new in layout.names.items() if old != new]:
         left_out.append(f"unsupported names ({abbreviate_distinct_names(renamed)})")

@@ -634,7 +634,7 @@ def test_spellings_that_mininet_takes_are_taken(read):
         ("mac='2:0:0:0:0:g'", "", "line 13: h1: mac = '2:0:0:0:0:g': write"),
         ("ip='10.0.0.08/24'", "", "line 13: h1: ip = '10.0.0.08': write"),
         ("", "params1={'ip': '10.0.0.1/33'}", "line 14: h1: ip = '10.0.0.1/33': give"),
-        ("", "delay='5m'", "line 14: h1-eth0: delay = '5m': give"),
+        ("", "delay='5m'", "line 14: h1-eth0: delay = '5m': use"),
     ],
 )
 def test_a_wrong_value_is_named_with_its_line_and_node(host, link, message, write, shell):

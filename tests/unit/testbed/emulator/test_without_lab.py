@@ -52,7 +52,7 @@ def test_a_file_with_the_decorator_is_read() -> None:
     "main", ['if __name__ == "__main__":\n    os.remove("data.txt")', "Mininet(Star(3))\n1 / 0"]
 )
 def test_a_main_program_is_named_as_left_out(main: str) -> None:
-    with pytest.warns(Notice, match="left out: its main program"):
+    with pytest.warns(Notice, match="ignored: its main program"):
         assert build(STAR + main).nodes == 2
 
 
