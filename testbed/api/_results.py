@@ -29,6 +29,8 @@ if TYPE_CHECKING:
     from testbed.analysis.summaries._answer import Answer
     from testbed.analysis.verdicts.verdict import Verdict
 
+_OPTION_COLUMNS = ("fan_out", "replacement", "retention")
+"""The options that the table of runs always has."""
 _BRIEF = 160
 """The repr of a result has the sentences of its headline that begin within so many characters."""
 
@@ -74,6 +76,28 @@ def _tabulate_runs_with_loads(tables: RunTables) -> pd.DataFrame:
     loads = by_run[totals].sum(min_count=1).join(by_run[names].mean())
     loads = loads.reindex(runs["run"].astype(float)).set_axis(runs.index)
     return pd.concat([runs, loads.drop(columns=runs.columns, errors="ignore")], axis=1)
+
+
+def _add_varied_settings(runs: pd.DataFrame, rows: Sequence[Row]) -> pd.DataFrame:
+    """Returns the runs with a column for each setting in which their cells, the `rows`, differ. An
+    option or parameter gets a prefix if another column, such as a metric, has its name."""
+    import pandas as pd
+
+    from testbed.analysis.summaries import _settings
+
+    settings = _settings.find_all_differences(rows)
+    columns: dict[str, Any] = {}
+    for owner, table in ("protocol", "options"), ("topology", "parameters"), ("", ""):
+        values = [_row.get_field(row, table) for row in rows] if table else settings
+        texts = [{name: repr(value) for name, value in own.items()} for own in values]
+        for name in _settings.list_differing(texts):
+            by_cell = {row["cell"]: own.get(name) for row, own in zip(rows, values, strict=True)}
+            column, key = runs["cell"].map(by_cell), name.replace(" ", ".")
+            if key not in (*runs, *columns):
+                columns[key] = column
+            elif owner and not (owner == "protocol" and key in _OPTION_COLUMNS):
+                columns[f"{owner}.{key}"] = column
+    return pd.concat([runs, pd.DataFrame(columns, index=runs.index)], axis=1)
 
 
 def _check_plot_roles(x: Any, y: Any, hue: Any, col: Any) -> tuple[str, ...]:
@@ -321,13 +345,11 @@ class Result(_Judged):
     def runs(self) -> pd.DataFrame:
         """A row for each run, including `voided` ones, with its varied settings, its metrics, and
         its `core_packets` and `core_bytes`. The runs of a program have no loads of their own."""
-        from testbed.reports import frames
-
         runs = _tabulate_runs_with_loads(self.tables)
         cells = self.tables.manifest.get("experiment", {}).get("cells", ())
         labels = {cell["index"]: cell["label"] for cell in cells if "label" in cell}
         runs = runs.assign(label=runs["cell"].map(labels)) if labels else runs
-        return frames.add_varied_settings(runs, self._rows)
+        return _add_varied_settings(runs, self._rows)
 
     @property
     def events(self) -> pd.DataFrame:

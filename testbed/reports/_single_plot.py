@@ -15,8 +15,8 @@ from testbed.analysis.verdicts.verdict import Verdict
 from testbed.errors import UsageError
 from testbed.records import atomic_files
 from testbed.records.tables import RunTables
-from testbed.reports import figures, redraw
-from testbed.reports.plots import _shown_runs, _style
+from testbed.reports import _shown_runs, figures, redraw
+from testbed.reports.plots import _style
 from testbed.reports.plots._view import ALL_FORMATS, OVERVIEW, View
 
 

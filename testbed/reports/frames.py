@@ -13,8 +13,6 @@ from testbed.analysis.summaries import _intervals, _optional_parameters, _row, _
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts.verdict import Verdict
 
-_OPTION_COLUMNS = ("fan_out", "replacement", "retention")
-"""The options that the table of runs always has."""
 _OF_VERDICT = (
     *("claim", "part", "verdict", "measured", "low", "high", "unit"),
     *("predicted_low", "predicted_high", "margin_low", "margin_high", "level", "p", "p_refute"),
@@ -43,24 +41,6 @@ def make_cells_frame(rows: Sequence[Mapping[str, Any]]) -> pd.DataFrame:
             for cell, own in zip(cells, settings, strict=True):
                 cell[column] = own.get(name)
     return pd.DataFrame(cells)
-
-
-def add_varied_settings(runs: pd.DataFrame, rows: Sequence[Row]) -> pd.DataFrame:
-    """Returns the runs with a column for each setting in which their cells, the `rows`, differ. An
-    option or parameter gets a prefix if another column, such as a metric, has its name."""
-    settings = _settings.find_all_differences(rows)
-    columns = {}
-    for owner, table in ("protocol", "options"), ("topology", "parameters"), ("", ""):
-        values = [_row.get_field(row, table) for row in rows] if table else settings
-        texts = [{name: repr(value) for name, value in own.items()} for own in values]
-        for name in _settings.list_differing(texts):
-            by_cell = {row["cell"]: own.get(name) for row, own in zip(rows, values, strict=True)}
-            column, key = runs["cell"].map(by_cell), name.replace(" ", ".")
-            if key not in (*runs, *columns):
-                columns[key] = column
-            elif owner and not (owner == "protocol" and key in _OPTION_COLUMNS):
-                columns[f"{owner}.{key}"] = column
-    return pd.concat([runs, pd.DataFrame(columns, index=runs.index)], axis=1)
 
 
 def _flatten_row(row: Mapping[str, Any], varied: set[str], options: set[str]) -> dict[str, Any]:

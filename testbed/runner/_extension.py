@@ -23,7 +23,7 @@ from typing import Any, NamedTuple, NoReturn
 from testbed import _spelling
 from testbed.analysis.queries.cell_conditions import parse_conditions
 from testbed.analysis.queries.networks import UNIMPAIRED
-from testbed.errors import UsageError
+from testbed.errors import Notice, UsageError
 from testbed.experiment import Cell, Experiment, _saturation, load
 from testbed.experiment._setting_hints import find_unknown_key
 from testbed.experiment._sources import PLACEHOLDER, hash_file
@@ -242,13 +242,18 @@ class Extension:
         """Returns an experiment's cells without the cells that the stored run has left out, such as
         programs in a simulation. `is_named` says that the new command names its protocols."""
         ran = self._list_stored_protocols()
+        rounds = {(cell["protocol"], cell["run"]["round_s"]) for cell in self._cells.values()}
         simulated = self._manifest["evidence"] == "simulated"
 
         def was_left_out(cell: Cell) -> bool:
-            if cell.protocol == experiment.baseline and cell.protocol not in ran:
-                return True  # the stored protocols are the baselines of a new program
+            if cell.protocol == experiment.baseline != self._manifest["experiment"]["baseline"]:
+                # A new program is compared with the stored runs, and needs no baseline of its own.
+                return (cell.protocol, cell.run.round_s) not in rounds
             if programs.find(cell.protocol_source):
-                return cell.protocol not in ran and not is_named
+                if simulated and is_named:
+                    text = f"{cell.protocol} is left out, because a program cannot be simulated"
+                    warnings.warn(text, Notice, stacklevel=1)
+                return cell.protocol not in ran and (simulated or not is_named)
             return not simulated and cell.run.transport == "tcp"
 
         return [cell for cell in experiment.cells if not was_left_out(cell)]
@@ -261,11 +266,11 @@ class Extension:
         the other cells of its protocol. Of two equal cells, the later one counts."""
         cells = []
         for each in (*earlier, *wanted):
-            own = self._select_runnable_cells(each, _names_protocols(typed))
+            loaded = self._select_runnable_cells(each, _names_protocols(typed))
             if not any(_sets_any_of(setting, "round_s") for setting in typed["settings"]):
-                own = [*map(self._keep_auto_round, own)]
+                loaded = [*map(self._keep_auto_round, loaded)]
             is_wanted = any(each is other for other in wanted)
-            cells += [c for c in own if is_wanted or _make_cell_key(asdict(c)) in self._cells]
+            cells += [c for c in loaded if is_wanted or _make_cell_key(asdict(c)) in self._cells]
         # An original and its copy may have other files beside them, so all cells use the same one.
         code = {cell.protocol: cell.protocol_source for cell in cells}
         cells = [replace(cell, protocol_source=code[cell.protocol]) for cell in cells]

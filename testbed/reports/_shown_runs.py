@@ -7,18 +7,19 @@ from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any
 
 from testbed._spelling import join_words, spell_entry
 from testbed.analysis.queries import _cell_choice
+from testbed.analysis.summaries._chosen import request_metrics
 from testbed.analysis.summaries._settings import format_value
 from testbed.errors import Notice, UsageError
 from testbed.records._code_changes import describe_code_changes
+from testbed.records._derived_tables import label_cells, select_cells
 from testbed.records._result_names import read_name
-from testbed.records.tables import COLUMNS, RunTables
+from testbed.records.tables import RunTables
 from testbed.reports.plots._general import cells as plot_cells
 from testbed.reports.plots._general import layout
-from testbed.reports.plots._general.cells import RESULT, PlotCell
+from testbed.reports.plots._general.cells import PlotCell
 from testbed.reports.plots._view import View
 
 
@@ -34,10 +35,10 @@ def prepare_results(
         warnings.warn(note, Notice, stacklevel=1)
     if len(folders) > 1 and (note or any(map(read_name, folders))):
         results = [
-            [_replace_cells(t, [{**cell, RESULT: label} for cell in _get_cells(t)]) for t in own]
+            [label_cells(each, label) for each in own]
             for label, own in zip(_label_results(folders), results, strict=True)
         ]
-    tables = [each for own in results for each in own]
+    tables = [request_metrics(each, [view.x, *view.y]) for own in results for each in own]
     return _filter_cells(tables, view.where) if view.where else tables, replace(view, note=note)
 
 
@@ -72,7 +73,7 @@ def _filter_cells(tables: Sequence[RunTables], where: Sequence[tuple[str, str]])
     for each in tables:
         end = start + len(plot_cells.cells_of([each]))
         if own := [cells[index] for index in range(start, end) if index in kept]:
-            selected.append(_select_cells(each, {cell.row["cell"] for cell in own}))
+            selected.append(select_cells(each, {cell.row["cell"] for cell in own}))
             plot_cells.keep_cells(selected[-1], own)
         start = end
     return selected
@@ -96,26 +97,3 @@ def _match_cells(cells: Sequence[PlotCell], setting: str, text: str) -> set[int]
     known = join_words(format_value(value) for value in values if value is not None)
     option = spell_entry("where", setting, text)
     raise UsageError(f"{option}: no run has this value; the runs have {known}")
-
-
-def _select_cells(tables: RunTables, cells: set[int]) -> RunTables:
-    """Returns the tables with only the rows of these cells."""
-    runs, batches = (each[each["cell"].isin(cells)] for each in (tables.runs, tables.batches))
-    kept = {"cell": cells, "run": {0, *runs["run"]}, "batch": {*batches["batch"]}}  # 0 is no run
-    selected = {}
-    for name in COLUMNS:
-        table = getattr(tables, name)
-        if key := next((key for key in kept if key in table), None):
-            selected[name] = table[table[key].isin(kept[key])].reset_index(drop=True)
-    timelines = [each for each in tables.manifest.get("timelines", ()) if each["cell"] in cells]
-    tables = replace(tables, manifest={**tables.manifest, "timelines": timelines}, **selected)
-    return _replace_cells(tables, [cell for cell in _get_cells(tables) if cell["index"] in cells])
-
-
-def _get_cells(tables: RunTables) -> list[dict[str, Any]]:
-    return [*tables.manifest["experiment"]["cells"]]
-
-
-def _replace_cells(tables: RunTables, cells: Sequence[dict[str, Any]]) -> RunTables:
-    experiment = {**tables.manifest["experiment"], "cells": cells}
-    return replace(tables, manifest={**tables.manifest, "experiment": experiment})
