@@ -529,6 +529,10 @@ class Headline:
     def _unequal_rounds(self) -> None:
         require(len({cell.runs[0].row.round_s for cell in self.cells}) > 1, "they are equal")
 
+    def _unequal_coverage(self) -> None:
+        missed = {sum(len(run.hosts["missed"]) for run in cell.runs) for cell in self.cells}
+        require(len(missed) > 1, "all cells missed equally many hosts")
+
     def _only_load(self) -> None:
         require(all(cell.kind == "saturated" for cell in self.cells), "deliveries were measured")
 
@@ -782,6 +786,7 @@ class Headline:
         "not comparable: the count ended after (.+) had stopped sending, "
         "but before (.+) had": _unequal_counts,
         "not comparable: figures that depend on rounds of different lengths": _unequal_rounds,
+        "not comparable: the lower cost is of runs that reached fewer hosts": _unequal_coverage,
         "not comparable: the costs are of saturated runs of different lengths": _only_load,
         "these runs test the load, not delivery: all hosts began with the multicast": _only_load,
         "a load was counted in a single run.*; raise repeats": _lone_run,

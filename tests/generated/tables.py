@@ -77,13 +77,18 @@ def interval(metric: str, values: Sequence[float], cell: Cell) -> tuple[float, f
         hosts = fmean(len(run.hosts["reached"] | run.hosts["missed"]) for run in cell.sending)
         sent = 1 if cell.kind == "saturated" else fmean(len(run.sent) for run in cell.runs)
         deliveries = round(runs * max(0, hosts - 1) * sent)
+    has_faults = cell.faults or any(run.hosts["dead"] for run in cell.runs)
+    is_uniform = cell.protocol in ("push", "pull", "push_pull")
     if {*values} <= {0, 1}:
-        has_faults = cell.faults or any(run.hosts["dead"] for run in cell.runs)
-        is_uniform = cell.protocol in ("push", "pull", "push_pull")
         return _binomial(mean, runs if half or has_faults or not is_uniform else deliveries or runs)
     if deliveries and min(mean, 1 - mean) <= max(0.05, half):
         ends = _binomial(mean, deliveries)
-        return min(low, ends[0]), max(high, ends[1])
+        low, high = min(low, ends[0]), max(high, ends[1])
+        shared = [host.send for host in cell.graph.hosts]
+        shared += [way for link in cell.graph.links for way in (link.up, link.down)]
+        if cell.faults or (not is_uniform and any(way.loss_ratio for way in shared)):
+            unseen = 1 - 0.025 ** (1 / runs)
+            return (low, max(high, unseen)) if mean < 0.5 else (min(low, 1 - unseen), high)
     return low, high
 
 
