@@ -19,6 +19,7 @@ from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner import simulation
 from testbed.runner.validation import _plans
+from tests.run_counts import assert_run_counts
 
 pytestmark = pytest.mark.long
 
@@ -115,3 +116,4 @@ def test_the_shipped_protocols_meet_their_claims(families: tuple[str, ...], tmp_
     by_name = {step.experiment.name: each for step, each in zip(plan.steps, tables, strict=True)}
     for name in names:
         assert_parts_name_their_experiments(name, by_name, found)
+    assert_run_counts(found, paths)

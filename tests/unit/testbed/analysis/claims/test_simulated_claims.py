@@ -14,6 +14,7 @@ from testbed.analysis.verdicts.verdict import Finding
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner import simulation
+from tests.run_counts import assert_run_counts
 
 pytestmark = pytest.mark.long
 
@@ -103,4 +104,5 @@ def judged(asked: tuple[str, ...], folder: Path, **stand_in: str) -> dict[str, f
     path = simulation.simulate(loaded, seed=1, folder=folder, progress=Progress())
     (claim,) = loaded.claims
     found: list[Finding] = claims.load(claim).judge([run_directory.load(path)], stand_in)
+    assert_run_counts(found, [path])
     return {each.part: each.measured.value for each in found if each.measured is not None}

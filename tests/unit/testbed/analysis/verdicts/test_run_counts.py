@@ -12,7 +12,9 @@ import pandas as pd
 import pytest
 
 import testbed
+from testbed.analysis import claims
 from testbed.analysis.verdicts.selection import Arm
+from tests.run_counts import assert_run_counts
 
 
 @pytest.mark.parametrize(
@@ -46,3 +48,20 @@ def test_a_load_reports_its_runs_even_if_an_older_version_stored_its_rounds(tmp_
     (stored,) = testbed.load(result.run_dir).verdicts
     assert (stored.runs, stored.more_runs, stored.low) == (3, 4, constant.low)
     assert '"runs": 60' in verdicts.read_text()
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("no_plots")
+@pytest.mark.parametrize("experiment", ["core_load", "nested_subnets"])
+def test_every_load_claim_counts_runs_of_many_rounds(experiment: str, tmp_path: Path) -> None:
+    result = testbed.simulate(experiment, nodes=16, rounds=30, repeats=3, results=tmp_path, seed=1)
+    assert {row.runs for row in result.verdicts if row.runs and not row.check} == {3}
+    assert_run_counts(result.verdicts, [result.run_dir])
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("no_plots")
+def test_advice_for_a_stream_starts_from_its_repeats_and_not_its_losses(tmp_path: Path) -> None:
+    result = testbed.simulate("nak_storm", nodes=8, repeats=2, results=tmp_path, seed=1)
+    (storm,) = [each for each in claims.on_runs("C16", [result.tables]) if each.runs]
+    assert (storm.runs, storm.length) == (2, {"repeats": 2})
