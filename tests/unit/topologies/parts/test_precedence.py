@@ -67,7 +67,8 @@ def test_of_two_places_the_later_one_wins_and_a_line_says_so(load, field):
                 assert getattr(now[{"h1>": "h1", "b>a": "a>b"}[port]], field) == 0.1
             else:
                 loser = "the link's own value" if second == "weather" else first
-                assert f"{second} overrides {loser}" in notices
+                winner = "the weather fault" if second == "weather" else second
+                assert f"{winner} overrides {loser}" in notices
 
 
 def test_the_loss_of_the_experiment_acts_in_addition_to_every_other(load):

@@ -130,7 +130,7 @@ def test_core_load_gives_a_program_and_push_the_same_task() -> None:
 
 def test_core_load_keeps_the_users_settings() -> None:
     settings = ["nodes=6", "retention=forever"]
-    with pytest.warns(Notice, match="saturated$"):
+    with pytest.warns(Notice, match="external programs$"):
         push, serf = experiment.load(
             "core_load", protocols=["serf"], settings=settings, repeats=2
         ).cells
