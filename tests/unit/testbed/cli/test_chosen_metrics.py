@@ -228,5 +228,5 @@ def test_a_metric_that_is_computed_on_request_is_available_wherever_it_is_named(
     chosen = testbed.simulate("latency", metrics="msgs_per_op", **stream)
     assert chosen.summary[0]["msgs_per_op"]["mean"] == 3
     assert "msgs_per_op" not in testbed.simulate("latency", **stream).summary[0]
-    assert "msgs_per_op 4 3" in command("compare latest latest --metric msgs_per_op")
+    assert "msgs per op 4 3" in command("compare latest latest --metric msgs_per_op")
     command("plot latest --y msgs_per_op")
