@@ -107,7 +107,7 @@ function show({ html, value, error, wrong, line }) {
   spare ??= load();
   if (line && form.contains(code)) mark(line);
   const section = form.closest("section");
-  const answer = section.querySelector(".answer");
+  const answer = section.querySelector(".chapter-result");
   if (error) {
     say(form, error, true);
     answer.innerHTML = "<p>Nothing ran. The message below the Run button says why.</p>"; // the last answer was to another question
@@ -256,7 +256,7 @@ function follow() {
 
 addEventListener("hashchange", follow);
 addEventListener("pagehide", () => sessionStorage.setItem("own", shared()));
-document.querySelectorAll(".answer").forEach(race);
+document.querySelectorAll(".chapter-result").forEach(race);
 begin();
 allow();
 if (performance.getEntriesByType("navigation")[0].type === "reload") open(sessionStorage.getItem("own") ?? "");

@@ -111,6 +111,16 @@ def write_code(page: Page, right: str, wrong: str) -> None:
     """)
 
 
+OVERFLOWING_CHAPTERS = """
+    return [...document.querySelectorAll(".out[open]")].filter((column) => {
+        const outer = column.getBoundingClientRect();
+        const inner = column.lastElementChild.getBoundingClientRect();
+        return inner.left < outer.left || inner.right > outer.right;
+    }).map((column) => column.parentElement.id);
+"""
+"""A script that lists the chapters whose result extends beyond its column."""
+
+
 @pytest.mark.browser
 def test_every_chapter_and_the_editor_answer_as_the_command_does(page: Page) -> None:
     for chapter in chapters.CHAPTERS:
@@ -121,6 +131,7 @@ def test_every_chapter_and_the_editor_answer_as_the_command_does(page: Page) -> 
     assert "The protocol passed all checks" in page.do(
         "return document.querySelector('#own .out').innerText"
     )
+    assert page.do(OVERFLOWING_CHAPTERS) == []
 
 
 @pytest.mark.browser
@@ -139,7 +150,9 @@ def test_an_endless_loop_can_be_stopped_and_an_error_selects_its_line(page: Page
     selected = "const code = document.activeElement;"
     selected += "return code.value.slice(code.selectionStart, code.selectionEnd);"
     assert page.do(selected) == "class Whisper(Protocol:"
-    assert "Nothing ran" in page.do("return document.querySelector('#own .answer').textContent")
+    assert "Nothing ran" in page.do(
+        "return document.querySelector('#own .chapter-result').textContent"
+    )
 
 
 @pytest.mark.browser
