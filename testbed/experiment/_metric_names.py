@@ -13,6 +13,17 @@ from testbed.experiment._metric_traits import Traits, make_traits
 
 _PREFERRED = {"messages a host": "traffic", "messages sent a host": "traffic"}
 """Heads that tables also give to a rarer metric."""
+_FORMER_LABELS = {
+    "traffic of a host": "sent_bytes_per_second",
+    "duplicates among the copies": "duplicate_share",
+    "peak sent to the core": "core_peak_mbit_per_second",
+    "traffic until the last host had it": "traffic_to_last",
+    "traffic with data": "updates",
+    "time until all know of a death": "seconds_to_conviction",
+    "time until all know of a leave": "seconds_to_goodbye",
+    "time to convict a paused host": "seconds_to_pause_notice",
+}
+"""Axis labels of earlier versions, which claims may still use."""
 _SYNONYMS = {"a": "per", "an": "per", "and": "per", "node": "host", "period": "round"}
 _SYNONYMS |= {"s": "second", "sec": "second", "datagram": "packet", "msg": "message"}
 _FILLERS = ("the", "live", "remaining")
@@ -20,8 +31,13 @@ _FILLERS = ("the", "live", "remaining")
 
 def parse_names(typed: Sequence[str], place: str = "") -> tuple[str, ...]:
     """Returns the metric names in the typed texts, each once. A text may have several names with
-    commas between them. Raises `UsageError` for an unknown name; `place` begins its message."""
-    names = tuple(dict.fromkeys(name.strip() for text in typed for name in text.split(",")))
+    commas between them, and a column heading may replace a name. Raises `UsageError` for an unknown
+    name; `place` begins its message."""
+    texts = (name.strip() for text in typed for name in text.split(","))
+    origin = place.removesuffix(": ") or "metric"
+    names = tuple(
+        dict.fromkeys((" " in text and find_metric(text, origin)) or text for text in texts)
+    )
     known = [entry["name"] for entry in plugin_index.list_entries("metrics")] if names else []
     for name in names:
         if name not in known:
@@ -48,7 +64,7 @@ def find_metric(text: str, place: str) -> str:
         return text
     if not words:
         return ""
-    for head, metric in _PREFERRED.items():
+    for head, metric in (_PREFERRED | _FORMER_LABELS).items():
         if _normalize_name(head) == words:
             return metric
     for key in ("name", "head", "shown_as", "words"):

@@ -27,7 +27,7 @@ def describe_cells(skipping: Sequence[bool], health: Iterable[Mapping[str, Any]]
     if not any(skipping):
         return []
     which = "" if all(skipping) else f" in {sum(skipping)} of {len(skipping)} cells"
-    line = f"clock = skip{which}: routes, losses and counts are the kernel's; times are computed"
+    line = f"clock = skip{which}: real packets through the kernel, in virtual time"
     health = [*health]
     return [line, *describe_omitted_limits(health), *describe_fallbacks(health)]
 
@@ -48,8 +48,8 @@ def describe_omitted_limits(health: Iterable[Mapping[str, Any]]) -> list[str]:
             f"no link would be busy for over {_round_up(busy_percent)}% of a round",
         ]
     findings.append("no queue would overflow")
-    scope = "in the runs that are not void, " if any(each.get("voided") for each in health) else ""
-    line = f"clock = skip left out {names}: {scope}{', '.join(findings)}"
+    scope = "in the valid runs, " if any(each.get("voided") for each in health) else ""
+    line = f"clock = skip ignored {names}: {scope}{', '.join(findings)}"
     if any(cell["neglected_ms"] > 1000 * NEGLIGIBLE * cell["round_s"] for cell in cells):
         line += (
             f". That time is over {NEGLIGIBLE:.0%} of a round, so measure times with "

@@ -47,5 +47,5 @@ def explain_signs(entries: Sequence[TableEntry]) -> list[tuple[str, str]]:
     if counts := next((entry.unfinished for entry in entries if entry.unfinished), None):
         legend.append(("{}/{}".format(*counts), "stands for {} of {} runs".format(*counts)))
     if example := next((entry.text for entry in entries if entry.counts_finished_runs), ""):
-        legend.append((example, "got that far, and the others did not"))
+        legend.append((example, "reached that point, and the others did not"))
     return legend

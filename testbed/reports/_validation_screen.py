@@ -36,8 +36,8 @@ _ON_HOSTS = "on N emulated hosts: real packets through Linux routers"
 _SKIPPING = "on N emulated hosts: real packets, but virtual time (clock = skip)"
 _SIMULATED = "in simulation: the protocols' code, without a real network"
 _IN_MODEL = "in a model of the protocol: the figures are not from its code"
-_IN_PART = "Of these claims, the runs show only this much"
-_MODELLED = "Only a model of the protocol shows these: the figures are not from its code"
+_IN_PART = "These claims were only partly tested"
+_MODELLED = "These were tested only in a model of the protocol, without running its code"
 
 
 def list_every_claim(verdicts: Sequence[Verdict]) -> list[ScreenLine]:
@@ -266,7 +266,9 @@ def _describe_partly_judged_claims(
         if each.one_size:
             texts.append(_claim_lines.ONE_SIZE)
         yield ScreenLine(
-            _prefix_claim_id(each, (f"your {each.own}: " if each.own else "") + "; ".join(texts))
+            _prefix_claim_id(
+                each, (f"your protocol {each.own}: " if each.own else "") + "; ".join(texts)
+            )
         )
         yield from _indent_lines(_claim_lines.describe_other_constants(each))
     if of_model:

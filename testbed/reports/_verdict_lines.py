@@ -136,4 +136,4 @@ def _summarize_standings(standings: Sequence[Standing]) -> str:
 
 
 def _point_to_details() -> str:
-    return f"{_spelling.choose_spelling('--details', 'show(details=True)')} says why"
+    return f"{_spelling.choose_spelling('--details', 'show(details=True)')} explains why"

@@ -67,7 +67,7 @@ def draw_first_fitting(
             return draw(name, tables, ax, fitting, view, size)
         except UsageError as error:
             errors.append(error)
-    raise errors[0] if errors else UsageError("no plot fits these runs; name a metric as y=")
+    raise errors[0] if errors else UsageError("no plot fits these runs; choose a metric with y=")
 
 
 def draw(
@@ -84,7 +84,7 @@ def draw(
     plot = max((each for each in plots.names() if name.startswith(each)), key=len, default=None)
     given = [] if ax is None else [*getattr(ax, "flat", ax)] if isinstance(ax, Iterable) else [ax]
     if not all(isinstance(each, Axes) for each in given):
-        raise UsageError(f"ax={ax!r:.60}: give axes, as plt.subplots() returns them")
+        raise UsageError(f"ax={ax!r:.60}: expected axes, as returned by plt.subplots()")
     view = replace(view or View(), panels=len(given))
     with _style.collect_canvases() as made, _style.use_size(size):
         figures = _draw_figures(tables, [plot], view) if plot else {}
@@ -97,11 +97,11 @@ def draw(
         vars(figure)["_repr_png_"] = partial(render_png, figure)
         return figure
     if figure not in made:
-        raise UsageError(f"plot {name} lays out a figure of its own; leave ax out")
+        raise UsageError(f"plot {name} creates its own figure; omit ax")
     if len(given) != (panels := len(made[figure])):
         raise UsageError(
-            f"ax: plot {name} has {panels} panel{'s' if panels > 1 else ''}, "
-            f"not {len(given)}; give the axes of plt.subplots(1, {panels}), or leave ax out"
+            f"ax: plot {name} has {panels} panel{'s' if panels > 1 else ''}, not {len(given)}; "
+            f"pass the axes of plt.subplots(1, {panels}), or omit ax"
         )
     of_user = _find_texts_with_dollars(given)
     with _style.collect_canvases({[*made].index(figure): given}), _style.use_size(_style.LENT):

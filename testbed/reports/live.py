@@ -98,10 +98,10 @@ class LiveProgress(BarProgress):
             room *= 2
         lines += [f"│{row}" for row in _render_rows(self._compute_column_shares(room), blocks)]
         lines.append(f"└{'─' * WIDTH} {room:g} rounds")
-        load = "" if math.isnan(self._load) else f"{self._load:,.0f} packets a second"
+        load = "" if math.isnan(self._load) else f"{self._load:,.0f} packets per second"
         lines.append(f"core router: {load or 'not counted yet'}")
-        spoilt = f", {self._voided} of them voided" if self._voided else ""
-        lines.append(f"runs judged: {self._runs}{spoilt}")
+        spoilt = f", {self._voided} of them discarded" if self._voided else ""
+        lines.append(f"runs finished: {self._runs}{spoilt}")
         text = "\n".join(lines)
         return Text(text if blocks == BLOCKS else text.translate({9474: "|", 9492: "+", 9472: "-"}))
 

@@ -22,6 +22,7 @@ from rich.text import Text
 
 from testbed import _spelling
 from testbed.analysis import metrics as measures
+from testbed.analysis.metrics._display import spell_out
 from testbed.analysis.metrics._registry import shown_in, traits
 from testbed.analysis.queries import _added_load, _costs
 from testbed.analysis.summaries import (
@@ -135,9 +136,9 @@ def make_setting_columns(rows: Sequence[Row], excluded: Collection[str] = ()) ->
     other_losses = " and ".join(
         dict.fromkeys(t for row in rows for t in row.get("other_losses", ()))
     )
-    notes = [f"more packets are lost by {other_losses}"] if other_losses else []
+    notes = [f"additional packets are dropped by {other_losses}"] if other_losses else []
     if any("weather" in row.get("fault_kinds", ()) and row.get("path_loss") for row in rows):
-        notes.append("a weather may also lower the loss of links")
+        notes.append("a weather fault may also reduce link loss")
     note = "; ".join(notes)
     return [
         Column("nodes", [str(row["nodes"]) for row in rows], key=True),
@@ -157,7 +158,7 @@ def _make_paired_columns(rows: Sequence[Row], excluded: Collection[str] = ()) ->
     if not paired:
         return []
     verb = "is" if len(paired) == 1 else "are"
-    note = f"{' and '.join(paired)} {verb} paired with the number of hosts"
+    note = f"{' and '.join(paired)} {verb} varied together with the number of hosts"
     return [
         Column(
             name,
@@ -194,11 +195,11 @@ def compare_groups(one: Group, other: Group, metrics: Sequence[str] = ()) -> Com
         listing = _spelling.choose_spelling(
             "`testbed list metrics`", "the manual's page on metrics"
         )
-        raise UsageError(f"{'; '.join(lacks.values())}; {listing} says what each one measures")
+        raise UsageError(f"{'; '.join(lacks.values())}; {listing} explains what each one measures")
     if not comparison.rows:
         raise UsageError(
             f"{one.name} and {other.name}: no comparable cells; choose runs with the same number "
-            "of nodes, and at least two runs each that were not voided"
+            "of nodes, and at least two valid runs each"
         )
     left_out = (*comparison._unmeasurable, *lacks.values())
     return replace(comparison, has_chosen_metrics=has_chosen_metrics, _unmeasurable=left_out)
@@ -283,20 +284,22 @@ def list_comparison_notes(found: Comparison, sample: str = "") -> list[str]:
         row_count = f" ({notes.count(row.note)} of {len(notes)} rows)" if len({*notes}) > 1 else ""
         labels_by_note.setdefault(note, {})[row.label + row_count] = None
     unmatched_note = (
-        [f"{found.alone} cells have no counterpart, and are left out."] if found.alone else []
+        [f"{found.alone} cells have no counterpart, and are omitted."] if found.alone else []
     )
     unfinished_note = "not compared where a run ended before that time"
     single_count_note = (
-        "no interval and no test where a cell has one draw of faults, or one count for all runs"
+        "no interval or test where all runs of a cell share the same faults or one packet count"
     )
-    ratio_note = "ratio: {1} over {0}".format(*found.labels)
+    ratio_note = "ratio: {1} divided by {0}".format(*found.labels)
     if any(math.isnan(row.ratio) and row.difference for row in found.rows):
-        ratio_note += f"; a number with a sign is a difference, because {found.labels[0]} has 0"
+        ratio_note += (
+            f"; a signed number is a difference, because {found.labels[0]} has a mean of 0"
+        )
     return [
         *found.remarks,
         *unmatched_note,
         *found._unmeasurable,
-        *(f"{side}: hosts skipped their idle time (clock = skip)" for side in found._skipping),
+        *(f"{side}: run in virtual time (clock = skip)" for side in found._skipping),
         *(f"{wording.name_metric(name)}: {unfinished_note}" for name in found.never),
         *dict.fromkeys(
             f"{row.label}: {single_count_note}"
@@ -376,22 +379,24 @@ def make_metric_column(figure: Figure, rows: Sequence[Row], *, narrow: bool = Fa
     lacks_deliveries = figure.metric in _TIMES_TO_LAST and any(
         figures.figure("delivery_ratio").mean(row).value < 1 for row in rows
     )
-    note = "times to last leave out the deliveries that are missing" if lacks_deliveries else ""
+    note = "times to the last receiver exclude missing deliveries" if lacks_deliveries else ""
     if figure.metric == "seconds_to_first_notice" and any(
         figures.figure("noticed").mean(row).value < 1 for row in rows
     ):
-        note = "times to a notice leave out the reports that are missing"
+        note = "detection times exclude missing reports"
     if figure.metric in _PER_HOST_COSTS and any(figures.hosts("dead", row) > 0 for row in rows):
-        note = "costs a host are means over all hosts, also the dead ones"
+        note = "per-host costs are averaged over all hosts, including dead ones"
     if figure.metric == _cheapest.MBIT:
-        note = "Mbit/s are of all directions together"
+        note = "Mbit/s is the sum over all directions"
     if figure.metric == _cheapest.PEAK_MBIT:
-        note = "the peak is what all hosts sent towards the core in a run's busiest round"
+        note = (
+            "the peak is the traffic that all hosts sent towards the core in a run's busiest round"
+        )
     if figure.metric.endswith("_lateness"):
-        note = "lateness is about the most that the testbed has added to a stable latency"
+        note = "lateness estimates the maximum delay that the testbed added to a stable latency"
     note = "; ".join(filter(None, [note, _describe_payload(figure.metric, rows)]))
     entries = _format_entries(figure, rows, narrow)
-    column = Column(figure.head, [each.text for each in entries], note=note, entries=entries)
+    column = Column(figure.title, [each.text for each in entries], note=note, entries=entries)
     return _annotate_column(column, figure, rows)
 
 
@@ -401,7 +406,7 @@ def _describe_payload(metric: str, rows: Sequence[Row]) -> str:
     first = next(filter(_equal_terms.is_in_bytes, _chosen.list_available_metrics(rows)), None)
     if metric != first or len(sizes) > 1 or sizes <= {None, RunSettings().payload_bytes}:
         return ""
-    return f"a payload has {sizes.pop():,} bytes"
+    return f"the payload is {sizes.pop():,} bytes"
 
 
 def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Column:
@@ -414,14 +419,14 @@ def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Col
         until = _costs.UNTIL_END if len(count_ends) > 1 else "".join(count_ends)
         if _equal_terms.mixes_windows(figure.metric, rows):
             until = f"{until or _costs.UNTIL_LAST}, or until the end of a protocol that stops"
-            until += ", and these two cannot be compared"
+            until += "; the two are not comparable"
         elif until:
-            column = replace(column, footnote=f"the mean {until}")
-        return replace(column, terms=until and f"a load per round is the mean {until}")
+            column = replace(column, footnote=f"averaged {spell_out(until)}")
+        return replace(column, terms=until and f"the load per round is averaged {spell_out(until)}")
     if figure.metric == _loads.CROSSINGS:
         if _loads.has_crossings(rows):
-            sent = f"the packets sent between subnets {_costs.UNTIL_LAST}"
-            terms = f"the core's load is {sent}"
+            sent = f"the packets sent between subnets {spell_out(_costs.UNTIL_LAST)}"
+            terms = f"the core load counts {sent}"
             return replace(column, head="core load per round", terms=terms, footnote=sent)
         meaning = _loads.describe_crossings(rows)
         return replace(column, terms=f'"sent between subnets" is {meaning}', footnote=meaning)
@@ -433,11 +438,11 @@ def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Col
     if words == _costs.UNTIL_LAST and any(
         cell_summary.forwards_on_receipt(row) and _row.has_partial_costs(row) for row in rows
     ):
-        words += " (linger_rounds adds the copies still under way)"
+        words += " (set linger_rounds to include copies still in flight)"
     elif any(row.get("runs_cut_short", 0) > row.get("stopped_runs", 0) for row in rows):
         words += " (the protocol had not stopped yet; see horizon_rounds)"
-    mark = _PARTIAL_COST_MARK, f"counted {words.replace('had it', 'had the multicast')}"
-    terms = f"{_PARTIAL_COST_MARK} marks a partial cost, counted {words}"
+    mark = _PARTIAL_COST_MARK, f"counted {words.replace('had it', 'received the message')}"
+    terms = f"{_PARTIAL_COST_MARK} marks a partial cost, counted {spell_out(words)}"
     column = replace(column, terms=terms, marks=(mark,))
     if not _equal_terms.mixes_costs(figure.metric, rows):
         return replace(column, head=column.head + _PARTIAL_COST_MARK, head_mark=_PARTIAL_COST_MARK)
@@ -560,7 +565,7 @@ def list_program_warnings(health: Sequence[Mapping[str, Any]]) -> list[str]:
 def describe_repeated_runs(health: Mapping[str, Any]) -> list[str]:
     """Returns a line that says how many late runs were discarded and repeated, or no line if none
     were."""
-    why = "because the machine was late"
+    why = "because the machine fell behind schedule"
     if count := health.get("repeated_runs"):
         were = "runs were" if count > 1 else "run was"
         return [f"{count:,} {were} discarded and repeated, {why}"]

@@ -70,7 +70,7 @@ def check(
         words = [re.match(r"\w*", text)[0] for text in texts]
         broken = sum(cell in each for each in bounds.breakers(screen, cells).values())
         require(words.count("broken") == broken, f"{cell} broke {broken} bounds, not {words}")
-        require(({*words} == {"kept"}) <= (cell in keepers), f"{cell} did not keep the bounds")
+        require(({*words} == {"kept"}) <= (cell in keepers), f"{cell} did not meet the bounds")
 
 
 def check_choice(screen: Screen, cells: Sequence[Cell], chosen: Sequence[str]) -> None:
@@ -141,12 +141,12 @@ def _find_metrics(title: str) -> Iterator[str]:
     yield from (metric for words, metric in SHARES.items() if re.fullmatch(words, title))
     yield from (m for words, (m, _) in comparisons.COSTS.items() if re.fullmatch(words, title))
     title = re.sub(f"^hosts {tables.DEAD}$", "hosts dead", title)
-    yield from ["traffic_to_last"] * (title == "messages a host")
+    yield from ["traffic_to_last"] * (title == "messages per host")
     if (head := re.sub(" (live|remaining) hosts$", "", title)) in tables.HEADS:
         yield tables.HEADS[head][0]
-    if load := re.fullmatch(r"packets a (round|multicast) between groups", title):
+    if load := re.fullmatch(r"packets per (round|multicast) between groups", title):
         yield from comparisons.LOADS["between groups", load[1]]
-    if load := re.fullmatch(r"(.+) packets a (round|multicast)", title):
+    if load := re.fullmatch(r"(.+) packets per (round|multicast)", title):
         busiest = comparisons.LOADS["the busiest router", load[2]]
         yield from comparisons.LOADS.get((f"the {load[1]}", load[2]), busiest)
 
@@ -208,7 +208,7 @@ class _Column:
         for row in self.screen.table:
             if row.change:
                 paired = " ".join(
-                    re.findall(r"[\w ]+ paired with the number", self.screen.text)
+                    re.findall(r"[\w ]+ varied together with the number", self.screen.text)
                 ).lower()
                 outer = [key for key in [*row.keys][:-1] if key not in paired.split()]
                 series = {
@@ -225,8 +225,8 @@ class _Column:
 
     def _find_base(self, head: str, cell: Cell) -> Cell:
         """Of the cells that the baseline's name describes, the most similar one."""
-        named = re.findall(r"Factors are against (.+?)\.(?: |$)", self.screen.text)
-        name = named[0] if head == "factor" else head.removeprefix("vs ")
+        named = re.findall(r"Ratios are relative to (.+?)\.(?: |$)", self.screen.text)
+        name = named[0] if head == "ratio" else head.removeprefix("vs ")
         names = name, f"{cell.protocol} ({name})"
         bases = [c for c in self.own.values() if any(tables.describes(n, c) for n in names)]
         require(bases, f"no cell is {name!r}")
@@ -244,4 +244,4 @@ class _Column:
             words = "higher|(like|at most).* N" if high is last else "lower"
             require(re.fullmatch(words, text), f"{first} to {last} is not {text!r}")
         is_clear = is_below(low, high, alpha=0.2 if self.is_share else 0.05)
-        return require(is_clear or text.startswith("("), f"{text} may be chance")
+        return require(is_clear or text.startswith("("), f"{text} is not significant")

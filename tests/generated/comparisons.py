@@ -40,12 +40,12 @@ TIMES = {
     ("noticed", "second"): ("seconds_to_last_notice", 1),
 }
 COSTS = {
-    "messages? a host": ("traffic", 1),
-    "kB a host(?: and multicast)?": ("sent_bytes", 1e-3),
-    "packets? a multicast through the core": ("core_packets_per_multicast", 1),
+    "messages? per host": ("traffic", 1),
+    "kB per host(?: per multicast)?": ("sent_bytes", 1e-3),
+    "packets? per multicast through the core": ("core_packets_per_multicast", 1),
     "bytes? per second per host": ("sent_bytes_per_second", 1),
-    "messages? an operation": ("msgs_per_op", 1),
-    "false convictions? a run": ("false_convictions", 1),
+    "messages? per operation": ("msgs_per_op", 1),
+    "false convictions? per run": ("false_convictions", 1),
     "false convictions? per host-hour": ("false_conviction_rate", 1),
 }
 LOADS = {
@@ -59,12 +59,11 @@ LOADS = {
 }
 PLACE = r"(?:the (?:core|busiest (?:link|router|switch))|[\w-]+)"
 NOUN = (
-    "the time to (?:reach (?:all|half of the) (?:live |remaining )?hosts|the last receiver"
-    "|agreement"
-    f"|detect a failure)|{PLACE}'s load|the cost|the (?:number|rate) of mistakes"
-    "|the load between groups|the share of [a-z ]+?"
+    "the time to (?:reach (?:all|half of the) (?:live |remaining )?hosts|the last "
+    f"receiver|agreement|detect a failure)|{PLACE}'s load|the cost|the core load|the number of "
+    "false positives|the false positive rate|the load between groups|the fraction of [a-z ]+?"
 )
-UNIT = rf" (?:rounds?|ms|seconds?|{'|'.join(COSTS)}|packets? a (?:round|multicast))(?:{TERMS})?"
+UNIT = rf" (?:rounds?|ms|seconds?|{'|'.join(COSTS)}|packets? per (?:round|multicast))(?:{TERMS})?"
 MEAN = rf"(?:>?{NUMBER}%?|n/a)"
 CLAUSE = (
     rf"({NOUN}) (was|rose from|fell from|went from) ({MEAN}(?: (?:to|against) {MEAN})*)({UNIT})?"
@@ -74,7 +73,10 @@ SENTENCE = rf"(.+? (?:from|against) .+): (nothing can be compared|(?:{NOUN}) (?:
 WITH_MISSED = (
     r"O(f the .+ hosts,)( on average|) (.+) and .+ (?:missed|lacked a multicast) at the end"
 )
-ON_LINES = "more comparison|^No test where|^Not comparable|difference unclear|would decide on"
+ON_LINES = (
+    "more comparison|^No significance test where|^Not comparable|may not be significant|are "
+    "needed to compare"
+)
 FACTORS = dict(tables.HEADS.values())
 
 
@@ -93,14 +95,14 @@ def samples(kind: str, text: str, topic: str, cells: Sequence[Cell]) -> list[Sam
     else:
         kind = kind if (kind, "round") in LOADS else "the busiest router"
         own = {unit: names for (place, unit), names in LOADS.items() if place == kind}
-        choices = {f"packets? a {unit}": [(n, 1) for n in names] for unit, names in own.items()}
+        choices = {f"packets? per {unit}": [(n, 1) for n in names] for unit, names in own.items()}
     has_unit = bool(re.search(r"[a-zB]$", text))
     metrics = [
         m for u, each in choices.items() for m in each if re.search(f" {u}$", text) or not has_unit
     ]
     require(metrics, f"{text!r} has no unit of this figure")
     if ("traffic", 1) in metrics:
-        to_last = terms in (" until the last host had it", " until the last delivery")
+        to_last = terms in (" until the last host received it", " until the last delivery")
         metrics += [("traffic_to_last", 1)] * (to_last or not has_unit)
         if to_last and any(cell.has_totals for cell in cells):
             metrics, has_unit = metrics[-1:], False
@@ -156,8 +158,8 @@ def check_printed(sentences: Sequence[str], effects: Sequence[Effect], screen: S
             due = "faults: "
         elif breach := re.match(r".(.+): (\d+ of \d+) runs broke it", sentence):
             due = f": broken by {breach[2]} run"
-        elif screen.table and sentence.startswith("The answer leaves out"):
-            due = sentence.replace("The answer leaves out", "No factor for")
+        elif screen.table and sentence.startswith("The comparison excludes"):
+            due = sentence.replace("The comparison excludes", "No ratio for")
         elif re.match(r"((\d+ of|The) \d+ bounds|The bound is) ", sentence):
             *others, due = bounds.count_cells(screen)
             for each in others:
@@ -191,7 +193,7 @@ def check_sentence(text: str, effects: Sequence[Effect], cells: Sequence[Cell], 
         direction = {"rose from": "higher", "fell from": "lower"}.get(verb, effect["verdict"])
         require(direction == effect["verdict"], f"it is {effect['verdict']}")
         if effect["measure"] != "coverage" and effect["first"] is not None:
-            kind = {"time": "time", "load": re.sub("'s load|the load ", "", noun)}.get(
+            kind = {"time": "time", "load": re.sub("the load |(?:'s)? load", "", noun)}.get(
                 effect["measure"], "cost"
             )
             kind = "half" if "half" in noun else kind

@@ -40,15 +40,15 @@ MEASURES = {
         "the time to detect": "seconds_to_last_notice",
     },
     "load": {
-        "core's load [^(]*packets? a multicast": "core_packets_per_multicast",
-        "core's load": "core_packets_per_round",
+        "core load [^(]*packets? per multicast": "core_packets_per_multicast",
+        "core load": "core_packets_per_round",
     },
     "cost": {
         "the cost [^(]*kB": "sent_bytes",
         "the cost [^(]*operation": "msgs_per_op",
         "the cost": "traffic",
     },
-    "coverage": {"the share of": ""},
+    "coverage": {"the fraction of": ""},
 }
 """For each measure, the words of its clauses with their metrics."""
 TOPICS = {"noticed": "detect", "outdated": "agreement", "delivery_ratio": "last", "residue": "all"}

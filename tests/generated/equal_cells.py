@@ -106,7 +106,7 @@ class Case:
     kind: str
     memory: str
     load: float | None = None
-    """The core's packets a round, if they are known by hand."""
+    """The core's packets per round, if they are known by hand."""
 
     def write(self, folder: Path, cells: int) -> Path:
         """Writes the experiment and its files. Returns the path of the experiment."""
@@ -172,7 +172,7 @@ def measure(case: Case, seed: int, experiments: int) -> Tally:
     for pair in zip(rows[::2], rows[1::2], strict=True):
         answer = _answer.make_answer(pair)
         tally.with_effect += any(each["verdict"] in ("higher", "lower") for each in answer.effects)
-        tally.with_remark += any("leave out how" in remark for remark in answer.remarks)
+        tally.with_remark += any("exclude the variation" in remark for remark in answer.remarks)
         metrics |= {each["metric"] for each in answer.effects if each["measure"] != "coverage"}
     for metric in metrics:
         figures = [row[metric] for row in rows if row.get(metric, {}).get("sd") is not None]

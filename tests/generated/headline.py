@@ -30,7 +30,7 @@ from tests.generated.screen import NUMBER, Untrue, number, require, shows
 
 RANGE = rf"{NUMBER}(?: (?:and|to) {NUMBER})?"
 SHARES = rf"{NUMBER}%(?: (?:and|to) {NUMBER}%)?"
-COVERAGE = rf"\(coverage ({SHARES})(?: of the (?:(?:live|remaining) hosts|replicas))?\)"
+COVERAGE = rf"\(({SHARES})(?: of the (?:(?:live|remaining) hosts|replicas))?\)"
 COMPLETE = r"\(all in \d+ of \d+ runs\)"
 UP = "up(?:(?:,| and) forwarding)?(?: and connected)?"
 DOWN = "(?:dead|paused|dropping packets)(?: or (?:paused|dropping packets))*"
@@ -38,7 +38,7 @@ SOME = rf"{RANGE} of {NUMBER} hosts(?: on average(?: {COMPLETE})?)?"
 REMOVED = rf"{NUMBER} (?:{DOWN}|cut off)(?:, {NUMBER} cut off)?, {NUMBER} missed"
 HOSTS = rf"(?:all {NUMBER} hosts|{SOME}(?: \((?:all that were {UP}|{REMOVED})\))?)"
 AGREED = "(?:, although the replicas of each run agreed)?"
-SENT = f"sent (?:about )?{RANGE} packets? a round"
+SENT = f"sent (?:about )?{RANGE} packets? per round"
 AMOUNT = rf"(?:{HOSTS}|{SHARES} of the replicas(?: that were {UP})?{AGREED})"
 LOSS_NOUN = "(?:added )?loss(?: per link)?"
 LOSS = rf"(?:(?:at {NUMBER}% |without ){LOSS_NOUN}|on lossy links)(?: \({SHARES} between hosts\))?"
@@ -66,7 +66,7 @@ MEANS = ("delivery_ratio", "noticed")
 """Their times are means over several multicasts or failures, and must be called so."""
 DID = f"(?:{'|'.join(RESULTS)})"
 TIME = rf"in (?:a mean of )?(?:about )?{NUMBER} (?:rounds?|ms|seconds?)"
-LOAD = rf"packets? a (?:round|multicast) (between groups|through {comparisons.PLACE})"
+LOAD = rf"packets? per (?:round|multicast) (between groups|through {comparisons.PLACE})"
 COST = rf">?{NUMBER} (?:{LOAD.replace('(between', '(?:between')}|{'|'.join(COSTS)})(?:{TERMS})?"
 RUNS = rf"({NUMBER}) of ({NUMBER}) runs?(?: overall| of ({NAMES}))?({SETTINGS})"
 CAUSE = (
@@ -512,7 +512,7 @@ class Headline:
     def _no_load(self, protocols: str, place: str) -> None:
         named = [c for c in self.cells if c.protocol in _items(protocols) or protocols[0].isdigit()]
         place = place.replace("any router", "the busiest router")
-        self._did(f"sent 0 packets a round {place}", named)
+        self._did(f"sent 0 packets per round {place}", named)
 
     def _not_comparable(self) -> None:
         require(len(self.cells) > 1 and any(c.faults for c in self.cells), "there are no faults")
@@ -655,14 +655,14 @@ class Headline:
             for other in self.scope
             if other in self.keepers and (not same_faults or other.faults == cell.faults)
         ]
-        require(cell in rivals, "it does not keep the bounds")
-        require(bool(amount) == (len(rivals) > 1), f"{len(rivals)} cells keep the bounds")
+        require(cell in rivals, "it does not meet the bounds")
+        require(bool(amount) == (len(rivals) > 1), f"{len(rivals)} cells meet the bounds")
         if not amount:
             return
-        if "the load decides" in doubt:
+        if "load breaks the tie" in doubt:
             self._lightest(cell, rivals, *re.split(r" and (?=\d)", amount))
             return
-        if "Mbit/s" in amount or "a round" in amount:
+        if "Mbit/s" in amount or "per round" in amount:
             metric = "between_groups" if "between groups" in amount else "core"
             metric += "_mbit_per_second" if "Mbit/s" in amount else "_packets_per_round"
             costs = [each.values(metric) for each in rivals]
@@ -673,7 +673,7 @@ class Headline:
         check_numbers(numbers_in(amount)[: 1 + len(peak)], [fmean(own), *peak], amount)
         require(fmean(own) <= min(map(fmean, costs)) + 1e-9, "another one is cheaper")
         is_clear = all(is_below(own, other, alpha=0.1) for other in costs if other is not own)
-        require(is_clear or "may be as cheap" in doubt, "the difference may be chance")
+        require(is_clear or "may be as cheap" in doubt, "the difference is not significant")
 
     def _lightest(self, cell: Cell, rivals: Sequence[Cell], cost: str, load: str) -> None:
         for text in cost, load:
@@ -754,78 +754,79 @@ class Headline:
         require("random_geometric" in topologies, "no network is random")
 
     FORMS: ClassVar[dict[str, Callable[..., None]]] = {
-        rf"({NAME}) ({DID})(?: ({TIME}))?(?: \(95% interval ({RANGE})\))?"
-        rf"(?:, (?:for|and) ({COST}(?:, (?:and )?{COST})*(?:, each counted{TERMS})?))?"
-        rf"(?:: {CAUSE})?": _result,
-        rf"(?:(\d+) more cells?|runs (.+)|(.+)) fell short too {COVERAGE}": _short_too,
+        rf"({NAME}) ({DID})(?: ({TIME}))?(?: \(95% CI ({RANGE})\))?(?:, (?:using|and) ({COST}(?:, "
+        f"(?:and )?{COST})*(?:, each counted{TERMS})?))?(?:: {CAUSE})?": _result,
+        rf"(?:(\d+) more cells?|runs (.+)|(.+)) also had incomplete "
+        rf"coverage {COVERAGE}": _short_too,
         rf"(?:each of )?the (?:(\d+) )?failed runs?(?: of ({NAME}))? (?:began in (.+) and )?"
         r"((?:missed|had) .+)": _missed_pattern,
-        rf"(for equal faults, )?only ({NAME}) (?:keeps|is shown to keep) .+": _cheapest,
-        rf"(for equal faults, )?the cheapest that keeps .+? is ({NAME}), "
-        r"with ([^;]+)(.*)": _cheapest,
+        rf"(under the same faults, )?only ({NAME}) (?:meets|is shown to meet) .+": _cheapest,
+        rf"(under the same faults, )?the cheapest that meets .+? is "
+        rf"({NAME}), with ([^;]+)(.*)": _cheapest,
         comparisons.SENTENCE: _comparison,
-        rf"the report page has ({NUMBER}) more comparisons?": _more_lines,
-        r"(?:(\d) runs a cell|so few runs) can leave even a large difference unclear"
-        "(?:; raise repeats)?"
-        rf"|about {NUMBER} more runs of each would decide on (?:{comparisons.NOUN})": _few_runs,
-        "(?:there is no core|the chosen core is in doubt|topology_aware spares the chosen"
-        "|(no packet crossed) the core)[^;]*; "
-        "the busiest (?:router|switch) is (.+)": _busiest_for_core,
-        r"the answer leaves out (?:(\d+) of \d+ cells|runs (.+)|(.+)): "
-        "(?:(faults left (?:no|hardly any) receiver)|too few runs have a result"
-        "|(no host had wrong data) yet, but runs ended with deliveries missing)": _left_out,
+        rf"the HTML report lists ({NUMBER}) more comparisons?": _more_lines,
+        r"with (?:(\d) runs per cell|so few runs), even a large difference may not be "
+        f"significant(?:; increase repeats)?|about {NUMBER} more runs of each are needed to "
+        f"compare (?:{comparisons.NOUN})": _few_runs,
+        "(?:there is no core|the chosen core may be wrong|topology_aware avoids the chosen|(no "
+        "packet crossed) the core)[^;]*; the busiest (?:router|switch) is (.+)": _busiest_for_core,
+        r"the comparison excludes (?:(\d+) of \d+ cells|runs (.+)|(.+)): (?:(faults left "
+        "(?:no|hardly any) receiver)|too few runs have a result|(no host had wrong data) yet, but "
+        "runs ended with deliveries missing)": _left_out,
         r"(.+): (\d+ of \d+ runs broke it)(?:, with .+|, by not finishing)?": _breach,
         r"(?:(\d+) of \d+ cells|runs (.+)|(.+)) broke the bound (.+)": _broke,
         "each figure is from one run": _single_runs,
         rf"(.+) ran with ({RANGE}) hosts(?:, (.+))?": _what_ran,
         "the bound on reach also counts the hosts that a fault removed": _counts_all,
-        rf"the hosts of (.+) made a mean of ({RANGE}) false convictions? a run": _false_alarms,
+        rf"the hosts of (.+) made a mean of ({RANGE}) false convictions? per run": _false_alarms,
         "(.+) sent no packets (.+)": _no_load,
-        "no test where a cell missed hosts or was cut short"
-        "(?:; times leave out missing deliveries)?": _no_test,
-        "not comparable: the count ended after (.+) had stopped sending, "
-        "but before (.+) had": _unequal_counts,
-        "not comparable: figures that depend on rounds of different lengths": _unequal_rounds,
-        "not comparable: the lower cost is of runs that reached fewer hosts": _unequal_coverage,
-        "not comparable: the costs are of saturated runs of different lengths": _only_load,
-        "these runs test the load, not delivery: all hosts began with the multicast": _only_load,
-        "a load was counted in a single run.*; raise repeats": _lone_run,
+        "no significance test where runs missed hosts or were cut short(?:; times exclude missing "
+        "deliveries)?": _no_test,
+        "not comparable: (.+) had stopped sending when counting "
+        r"ended, but (.+) had not": _unequal_counts,
+        "not comparable: the figures depend on round lengths, which differ": _unequal_rounds,
+        "not comparable: the lower cost comes from runs that reached "
+        r"fewer hosts": _unequal_coverage,
+        "not comparable: the costs come from saturated runs of different lengths": _only_load,
+        "these runs measure load, not delivery: all hosts started with the message": _only_load,
+        "a load was measured in a single run.*; raise repeats": _lone_run,
         "the load changed during the runs.*; raise warmup_rounds or rounds": _changing_load,
         "runs lasted under 100 rounds.*, measure it again with at least 100 rounds": _short_runs,
         'the timer ".+" fires every ([\\d.]+) rounds, and the load.* was not measured over at '
         r"least two full periods; measure it again with rounds = (\d+)": _slow_timer,
-        r"the load is (?:the mean of ([\d,]+) runs|that of a single run) "
+        r"the load is (?:the mean of ([\d,]+) runs|from a single run) "
         r"of ([\d,]+) rounds?": _run_length,
         "runs shared their random faults.*; set concurrent = 1": _shared_faults,
-        "runs shared one random field.*": _shared_field,
+        "runs shared one random radio layout.*": _shared_field,
         "no multicast was sent": _none_sent,
-        "faults came too late or struck unequally, so (?:the|some) cells are "
-        "not comparable": _not_comparable,
-        rf"({NAME}) sent no payload, and with timing = (restart|immediate), "
-        "hosts wait for one before they gossip": _no_payload,
-        rf"until it stopped, ({NAME}) sent ({RANGE}) messages? a host": _totals,
+        "faults came too late or had unequal effects, so (?:the|some) "
+        r"cells are not comparable": _not_comparable,
+        rf"({NAME}) sent no payload, and with timing = (restart|immediate), hosts gossip only "
+        r"after receiving one": _no_payload,
+        rf"until it stopped, ({NAME}) sent ({RANGE}) messages? per host": _totals,
         rf"of the ({RANGE}) hosts,( on average)? (.+) at the end": _hosts_left,
         "the experiment (?:also )?has the faults? (.+)": _faults,
-        rf"{RUNS} (?:ended before|(met only some occurrences of)) "
-        "the faults? (.+?)(?: took effect)?": _before_fault,
+        rf"{RUNS} (?:ended before|(experienced only some occurrences of)) the faults? (.+?)(?: "
+        r"took effect)?": _before_fault,
         rf"the faults? (.+) did not occur in {RUNS}": _without_fault,
         rf"the faults? (.+) began only after the last delivery in {RUNS}": _after_delivery,
         rf"{RUNS} ended at horizon_rounds: "
         rf"({RANGE}) rounds? after the (?:stream|multicast), "
         "deliveries were still missing": _stopped,
         rf"a source was ({tables.DEAD})(?: packets)? at the end of {RUNS}": _failed_source,
-        rf"only a part of the stream was sent in {RUNS}": _partly_sent,
+        rf"only part of the stream was sent in {RUNS}": _partly_sent,
         rf"no multicast was sent in {RUNS}": _not_sent,
         rf"{RUNS} ended with failure reports outstanding; "
         "see linger_rounds and horizon_rounds": _reports_due,
         rf"{RUNS} ended during a temporary fault": _within_fault,
         rf"no host sent after the warm-up in {RUNS}; see retention and warmup_rounds": _silent,
-        rf"the count of bytes was cut short: (?:up to )?({NUMBER}) kB a host still waited for a "
-        "link at the end; see (?:linger|horizon)_rounds": _backlog,
+        rf"the byte count was cut short: (?:up to )?({NUMBER}) kB per host was still queued at the "
+        r"end; see (?:linger|horizon)_rounds": _backlog,
         rf"a restart may have erased counted deliveries in {RUNS}": _erased,
-        rf"restarted hosts had forgotten the multicast at the end of {RUNS}": _forgotten,
-        rf"the time to all includes a delivery after a restart in {RUNS}": _second_delivery,
-        "the churn has no for_rounds, so this time and the costs grow with "
+        rf"restarted hosts had lost the multicast at the end of {RUNS}": _forgotten,
+        rf"the time to reach all hosts includes a delivery after a "
+        rf"restart in {RUNS}": _second_delivery,
+        r"the churn never ends \(for_rounds is not set\), so this time and the costs grow with "
         "horizon_rounds": _endless_churn,
         r"the busiest (?:router|switch) was ([^,;]+)(?:, and the busiest link was (.+))?"
         r"(; no packet crossed a link between (?:routers|switches))?": _busiest,

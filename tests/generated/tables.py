@@ -32,7 +32,7 @@ HEADS = {name.replace("_", " "): (name, 1.0) for name in PLAIN.split()} | {
     "max ms to last": ("longest_to_last", 1e3),
     "median stable ms": ("median_stable_latency", 1e3),
     "max stable ms": ("max_stable_latency", 1e3),
-    "kB sent a host": ("sent_bytes", 1e-3),
+    "kB sent per host": ("sent_bytes", 1e-3),
     "core packets per multicast": ("core_packets_per_multicast", 1),
     "core Mbit/s": ("core_mbit_per_second", 1),
     "core load per round": ("core_crossings_per_round", 1),
@@ -50,7 +50,9 @@ COSTS = """traffic sent_bytes duplicate_share data_per_message control_per_messa
     core_packets_per_multicast"""
 SHARES = """residue reach delivery_ratio delivery_while_up duplicate_share outdated misled noticed
     maelstrom_valid"""
-UNTIL = r"until (?:the runs ended|the last delivery|(?:\d+ rounds? after )?the last host had it)"
+UNTIL = (
+    r"until (?:the runs ended|the last delivery|(?:\d+ rounds? after )?the last host received it)"
+)
 GRID = ("topology", "nodes", "loss_ratio", "timing")
 EFFORT = ("repeats", "rounds", "concurrent", "datagrams_per_s", "max_horizon_rounds")
 """These settings say how much is simulated. All others are conditions."""
@@ -117,7 +119,9 @@ def check_cells(screen: Screen, cells: Sequence[Cell], goes_on: GoesOn) -> None:
         for head in paired:
             require(has(cell, f"{head} = {row.pop(head)}"), f"{cell} has another {head}")
             require(
-                re.search(rf"{head}\b[\w ]* paired with the number of hosts", screen.legend),
+                re.search(
+                    rf"{head}\b[\w ]* varied together with the number of hosts", screen.legend
+                ),
                 "no line pairs it",
             )
         keys.add((name, row["nodes"], row["loss"]))
@@ -144,7 +148,10 @@ def _check_further_loss(cells: Sequence[Cell], legend: str) -> None:
     lossy |= bool(kinds & {"loss", "drop", "partition", "link_down", "flap"})
     # A queue counts only if the runs may have filled it.
     may_lose = lossy or "weather" in kinds or any(way.queue_packets for way in ways)
-    require(lossy <= ("more packets are lost by" in legend) <= may_lose, f"further loss: {lossy}")
+    require(
+        lossy <= ("additional packets are dropped by" in legend) <= may_lose,
+        f"further loss: {lossy}",
+    )
 
 
 def fixed_settings(screen: Screen, cell: Cell) -> list[str]:
@@ -274,7 +281,7 @@ def _check_terms(head: str, text: str, cell: Cell, legend: str) -> None:
             require(words, "the legend does not explain the mark")
             check_until(max(words), cell)
     if re.search(r"\b(ms|seconds)\b", head):
-        stated = f"a round lasts {cell.runs[0].row.round_s:g} s", "rounds differ"
+        stated = f"a round lasts {cell.runs[0].row.round_s:g} s", "round lengths differ"
         require(any(each in legend for each in stated), "the round is not stated")
 
 

@@ -30,4 +30,4 @@ def test_a_measure_that_is_left_out_is_noticed(tmp_path: Path) -> None:
     cells = recount.read(output.run_dir, output.graphs)
     assert completeness.check(output.headline, cells)
     with pytest.raises(Untrue, match="it lacks the load"):
-        completeness.check(output.headline.replace("the core's load", "something"), cells)
+        completeness.check(output.headline.replace("the core load", "something"), cells)

@@ -32,9 +32,10 @@ TOPOLOGIES = ("two_subnets", "star", "hierarchy", "./cities.gml")
 """Each kind of fault gets one of the last three, and on request also the first one."""
 LOAD = re.compile(r"\b(?:load|core|busiest|between groups)\b|Mbit/s")
 CLAUSE = re.compile(
-    rf"((?:busiest )?\w+'s load|load between groups)[a-z ]+({NUMBER}(?: [a-z]+ {NUMBER})*) packets?"
+    rf"((?:busiest )?\w+'s load|core load|load between groups)[a-z ]+({NUMBER}(?: [a-z]+ "
+    f"{NUMBER})*) packets?"
 )
-TRACES_AS_LOAD = re.compile(r"(?:are|is|:) the core's load")
+TRACES_AS_LOAD = re.compile(r"(?:are|is|:) the core load")
 
 
 def draw(kind: str, topology: str) -> generator.Case:

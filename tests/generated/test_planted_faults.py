@@ -102,14 +102,14 @@ FAULTS = {
         "if False",
         "table: .*hides that it has",
     ),
-    "the table hides a list that is paired with the sizes": Fault(
+    "the table hides a list that is varied together with the sizes": Fault(
         PAIRED,
         "reports.text_tables._make_paired_columns",
         "if not paired",
         "if True",
         "table: .*hides that it has check_ms",
     ),
-    "the headline hides a list that is paired with the sizes": Fault(
+    "the headline hides a list that is varied together with the sizes": Fault(
         PAIRED,
         "analysis.summaries._axes.Grid.describe",
         "[axis, *_list_differing_settings(cells, self.varied)]",
@@ -130,12 +130,12 @@ FAULTS = {
         "first / last",
         "answer_table: .*the factor is",
     ),
-    "a factor that may be chance lacks its parentheses": Fault(
+    "a factor that is not significant lacks its parentheses": Fault(
         RIVALS,
         "analysis.summaries._effects.CellComparison.factor",
         "(×{text})",
         "×{text}",
-        "answer_table: .*(may be chance|is open)",
+        "answer_table: .*(is not significant|is open)",
     ),
     "a host sends more than its link carries": Fault(
         PUSH + "run.payload_bytes = 30000\nrun.horizon_rounds = 4\n"
@@ -143,7 +143,7 @@ FAULTS = {
         "analysis.queries._backlog.has_fixed_rates",
         "return rated",
         "return False",
-        r"table: column 'kB sent a host\*'",
+        r"table: column 'kB sent per host\*'",
     ),
     "a time has the wrong unit": Fault(
         PUSH,

@@ -101,8 +101,8 @@ axis = result.plot(x="nodes").axes[-1]
 assert "survivors" in axis.get_xlabel() + axis.get_ylabel()
 """
 LEFT_OUT = [
-    "metrics of load.py are skipped: NameError: testbed.analysis.metrics has another load; rename "
-    "the file",
+    "metrics of load.py are skipped: NameError: testbed.analysis.metrics already defines load; "
+    "rename the file",
     "metrics of misspelt.py are skipped: SyntaxError: invalid syntax (misspelt.py, line 1)",
     "metric failing is skipped: ZeroDivisionError: division by zero (quality.py, line 15)",
 ]

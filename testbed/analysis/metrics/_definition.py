@@ -85,7 +85,9 @@ def metric(
 
     def define(compute: Compute) -> Metric:
         if display.factor != 1 and not head:
-            raise ValueError(f"{compute.__name__} is shown as {shown_as}; give a head that says so")
+            raise ValueError(
+                f"{compute.__name__} is shown as {shown_as}; give it a head that includes this unit"
+            )
         defined = Metric(compute, compute.__name__, unit, of, traced, needs)
         defined._display, defined._traits = display, traits
         return defined

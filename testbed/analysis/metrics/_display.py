@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
@@ -30,6 +31,11 @@ _SCALES: tuple[dict[str, float], ...] = (
     {"bytes": 1, "kB": 1e3, "MB": 1e6, "GB": 1e9},
 )
 
+_SHORT_RATE = re.compile(
+    r"\b(packets?|bytes?|messages?|kB|sent|convictions?|paused hosts) an? "
+    r"(round|(?:planned )?multicast|host|second|run|operation)\b(?: and (multicast|host)\b)?"
+)
+
 
 @dataclass(frozen=True)
 class Display:
@@ -45,6 +51,14 @@ class Display:
     cost: bool = False
 
 
+def spell_out(text: str) -> str:
+    """Returns a unit, a heading or a value of `cost_until` as it is displayed: "packets a round"
+    becomes "packets per round". Programs compare the short forms in JSON and CSV files, so those
+    never change."""
+    text = _SHORT_RATE.sub(lambda match: " per ".join(filter(None, match.groups())), text)
+    return text.replace("the last host had it", "the last host received it")
+
+
 def compute_unit_factor(unit: str, shown_as: str) -> float:
     """Returns the factor that converts `unit` to `shown_as`, by the first word of each: 0.001 from
     "bytes per node" to "kB a host". Raises `ValueError` if only one of them is a known unit of time
@@ -52,13 +66,16 @@ def compute_unit_factor(unit: str, shown_as: str) -> float:
     own, shown = (each.partition(" ")[0].replace("{s}", "s") for each in (unit, shown_as or unit))
     if shown_as.startswith("%"):
         raise ValueError(
-            f"cannot show {own} as %; leave shown_as out: plots show a ratio in percent"
+            f"cannot show {own} as %; omit shown_as, because plots already show ratios as "
+            "percentages"
         )
     for scale in _SCALES:
         if own in scale and shown in scale:
             return scale[own] / scale[shown]
         if own in scale or shown in scale:
-            raise ValueError(f"cannot show {own} as {shown}; take both from {', '.join(scale)}")
+            raise ValueError(
+                f"cannot show {own} as {shown}; choose both units from {', '.join(scale)}"
+            )
     return 1.0
 
 

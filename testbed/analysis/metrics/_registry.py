@@ -130,7 +130,7 @@ def _register_file(module_name: str) -> None:
     itself if it has `compute`."""
     is_public = not module_name.startswith("_")
     if is_public and (module_name in vars(_PACKAGE) or module_name in _RESERVED_NAMES):
-        raise NameError(f"{__package__} has another {module_name}; rename the file")
+        raise NameError(f"{__package__} already defines {module_name}; rename the file")
     module = importlib.import_module(f"{__package__}.{module_name}")
     if is_public and hasattr(module, "compute"):
         if module.OF not in ("run", "batch"):
@@ -142,7 +142,7 @@ def _register_file(module_name: str) -> None:
                 name in _RESERVED_NAMES
                 or vars(_PACKAGE).setdefault(name, candidate) is not candidate
             ):
-                raise NameError(f"{__package__} has another {name}; rename the metric")
+                raise NameError(f"{__package__} already defines {name}; rename the metric")
             sys.modules[candidate.__name__] = _METRICS[name] = candidate
 
 

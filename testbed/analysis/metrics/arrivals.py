@@ -161,7 +161,7 @@ def received_bytes(tables: RunTables) -> pd.Series[float]:
 @metric(
     unit="bytes per second and node",
     needs=streams.has_streams,
-    words="traffic of a host",
+    words="bandwidth per host",
     head="B/s sent a host",
     shown_as="byte{s} per second per host",
     axis_unit="bytes a second",
@@ -206,7 +206,7 @@ def _average_per_node_and_multicast(
     unit="ratio of copies",
     traced=True,
     needs=_arrivals.has_sources,
-    words="duplicates among the copies",
+    words="duplicate copies",
     shown_in={"at_once": 60},
     cost=True,
     better="less",

@@ -96,7 +96,7 @@ def core_mbit_per_second(tables: RunTables) -> pd.Series[float]:
 @metric(
     unit="Mbit per second",
     traced=True,
-    words="peak sent to the core",
+    words="peak traffic to the core",
     head="peak Mbit/s sent",
     shown_as="Mbit/s",
     axis_unit="Mbit/s",

@@ -50,7 +50,7 @@ def traffic(tables: RunTables) -> pd.Series[float]:
 @metric(
     unit="messages per node",
     traced=True,
-    words="traffic until the last host had it",
+    words="traffic until the last host received it",
     shown_as="message{s} a host",
     axis_unit="messages a host",
     needs=_arrivals.has_sources,
@@ -69,7 +69,7 @@ def traffic_to_last(tables: RunTables) -> pd.Series[float]:
 @metric(
     unit="messages per node",
     traced=True,
-    words="traffic with data",
+    words="payload traffic",
     axis_unit="messages a host",
     cost=True,
 )

@@ -14,7 +14,9 @@ from testbed.analysis.queries import membership
 from testbed.records.tables import RunTables
 
 
-@metric(unit="seconds", needs=membership.has_reporters, words="time until all know of a death")
+@metric(
+    unit="seconds", needs=membership.has_reporters, words="time until all hosts detect a failure"
+)
 def seconds_to_conviction(tables: RunTables) -> pd.Series[float]:
     """Time from a node's death until all correct nodes have reported it.
 
@@ -73,7 +75,7 @@ def seconds_to_last_notice(tables: RunTables) -> pd.Series[float]:
 @metric(
     unit="seconds",
     needs=membership.has_reporters,
-    words="time until all know of a leave",
+    words="time until all hosts detect a departure",
     shown_in={"detectors": 47},
 )
 def seconds_to_goodbye(tables: RunTables) -> pd.Series[float]:
@@ -173,7 +175,7 @@ def pause_noticed(tables: RunTables) -> pd.Series[float]:
 @metric(
     unit="seconds",
     needs=membership.has_reporters,
-    words="time to convict a paused host",
+    words="time to declare a paused host failed",
     shown_as="second{s}",
     shown_in={"detectors": 45},
 )

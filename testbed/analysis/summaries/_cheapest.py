@@ -61,7 +61,9 @@ def choose_cheapest_cell(grid: Grid, shown: Figures) -> Choice | None:
     judged = [cell for cell in grid.cells if cell.row.get("bounds")]
     groups = group_by(judged, lambda cell: _make_rivalry_key(cell.row))
     groups.sort(key=lambda cells: (cells[0].row["nodes"], cells[0].row["loss_ratio"]))
-    prefix = "for equal faults, " if len({cell.row.get("faults") for cell in judged}) > 1 else ""
+    prefix = (
+        "under the same faults, " if len({cell.row.get("faults") for cell in judged}) > 1 else ""
+    )
     for cells in reversed(groups):
         rivals = dict(zip(grid.names(cells), (cell.row for cell in cells), strict=True))
         is_choice = len(cells) > 1 and any(map(keeps_bounds, rivals.values()))
@@ -85,7 +87,7 @@ def find_cheapest(rivals: Mapping[str, Row], shown: Figures) -> tuple[Row, str] 
     bound = "all bounds" if others else first["bound"]
     if len(keepers) == 1:
         [(name, row)] = keepers.items()
-        return row, f"only {name} {'is shown to keep' if undecided else 'keeps'} {bound}"
+        return row, f"only {name} {'is shown to meet' if undecided else 'meets'} {bound}"
     if (cost := _choose_cost([*keepers.values()], shown)) is None:
         return None
     name, *dearer = sorted(keepers, key=lambda name: cost.value(keepers[name]))
@@ -101,12 +103,14 @@ def find_cheapest(rivals: Mapping[str, Row], shown: Figures) -> tuple[Row, str] 
     if cost.figure.metric == MBIT and PEAK_MBIT in row:
         peak = figures.number(figures.figure(PEAK_MBIT).mean(row).value)
         amount += f" ({peak} sent at the peak)"
-    doubt = "; the load decides where costs do not clearly differ" if len(measures) > 1 else ""
+    doubt = (
+        "; load breaks the tie where costs do not differ significantly" if len(measures) > 1 else ""
+    )
     if ties:
         doubt += f"; {ties[0] if len(ties) == 1 else f'{len(ties)} others'} may be as cheap"
     if any(cost.value(other) < cost.value(row) for other in undecided):
-        doubt += "; a cheaper one is still open"
-    return row, f"the cheapest that keeps {bound} is {name}, with {amount}{doubt}"
+        doubt += "; the verdict on a cheaper one is still open"
+    return row, f"the cheapest that meets {bound} is {name}, with {amount}{doubt}"
 
 
 def _choose_load(rows: Sequence[Row], shown: Figures) -> Measure | None:

@@ -164,7 +164,7 @@ def describe_means(row: Row, chosen: Sequence[Measure]) -> Iterator[str]:
 def describe_omission(measure: Measure, row: Row) -> str:
     """Returns a remark if a time is too short because hosts were missed; otherwise ""."""
     is_partial = measure.kind == TIME and not measure.applies(row)
-    return "leaves out what did not arrive" if is_partial else ""
+    return "excludes missing deliveries" if is_partial else ""
 
 
 def describe_missing(rows: Sequence[Row], chosen: Sequence[Measure]) -> Iterator[str]:

@@ -14,7 +14,7 @@ from testbed.analysis.verdicts._unit_labels import label_unit
 from testbed.analysis.verdicts.claim import ALL
 from testbed.analysis.verdicts.verdict import NOT_RUN, REFUTED, Verdict
 
-ONE_SIZE = "one size cannot show growth"
+ONE_SIZE = "growth cannot be tested with one network size"
 
 
 def describe_standing(standing: Standing, *, brief: bool = False) -> str:
@@ -105,7 +105,7 @@ def explain_missing_verdict(standing: Standing) -> list[str]:
         return [*reasons, ONE_SIZE]
     if not (reasons or standing.held):
         return [text.removeprefix("not run: ") for row in unjudged for text in row.reasons][:1]
-    return reasons or [f"not judged: {', '.join(f'“{part}”' for part in standing.missing)}"]
+    return reasons or [f"not tested: {', '.join(f'“{part}”' for part in standing.missing)}"]
 
 
 def list_reasons(standing: Standing) -> list[str]:
@@ -166,13 +166,15 @@ def suggest_remedy(standing: Standing, *, of_validation: bool = True) -> str:
     first = failed[0]
     if first.verdict == REFUTED:
         if first.expected == REFUTED:
-            return "this was expected; docs/reference/claims.md says why"
+            return "this was expected; docs/reference/claims.md explains why"
         if first.remedy or standing.own or not of_validation:
             return first.remedy
         return "compare the plot with the assumptions in docs/reference/claims.md"
     for row in failed:
         if row.voided and row.blocked:
-            return "runs were voided; if they were late, repeat them on an idle machine"
+            return (
+                "runs were discarded; if they fell behind schedule, repeat them on an idle machine"
+            )
         if text := row.remedy or _suggest_more_sizes(standing, row, as_option=of_validation):
             return text
     if standing.fails_a_check or any(row.blocked for row in standing.rows):
@@ -238,7 +240,7 @@ def _suggest_more_runs(rows: Sequence[Verdict], *, as_option: bool) -> str:
         options = (
             _spelling.choose_spelling(f"--set {k}={n}", f"{k}={n}") for k, n in needs.items()
         )
-        return f"take more runs: {' '.join(options)}"
+        return f"add runs: {' '.join(options)}"
     if all(row.from_model for row in rows):
         return "a longer validation draws more samples of the model"
     return ""

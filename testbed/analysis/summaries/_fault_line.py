@@ -85,7 +85,7 @@ def describe_cells(cells: Sequence[Conditions]) -> list[str]:
         if any(each.fault.nodes != 0 for each in variants)
     ]
     if len(texts) > _MAX_FAULTS:
-        texts[_MAX_FAULTS - 1 :] = [f"manifest.json has {len(texts) - _MAX_FAULTS + 1:,} more"]
+        texts[_MAX_FAULTS - 1 :] = [f"manifest.json lists {len(texts) - _MAX_FAULTS + 1:,} more"]
     return [_LABEL + f";\n{' ' * len(_LABEL)}".join(texts)] if texts else []
 
 
@@ -200,7 +200,7 @@ def _describe_start(variants: Sequence[_Variant], infected: str) -> tuple[str, s
         moment = f"when {infected} of the hosts have the multicast"
         return moment, f"from {moment}"
     if first.each_round is not None:
-        return "in each round", "anew in each round"
+        return "in each round", "chosen again in each round"
     if first.between_rounds and all(each.cell.is_live for each in variants):  # the script chose it
         number = _format_numbers((each.fault.between_rounds or (0, 0))[1] for each in variants)
         return f"in round {number}", f"from round {number}"
@@ -242,7 +242,7 @@ def _name_targets(variants: Sequence[_Variant]) -> tuple[str, bool]:
     if first.within:
         text += f" of {_join_alternatives(each.fault.within or '' for each in variants)}"
     if not first.follows_source and all(each.fault.policy == "included" for each in variants):
-        text += " (with the source)"
+        text += " (including the source)"
     return text, is_single
 
 

@@ -44,5 +44,5 @@ def choose_group(tables: RunTables, name: str) -> Group:
     ]
     if not cells:
         values = dict.fromkeys(_settings.format_value(value) for _, value in having)
-        raise UsageError(f"{name}: the run has no such cell; choose among {', '.join(values)}")
+        raise UsageError(f"{name}: the run has no such cell; choose from {', '.join(values)}")
     return Group(f"{key} = {text}", tables, cells=cells)

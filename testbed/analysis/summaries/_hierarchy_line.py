@@ -29,7 +29,7 @@ def describe_hierarchies(networks: Iterable[tuple[str, Graph, frozenset[str] | N
         if route := next(filter(None, starmap(_find_route_counted_twice, own)), None):
             lines.append(
                 f"{name}: some routes leave the core and enter it again, such as "
-                f"{', '.join(route)}; the load counts their packets each time"
+                f"{', '.join(route)}; their packets count towards the load each time"
             )
     return lines
 
@@ -43,7 +43,7 @@ def name_cores(graphs: Iterable[Graph]) -> str:
         if graph.core_is_chosen:
             remark = " (chosen from the routes)"
         elif _counts_local_packets(graph):
-            remark = " (with the packets within its subnets)"
+            remark = " (including traffic within its subnets)"
         cores[_list_cores(graph), remark if graph.cores else ""] = None
     return " or ".join(f"core {names}{remark}" if names else "no core" for names, remark in cores)
 
@@ -82,12 +82,12 @@ def _describe_core(graph: Graph) -> str:
     words = f"core {nouns[len(cores) > 1]} {_list_cores(graph)}"
     if graph.core_is_chosen:
         return (
-            f"{words}, chosen from the routes (for another: "
+            f"{words}, chosen from the routes (to change it: "
             f"{_spelling.spell_setting('core', 'NAME')})"
         )
     if _counts_local_packets(graph):
         switched = _spelling.spell_setting("lan", "switched")
-        return f"{words}, with the packets within the core's subnets (without them: {switched})"
+        return f"{words}, including traffic within the core's subnets (to exclude it: {switched})"
     return words
 
 
@@ -100,7 +100,7 @@ def _describe_groups(graphs: Sequence[Graph]) -> str:
         inner.append(len({group for groups in nested for group in groups[1:-2]}))
     counts = [len(graph.subnets) for graph in graphs]
     if max(counts) == 1:
-        return "all hosts are one group"
+        return "all hosts form one group"
     if tops == counts:
         return f"groups: the {_format_range(counts)} subnets"
     within = f"{_format_range(inner)} within them, " if any(inner) else ""

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
+from testbed.analysis.metrics._display import spell_out
 from testbed.analysis.metrics._registry import traits
 from testbed.analysis.queries import _added_load, _between_groups
 from testbed.analysis.queries._core_counts import SPARES_CORE
@@ -166,10 +167,16 @@ def describe_crossings(rows: Sequence[Row]) -> str:
     """Returns a note that says whether the senders' count of packets between subnets is the core's
     load."""
     if has_crossings(rows):
-        return f"the core's load {UNTIL_LAST}"
+        return f"the core load {spell_out(UNTIL_LAST)}"
     if not all(map(_has_all_crossings, rows)):
-        return f"what hosts sent {UNTIL_LAST}, only in the runs that reached all hosts"
-    return f"what hosts sent {UNTIL_LAST}; the core's counts do not confirm it"
+        return (
+            f"the traffic that hosts sent {spell_out(UNTIL_LAST)}, only in the runs that reached "
+            "all hosts"
+        )
+    return (
+        f"the traffic that hosts sent {spell_out(UNTIL_LAST)}; the core's counters do not confirm "
+        "it"
+    )
 
 
 def get_busier_router(row: Row) -> str:
@@ -189,9 +196,9 @@ def explain_busiest_router(rows: Sequence[Row]) -> list[str]:
     if choose_load_between_groups(rows):
         reason += ", so the load is counted between the top-level groups"
     if busier := [*dict.fromkeys(filter(None, map(get_busier_router, rows)))]:
-        cause, own = "the chosen core is in doubt", rows
+        cause, own = "the chosen core may be wrong", rows
         if {row["protocol"] for row in rows if get_busier_router(row)} == {SPARES_CORE}:
-            cause = f"{SPARES_CORE} spares the chosen core"
+            cause = f"{SPARES_CORE} avoids the chosen core"
             own = [row for row in rows if row["protocol"] == SPARES_CORE]
         some = "" if all(map(get_busier_router, own)) else "in some cells, "
         routers = wording.join_or_count(busier, "others")

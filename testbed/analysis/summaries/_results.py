@@ -289,7 +289,7 @@ def format_with_interval(mean: figures.Mean) -> tuple[str, str]:
     if not (mean.scatters or mean.binomial_trials):
         return figures.number(mean.value), ""
     value, low, high = figures.numbers([mean.value, mean.low, mean.high])
-    return value, f" (95% interval {low} to {high})" if low != high else ""
+    return value, f" (95% CI {low} to {high})" if low != high else ""
 
 
 def _describe_costs(row: Row, measures: Sequence[Measure]) -> str:
@@ -303,7 +303,7 @@ def _describe_costs(row: Row, measures: Sequence[Measure]) -> str:
         if not each.obstacle(row)
     ]
     ends = {each.figure.counted([row]) for each in stated}
-    joint = "and" if figures.is_saturated([row]) else "for"
+    joint = "and" if figures.is_saturated([row]) else "using"
     if len(stated) > 1 and len(ends) == 1 and (end := ends.pop()):
         amounts = [each.describe_amount(row) for each in stated]
         return f", {joint} {join_clauses(amounts)}, each counted {end}"
@@ -331,7 +331,7 @@ def _describe_detections(row: Row) -> Iterator[str]:
         is_silent = not (noticed or _get_mean("false_convictions", row) > 0)
         is_silent &= _row.is_program(row)
         hint = " (does the pattern `failed` match its logs?)" if is_silent else ""
-        yield f"gave {format_percent(noticed)} of the failure reports that were due{hint}"
+        yield f"made {format_percent(noticed)} of the expected failure reports{hint}"
 
 
 def _describe_pauses(row: Row) -> Iterator[str]:
@@ -344,11 +344,11 @@ def _describe_pauses(row: Row) -> Iterator[str]:
         else:
             hosts = "all running hosts"
         time = _describe_amount("seconds_to_pause_notice", row)
-        yield f"had a paused host convicted by {hosts} in a mean of {time}"
+        yield f"had a paused host declared failed by {hosts} in a mean of {time}"
     elif convictions > 0:
         yield f"made {_describe_amount('pause_convictions', row)}"
     elif convictions == 0:
-        yield "convicted no host during a pause"
+        yield "declared no host failed during a pause"
 
 
 def _describe_mistakes(row: Row) -> str:

@@ -42,7 +42,7 @@ def _name_method(row: Row) -> str:
     lacks its evidence."""
     settings = row.get("settings", {})
     if settings.get("engine"):
-        return "in a model of rounds"
+        return "in a round-based model"
     return {"simulated": _SIMULATED, "emulated": _ON_HOSTS}.get(settings.get("evidence", ""), "")
 
 

@@ -46,8 +46,9 @@ def describe_saves(tables: RunTables) -> Iterator[str]:
             {name: own[name] for name in _settings.list_differing(settings) if name in own}
         )
         yield (
-            f"saves {saves[0]} and {saves[1]} differ clearly in {figures.figure(metric).head}, but "
-            f"share one row{f' ({row})' if row else ''}; {_ADVICE}"
+            f"saves {saves[0]} and {saves[1]} differ significantly in "
+            f"{figures.figure(metric).title}, but share one row{f' ({row})' if row else ''}; "
+            f"{_ADVICE}"
         )
 
 

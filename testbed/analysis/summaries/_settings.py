@@ -93,7 +93,11 @@ def _describe_round_limit(rows: Sequence[Row]) -> dict[str, str]:
     if not limits:
         return {}
     span = " to ".join(map(str, dict.fromkeys([limits[0], limits[-1]])))
-    return {"round limit": f"retention = rounds stops a host after {span} of its rounds"}
+    return {
+        "round limit": (
+            f"retention = rounds stops each host after it has gossiped for {span} rounds"
+        )
+    }
 
 
 def format_fixed_settings(rows: Sequence[Row], swept: Sequence[str] = ()) -> str:

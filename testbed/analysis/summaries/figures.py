@@ -13,6 +13,7 @@ from operator import le
 
 import numpy as np
 
+from testbed.analysis.metrics._display import spell_out
 from testbed.analysis.metrics._registry import display
 from testbed.analysis.queries._costs import UNTIL_LAST
 from testbed.analysis.stats import estimates
@@ -115,9 +116,18 @@ class Figure:
         """The unit without a number."""
         return self.unit.format(s="s")
 
+    @property
+    def title(self) -> str:
+        """The `head` as it is displayed."""
+        return spell_out(self.head)
+
     def counted(self, rows: Sequence[Row]) -> str:
-        """Returns a phrase that says until when a partial cost was counted in these rows; otherwise
-        ""."""
+        """Returns the phrase of `name_count_end` as it is displayed."""
+        return spell_out(self.name_count_end(rows))
+
+    def name_count_end(self, rows: Sequence[Row]) -> str:
+        """Returns the phrase, for JSON and CSV files, that says until when a partial cost was
+        counted in these rows; otherwise ""."""
         if self.metric == _TO_LAST and any(hosts("missed", row) > 0 for row in rows):
             return "until the last delivery"
         if self.metric in (_TO_LAST, "core_crossings_per_round"):
@@ -127,7 +137,7 @@ class Figure:
     def say(self, numbers: str) -> str:
         """Returns the formatted `numbers` followed by the unit."""
         unit = self.unit.format(s="" if numbers == "1" else "s")
-        return f"{numbers} {unit}".rstrip()
+        return f"{numbers} {spell_out(unit)}".rstrip()
 
 
 _FALSE_RATE, _BANDWIDTH = "false_conviction_rate", "sent_bytes_per_second"
@@ -324,7 +334,7 @@ def _choose_load_topic(rows: Sequence[Row]) -> Topic | None:
     }
     for metric, place in places.items():
         if all(metric in row for row in rows):
-            return Topic(metric, None, "", f"sent {{}} packet{{s}} a round {place}", _place=place)
+            return Topic(metric, None, "", f"sent {{}} packet{{s}} per round {place}", _place=place)
     return None
 
 

@@ -56,7 +56,10 @@ def describe_cell_networks(cells: Iterable[Mapping[str, Any]], engine: str = "")
     has_faults = any(cell.get("faults") for cell in cells)
     lines = _fault_line.describe_cells([*map(parse_conditions, cells)]) if has_faults else []
     if engine in ENGINES_WITHOUT_NETWORK:
-        return [*lines, "network: none, because a model of rounds has no routers, delays or rates"]
+        return [
+            *lines,
+            "network: none, because a round-based model has no routers, delays or rates",
+        ]
     for cell in cells:
         by_topology[cell["topology"]].append(cell)
     for name, own in by_topology.items():
@@ -74,7 +77,7 @@ def describe_cell_networks(cells: Iterable[Mapping[str, Any]], engine: str = "")
         if places := _locate_fault_subnets(own):
             lines.append(f"faults on {name}: {places}")
         if left_out := dict.fromkeys(part for cell in own for part in cell.get("left_out", ())):
-            lines.append(f"left out of {name}: {'; '.join(left_out)}")
+            lines.append(f"ignored in {name}: {'; '.join(left_out)}")
     return lines + _describe_transport(cells)
 
 
@@ -144,7 +147,7 @@ def _describe_network(name: str, graphs: Sequence[Graph]) -> LongNote:
         radio |= bool(graph.near)
     parts = [_format_count(numbers, *nouns) for nouns, numbers in counts.items()]
     if radio:
-        parts.append("which stand for a radio field")
+        parts.append("modelling a radio field")
     delays, losses, rates = ends.values()
     rate = f"{_format_range(rates)} Mbit/s"
     if max(rates) == math.inf:
@@ -172,7 +175,7 @@ def _describe_network(name: str, graphs: Sequence[Graph]) -> LongNote:
         ", ".join([*present, f"no {' or '.join(absent)}"] if absent else present),
     ]
     return LongNote(
-        f"network {name}: {', '.join(filter(None, parts))}; one way between hosts: {paths}",
+        f"network {name}: {', '.join(filter(None, parts))}; one-way paths between hosts: {paths}",
         f"network: {'; '.join(filter(None, short))}",
     )
 

@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from testbed.analysis.claims import _registry
+from testbed.analysis.metrics._display import spell_out
 from testbed.analysis.queries import _costs
 from testbed.analysis.stats.estimates import Interval
 from testbed.analysis.verdicts import _standing
@@ -325,7 +326,7 @@ def summarize_validation(rows: Sequence[Verdict]) -> str:
         return answer
     if not select_emulated(rows):
         return f"{answer} No hosts were emulated."
-    return f"{answer} {simulated} {'were' if simulated > 1 else 'was'} judged only in simulation."
+    return f"{answer} {simulated} {'were' if simulated > 1 else 'was'} tested only in simulation."
 
 
 def select_emulated(rows: Sequence[Verdict]) -> list[Verdict]:
@@ -353,7 +354,7 @@ def _summarize_bounds(bounds: Sequence[Verdict]) -> str:
         clauses += [f"{n} {'is' if n == 1 else 'are'} {word}" for word, n in counts.items() if n]
     if terms := {note for row in bounds for note in row.notes if note.startswith(_costs.COUNTED)}:
         until = terms.pop() if len(terms) == 1 else _costs.COUNTED + _costs.UNTIL_END
-        clauses.append(f"with a cost {until}")
+        clauses.append(f"with a cost {spell_out(until)}")
     return ", ".join(clauses)
 
 

@@ -179,8 +179,8 @@ def choose_worst_status(statuses: Sequence[int]) -> int:
 
 
 def describe_standing(standing: Standing) -> str:
-    """Returns the standing as a clause: "C1 holds", or "your mine satisfies C1"."""
-    claim, yours = standing.id, f"your {standing.own}"
+    """Returns the standing as a clause: "C1 holds", or "your protocol mine satisfies C1"."""
+    claim, yours = standing.id, f"your protocol {standing.own}"
     label = LABELS.get(standing.word, standing.word)
     if not standing.own:
         return f"{claim} {label}"

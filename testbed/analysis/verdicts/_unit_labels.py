@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 
+from testbed.analysis.metrics._display import spell_out
 from testbed.analysis.verdicts.verdict import BOUND, Verdict
 
 _REWRITES = (
@@ -59,9 +60,10 @@ _REWRITES = (
 
 
 def label_unit(row: Verdict) -> str:
-    """Returns the text to display for a verdict's unit. The unit of a user's bound is unchanged."""
+    """Returns the text to display for a verdict's unit."""
     label = row.unit
-    if row.claim != BOUND:
-        for pattern, replacement in _REWRITES:
-            label = re.sub(pattern, replacement, label)
+    if row.claim == BOUND:
+        return spell_out(label).replace("share of the runs", "fraction of runs")
+    for pattern, replacement in _REWRITES:
+        label = re.sub(pattern, replacement, label)
     return label

@@ -98,15 +98,15 @@ def _describe_arm_against_push(arm: Arm, name: str) -> str:
     times = [time for nodes in arm.sizes for time in arm.values("rounds_to_all", nodes)]
     missed = int(np.isinf(times).sum())
     if missed and not assume.hold([assume.LONG_HORIZON], arm.unfinished_cells):
-        return f"{missed} of {len(times)} runs of your {name} were stopped at the horizon"
+        return f"{missed} of {len(times)} runs of your protocol {name} were stopped at the horizon"
     if missed:
-        return f"your {name} misses a host in {missed} of {len(times)} runs"
+        return f"your protocol {name} misses a host in {missed} of {len(times)} runs"
 
     def estimate_push_time(nodes: int) -> estimates.Estimate:
         sample = rules.reference_sample(nodes, arm.conditions, topology_aware=False)
         return estimates.mean(sample.rounds_to_all)
 
-    reaches = f"your {name} reaches every host"
+    reaches = f"your protocol {name} reaches every host"
     if why := assume.unmet(assume.LOSS_RATIO_ONLY, arm.cells):
         return f"{reaches}; the comparison with the lecture's push {why}"
     comparison = rules.compute_oracle_ratios(arm, "rounds_to_all", estimate_push_time)

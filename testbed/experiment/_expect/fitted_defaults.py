@@ -24,7 +24,7 @@ def raise_repeats(cells: Sequence[Cell], bounds: Sequence[Bound]) -> tuple[Cell,
     needed = min(count_needed_runs(hardest), MAX_REPEATS) if hardest else 0
     is_short = [cell.run.kind != "saturated" and cell.run.repeats < needed for cell in cells]
     if hardest and any(is_short):
-        notice = f"repeats is raised to {needed} for the bound {hardest}"
+        notice = f"repeats is raised to {needed} to test the bound {hardest}"
         warnings.warn(notice, Notice, stacklevel=1)
     return tuple(
         replace(cell, run=replace(cell.run, repeats=needed)) if needs_more else cell

@@ -10,8 +10,8 @@ import re
 from testbed.experiment import _metric_names
 
 FORMS = (
-    'write a law, "rounds_to_all = O(log N)"; a number, "seconds_to_all <= 5"; or a comparison, '
-    '"traffic <= 0.7 * push" or "traffic(fan_out=1) <= traffic(fan_out=4)"'
+    'write a growth rate, "rounds_to_all = O(log N)"; a number, "seconds_to_all <= 5"; or a '
+    'comparison, "traffic <= 0.7 * push" or "traffic(fan_out=1) <= traffic(fan_out=4)"'
 )
 _TOPICS = {
     "core": "core_packets_per_round",

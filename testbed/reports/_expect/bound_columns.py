@@ -70,7 +70,7 @@ def describe_means(row: Row) -> Iterator[str]:
     ):
         (entry,) = column.entries
         if entry.counts_finished_runs:
-            yield f"{column.head} has no mean: only {entry.text} got that far"
+            yield f"{column.head} has no mean: only {entry.text} reached that point"
         elif entry.text:
             means.append(f"{column.head} {column.cells[0]}")
             legend.update([*_marks.explain_signs([entry]), *column.marks])
@@ -109,4 +109,4 @@ def _limits_event_share(bound: Mapping[str, Any]) -> bool:
 def _describe_required_share(bound: Mapping[str, Any]) -> str:
     if _limits_event_share(bound):
         return f"it may happen in {100 * (1 - bound['share']):.10g}% of the runs"
-    return f"{100 * bound['share']:.10g}% of the runs must keep the bound"
+    return f"{100 * bound['share']:.10g}% of the runs must meet the bound"

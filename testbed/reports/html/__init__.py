@@ -1,7 +1,7 @@
-"""A run, or a comparison of two, as one HTML page that needs no other file and no network.
+"""Writes a run, or a comparison of two runs, as a self-contained HTML page.
 
 `run_page` writes the page, from the `content` of the run directory. `epidemics`, `epidemic_model`
-and `network_layout` make the drawings that can be played, and `gif` the same as an animation.
+and `network_layout` build the interactive replays, and `gif` exports them as an animation.
 `charts` has the small charts, and `rendering` fills the `templates/`. `results_server` serves all
 runs (`testbed open`).
 """

@@ -58,7 +58,7 @@ class Chart:
 def describe_evidence(row: Verdict) -> str:
     """Returns where a verdict's numbers come from, such as "on hosts" or "in simulation"."""
     if row.evidence == "emulated":
-        return "on hosts"
+        return "in emulation"
     return "in a simulated model" if row.from_model else "in simulation"
 
 

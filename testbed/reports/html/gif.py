@@ -35,7 +35,7 @@ def render_gif(said: Content) -> bytes:
     played."""
     shown = [each for each in said.epidemics if each.epidemic.last][:2]
     if not shown:
-        raise RunError(f"{said.name}: no epidemic to show; no run spread a multicast over time")
+        raise RunError(f"{said.name}: nothing to animate; no run spread a multicast over time")
     last = max(each.epidemic.last for each in shown)
     frames = [
         _draw_frame(said._answer.title, shown, last, last * n / FRAMES) for n in range(FRAMES + 1)

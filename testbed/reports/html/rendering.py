@@ -71,7 +71,7 @@ def embed_picture(png: Path) -> Picture:
             width, height = image.size
             title = str(image.info.get("Title", ""))
     except OSError as error:
-        raise RunError(f"{png}: not a whole picture; draw it again with `testbed plot`") from error
+        raise RunError(f"{png}: the image is damaged; redraw it with `testbed plot`") from error
     data = base64.b64encode(packed.getvalue()).decode()
     return Picture(f"data:image/webp;base64,{data}", width, height, title)
 

@@ -128,7 +128,7 @@ class ResultsServer(ThreadingHTTPServer):
             with self.reading:
                 headline = content.load_content(run_dir)[0].headline
         except TestbedError as error:
-            return f"It cannot be read: {error}"
+            return f"This result cannot be read: {error}"
         with suppress(TestbedError):  # a folder that cannot be written can still be read
             run_directory.store_headline(run_dir, headline)
         return headline
@@ -162,9 +162,9 @@ class ResultsServer(ThreadingHTTPServer):
             case ["compare", _, ""]:
                 paths = [self.run(path) for path in parse_qs(asked.query).get("run", ())]
                 if len(paths) != 2:
-                    raise UsageError("compare: tick two runs in the list")
+                    raise UsageError("compare: select two runs in the list")
                 return "text/html", self._render_comparison(*paths)
-        raise UsageError(f"{asked.path}: there is no such page; begin with {self.address}")
+        raise UsageError(f"{asked.path}: there is no such page; start at {self.address}")
 
     def _render_report(self, run_dir: Path) -> str:
         from testbed.reports import html

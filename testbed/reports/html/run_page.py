@@ -49,10 +49,10 @@ def write(run_dir: Path, file: Path | None = None, metrics: Sequence[str] = ()) 
         from testbed.reports.html import content, gif
 
         if metrics:
-            raise UsageError(f"{file}: a moving picture shows no metrics; leave them out")
+            raise UsageError(f"{file}: an animation cannot show metrics; omit them")
         return _write_file(file, gif.render_gif(content.load_content(run_dir)[0]))
     _refuse_other_format(
-        file, ".html for the page, .gif for the epidemic, or .csv, .md, .tex or .txt for the table"
+        file, ".html for the page, .gif for an animation, or .csv, .md, .tex or .txt for the table"
     )
     return _write_file(file, text(run_dir, metrics))
 
@@ -155,5 +155,5 @@ def _write_file(file: Path, page: str | bytes) -> Path:
         atomic_files.write_atomically_by(file, lambda partial: partial.write_bytes(data))
     except atomic_files.ResultsError as error:
         option = _spelling.choose_spelling("--output FILE", "file=...")
-        raise error.keeping(f"name another file with {option}") from error
+        raise error.keeping(f"choose another file with {option}") from error
     return file

@@ -21,6 +21,7 @@ from matplotlib.figure import Figure
 from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
 
 from testbed.analysis import metrics
+from testbed.analysis.metrics._display import spell_out
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import variant_names
@@ -116,7 +117,7 @@ def _draw_figure(
     omitted = " Points that are 0 or infinite are not drawn." if len(rows) < len(numbers) else ""
     if asked.column != "t_last_ms":
         summary = [cell.row for cell in _general.cells_of(tables)]
-        if words := describe_partial_costs(asked.column, summary):
+        if words := spell_out(describe_partial_costs(asked.column, summary)):
             omitted += f" Protocols that had not stopped are counted {words}."
     _style.set_footnote(figure, f"{grey}{omitted} {_make_footnote(tables, numbers)}".strip())
     _captions.add_legend(figure, axes, [(crosses, label)] if rows[predicted].notna().any() else [])

@@ -19,6 +19,7 @@ from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
 
 from agents import registry
 from agents.options import describe, make
+from testbed.analysis.metrics._display import spell_out
 from testbed.analysis.queries import cell_conditions, program_runs
 from testbed.analysis.summaries import _equal_terms, _settings, protocol_costs, variant_names
 from testbed.records.tables import RunTables
@@ -242,7 +243,7 @@ def _describe_measurement(tables: Sequence[RunTables]) -> dict[str, str]:
     rows = [cell.row for cell in _general.cells_of(tables)]
     partial = {row["protocol"] for row in rows if row["cost_until"]}
     until, rounds = (
-        _equal_terms.describe_partial_costs("core_packets_per_multicast", rows),
+        spell_out(_equal_terms.describe_partial_costs("core_packets_per_multicast", rows)),
         _equal_terms.describe_rounds_of_rows(rows),
     )
     return {

@@ -59,7 +59,7 @@ def test_a_script_with_tclinks_and_a_failing_core_link_repeats(tmp_path):
     first, again = (run(emulation.emulate, tmp_path, str(path)) for _ in range(2))
     assert first.health["ok"] and not first.runs["voided"].any()
     assert [name for name in COLUMNS if not getattr(first, name).equals(getattr(again, name))] == []
-    assert "left out bw and max_queue_size: a message" in _clock_lines.describe_runs([first])[1]
+    assert "ignored bw and max_queue_size: a message" in _clock_lines.describe_runs([first])[1]
 
 
 def test_the_bound_covers_the_time_that_rates_add_in_the_simulator(tmp_path):

@@ -25,8 +25,8 @@ from testbed.analysis.verdicts.user_protocols import list_payload_blocks
 from testbed.experiment._bound import Bound, format_expect_argument, has_numeric_limit
 from testbed.records.tables import RunTables
 
-BEFORE_FAULT = "some runs ended before their fault; let it begin earlier"
-_FULL_LINK = "a full link may have capped the load; raise its rate or queue"
+BEFORE_FAULT = "some runs ended before their fault; schedule it earlier"
+_FULL_LINK = "a congested link may have capped the load; raise its rate or queue size"
 _EARLY_SENDS = "most_early_sends"
 """It covers only the first rounds by definition, so a later load cannot change it."""
 _SLOWDOWN = 10
@@ -114,7 +114,9 @@ def explain_unfired_timer(bound: Bound, timer: str, rounds: int, *, during_sprea
     if during_spread:
         if bound.metric == "core_crossings_per_round":  # core_load lacks it
             bound = replace(bound, metric="core_packets_per_round")
-        change = Change("Measure the steady load", {}, "core_load", format_expect_argument(bound))
+        change = Change(
+            "Measure the steady-state load", {}, "core_load", format_expect_argument(bound)
+        )
     return Flaw(f"{timer}, and the runs ended before that", Bias.TOO_LOW, change, timer)
 
 

@@ -10,6 +10,7 @@ from typing import Any
 
 from agents.options import describe
 from testbed.analysis import metrics
+from testbed.analysis.metrics._display import spell_out
 from testbed.analysis.metrics._registry import display, traits
 from testbed.analysis.summaries import _equal_terms, _loads, _row, _settings, figures
 from testbed.analysis.summaries._settings import join_words
@@ -99,7 +100,7 @@ def describe_setting(name: str, cells: Sequence[PlotCell] = ()) -> tuple[str, st
 
 
 def get_unit(name: str) -> str:
-    """Returns the unit of a metric, as the terminal's table shows it."""
+    """Returns the unit of a metric, for the `unit` column of a plot's CSV file."""
     declared_unit = metrics.load(name).UNIT.replace("period", "round")
     return display(name).axis_unit or figures.figure(name).plural or declared_unit
 
@@ -115,7 +116,7 @@ def describe_metric(name: str, cells: Sequence[PlotCell] = ()) -> tuple[str, str
         label = "core load"
     if any(figures.hosts("dead", cell.row) for cell in cells):
         label = re.sub(r"(?<=all )hosts|(?<=the )hosts|^hosts(?= missed)", "live hosts", label)
-    return label, "%" if is_share else get_unit(name)
+    return label, "%" if is_share else spell_out(get_unit(name))
 
 
 def describe_period(name: str, cells: Sequence[PlotCell]) -> str:
@@ -146,7 +147,7 @@ def describe_axis(name: str, cells: Sequence[PlotCell]) -> tuple[str, str]:
         return f"{label} with unequal round lengths", unit_text
     if _equal_terms.mixes_costs(name, rows):  # then the words name protocols
         rows = [_row.merge(row, {"protocol": rename(row["protocol"])}) for row in rows]
-    return f"{label} {_equal_terms.qualify_costs(name, rows)}".rstrip(), unit_text
+    return f"{label} {spell_out(_equal_terms.qualify_costs(name, rows))}".rstrip(), unit_text
 
 
 def format_number(value: float) -> str:

@@ -107,7 +107,7 @@ def make_table(points: Iterable[Point], settings: Sequence[str]) -> pd.DataFrame
             "unfinished": point.unfinished,
             "at_least": point.value if point.unfinished else math.nan,
             "predicted": point.predicted,
-            "cost_until": figures.figure(point.metric).counted([point.cell.row]),
+            "cost_until": figures.figure(point.metric).name_count_end([point.cell.row]),
         }
         setting_columns = [
             f"protocol.{name}" if name in point_fields else name for name in settings

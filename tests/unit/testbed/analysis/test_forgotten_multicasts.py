@@ -28,9 +28,7 @@ def test_restarted_hosts_forget_a_multicast_unless_they_stored_it(
     assert means(row, "hosts_missed", "residue", "reach") == [missed, missed / 8, 1]
     assert means(row, "died_out", "censored") == [missed > 0, 0]
     assert row["rounds_to_half"]["mean"] < 15
-    assert ("had forgotten the multicast at the end of 3 of 3" in with_remarks([row])) == bool(
-        missed
-    )
+    assert ("had lost the multicast at the end of 3 of 3" in with_remarks([row])) == bool(missed)
 
 
 def test_a_run_waits_until_a_restarted_host_has_the_multicast_again(tmp_path) -> None:

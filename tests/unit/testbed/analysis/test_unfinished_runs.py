@@ -65,7 +65,7 @@ def test_a_bound_does_not_hold_because_its_runs_were_stopped(
     bound = f"[expect]\n{metric} = {{ most = 2, share = 0.5 }}"
     (row,) = simulate(bound, nodes=32, horizon_rounds=1).verdicts
     assert row.verdict == "inconclusive"
-    assert "6 of 6 runs ended too early to tell; raise horizon_rounds" in row.reasons
+    assert "6 of 6 runs ended too early for a verdict; raise horizon_rounds" in row.reasons
 
 
 @pytest.mark.parametrize(("most", "verdict"), [(30, "inconclusive"), (0.1, "refuted")])
@@ -139,7 +139,7 @@ def test_the_runs_that_reached_all_hosts_are_counted(simulate: Simulate) -> None
 
 def test_stopped_runs_do_not_hide_the_largest_size(simulate: Simulate) -> None:
     result = simulate(nodes=[3, 128, 256], horizon_rounds=4, retention="forever")
-    assert "with 256 hosts fell short" in result.headline
+    assert "with 256 hosts also had incomplete coverage" in result.headline
     assert re.search(r"from 3 to 256 hosts: [a-z ]+ [\d.]+ rounds? to n/a", result.headline)
 
 
@@ -185,7 +185,7 @@ def test_an_intact_update_does_not_count_as_misleading(
 
 def test_a_large_backlog_is_named(simulate: Simulate) -> None:
     result = simulate(payload_bytes=30000, access_up="rate_mbit=0.1", horizon_rounds=2)
-    assert "kB a host still waited for a link at the end" in result.headline
+    assert "kB per host was still queued at the end" in result.headline
 
 
 @pytest.mark.parametrize(
@@ -218,7 +218,7 @@ def test_unfinished_runs_decide_a_bound_only_if_their_outcome_is_certain(
 def test_rounds_of_different_lengths_are_not_compared(simulate: Simulate) -> None:
     result = simulate("round_s = { push_pull = 2.0, pull = 0.1 }", protocols=["push_pull", "pull"])
     assert re.match(r"Pull against push_pull: the time .+ ms \(0\.\d+ times", result.headline)
-    assert "Rounds differ (2 s for push_pull, 0.1 s for pull)" in result.headline
+    assert "Round lengths differ (2 s for push_pull, 0.1 s for pull)" in result.headline
 
 
 def test_the_outdated_metric_is_omitted_while_an_update_is_not_yet_applied(

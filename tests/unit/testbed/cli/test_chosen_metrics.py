@@ -56,7 +56,7 @@ def test_the_table_the_overview_and_the_file_have_the_chosen_metrics(command) ->
     assert columns(folder / "table.csv") == ["rounds_to_all", "most_sends"]
     central, _, push, _ = table = rows(folder / "table.csv")
     assert [row["most_sends_mean"] for row in table[:2]] == ["15", "63"]
-    mismatch = "some cells are not comparable: one is a total and one is not"
+    mismatch = "some cells are not comparable: one cost is a total and the other is partial"
     assert central["most_sends_note"] == mismatch
     assert "until the last host" in push["most_sends_note"]
     drawn = (folder / "plots/overview.csv").read_text()
@@ -147,9 +147,9 @@ def test_costs_of_saturated_runs_are_compared_only_at_equal_lengths(command) -> 
     """Each host sends two messages a round in both protocols."""
     simulate = "simulate core_load --set nodes=8 --seed 1 --no-plots --metric traffic --set"
     compare = "compare push topology_aware --run core_load --metric traffic"
-    reason = "the costs are of saturated runs of different lengths"
+    reason = "the costs come from saturated runs of different lengths"
     screen = command(f"{simulate} rounds={{push=5,default=900}}")
-    assert f"no factor where {reason}" in screen and "×" not in screen
+    assert f"no ratio where {reason}" in screen and "×" not in screen
     compared = command(compare)
     assert reason in compared and "higher" not in compared
     assert reason not in command(f"{simulate} rounds=5")

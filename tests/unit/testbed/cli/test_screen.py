@@ -60,9 +60,11 @@ def test_details_and_json_include_the_notes_omitted_from_the_screen(tmp_path, mo
         "Kept in sources/: mine.py.",
     ]
     page, _ = content.load_content((tmp_path / "results/latency/latest").resolve())
-    assert any(note.startswith("Your mine reaches every host") for note in page.notes)
+    assert any(note.startswith("Your protocol mine reaches every host") for note in page.notes)
     for text in (printed("--details"), printed("--json")):
-        assert all(each in text for each in ("7 routers", "groups: 2", "your mine reaches"))
+        assert all(
+            each in text for each in ("7 routers", "groups: 2", "your protocol mine reaches")
+        )
 
 
 def test_a_run_on_another_machine_has_details_too(tmp_path, monkeypatch, capfd):

@@ -286,7 +286,7 @@ def test_compare_tests_no_biased_load(tmp_path: Path) -> None:
     assert set(found.effects["verdict"]) == {"none"} and found.effects["ratio"].isna().all()
     residue, *loads = found.differences[["verdict", "note"]].itertuples(index=False, name=None)
     assert residue == ("alike", "")
-    assert set(loads) == {("open", "a slow timer puts the load in doubt")}
+    assert set(loads) == {("open", "a slow timer makes the measured load unreliable")}
 
 
 @pytest.mark.long

@@ -99,7 +99,7 @@ def test_a_network_without_a_core_has_no_figure_of_the_core(simulate, kind, tmp_
 
 def test_a_core_of_several_routers_is_called_so(simulate):
     result = simulate(SATURATED.replace("300", "5"), topology="fat_tree")
-    assert result.headline.endswith("through the core routers together (95% interval 28 to 34).")
+    assert result.headline.endswith("through the core routers together (95% CI 28 to 34).")
     assert result.remarks[-1].startswith("The busiest router")
     assert "traffic" not in [
         column.head for column in text_tables.make_result_columns(result.summary)

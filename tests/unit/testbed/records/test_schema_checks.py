@@ -97,7 +97,7 @@ DAMAGES: dict[str, tuple[Damage, str]] = {
         "timelines[0].steps[0].at_s is nan, not a number",
     ),
     "types by name": (manifest(data_types=["PushRumour"]), "not a whole number"),
-    "validation of nothing": (manifest(runs=[7]), "runs are named by text"),
+    "validation of nothing": (manifest(runs=[7]), "must be a list of strings"),
     "validation of a run that is gone": (manifest(runs=["/nowhere"]), "missing"),
     "garbage for JSON": (replaced("manifest.json", b"{"), "not JSON"),
     "bytes for JSON": (replaced("manifest.json", b"\xff\xfe\x00"), "not JSON"),

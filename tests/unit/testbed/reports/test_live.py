@@ -50,8 +50,8 @@ def test_core_load_is_the_packet_rate_since_the_last_sample() -> None:
     watching.crossed(20)  # the first look at the next network
     watching.judged(10, 1)
     text = watching.picture().plain
-    assert "core router: 250 packets a second" in text
-    assert "runs judged: 10, 1 of them voided" in text
+    assert "core router: 250 packets per second" in text
+    assert "runs finished: 10, 1 of them discarded" in text
 
 
 def test_nothing_is_shown_where_standard_error_is_no_terminal(capfd) -> None:

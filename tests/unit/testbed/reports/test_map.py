@@ -52,7 +52,7 @@ def test_a_protocol_without_rounds_is_drawn_with_its_packets_a_run(tmp_path):
     loaded = experiment.load("latency", settings=settings, protocols=["gossipsub"])
     run = simulation.simulate(loaded, seed=1, folder=tmp_path, progress=Progress())
     (axes,) = network_map.draw([run_directory.load(run)])[""].axes
-    assert "packets a run" in axes.texts[-1].get_text()
+    assert "packets per run" in axes.texts[-1].get_text()
 
 
 def test_the_player_counts_each_packet_along_its_route(run):

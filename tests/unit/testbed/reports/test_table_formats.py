@@ -36,7 +36,7 @@ def test_rendered_markdown_has_each_entry_and_footnote_as_text() -> None:
 def test_latex_escapes_names() -> None:
     text = _table_formats.format_latex([tabulate([timed("push", 4), timed(r"[a_b] 5% & \x", 8)])])
     assert r"{[}a\_b{]} 5\% \& \textbackslash{}x & 8.0$\pm$0.2 & $\times$2.0 \\" in text
-    assert r"with 95\% intervals" in text and r"\toprule" in text and text.isascii()
+    assert r"with 95\% CIs" in text and r"\toprule" in text and text.isascii()
 
 
 @pytest.mark.parametrize(("name", "needs"), [("Москва", True), ("北京", True), ("Łódź", False)])

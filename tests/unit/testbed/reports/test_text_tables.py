@@ -148,6 +148,6 @@ def test_a_sweeps_screen_omits_a_column_of_never_and_cuts_no_name(
 
 def test_a_column_of_texts_alone_has_its_legend() -> None:
     assert text_tables.explain_columns([Column("rounds", [">40 in 3/20", "5 of 6 runs"])]) == (
-        "> marks a lower bound: runs were stopped at that point; 3/20 stands for 3 of 20 runs; "
-        "5 of 6 runs got that far, and the others did not"
+        "> marks a lower bound: runs were stopped at that point; 3/20 stands for 3 of 20 runs; 5 "
+        "of 6 runs reached that point, and the others did not"
     )

@@ -95,8 +95,12 @@ def test_a_figure_of_a_model_does_not_stand_for_the_code(screen) -> None:
     code = verdict("C15", "arrives", evidence="simulated")
     model = verdict("C15", "requests: form", evidence="simulated", from_model=True)
     text = screen([code, model])
-    assert "Only a model" in text and "N^1.98" in text and "the protocols' code," not in text
-    assert "only this much\n  C15  factor: 1.98 [1.9, 2.1], as predicted" in screen([code])
+    assert (
+        "These were tested only in a model" in text
+        and "N^1.98" in text
+        and "the protocols' code," not in text
+    )
+    assert "only partly tested\n  C15  factor: 1.98 [1.9, 2.1], as predicted" in screen([code])
 
 
 def test_a_simulated_number_never_stands_under_hosts(screen) -> None:

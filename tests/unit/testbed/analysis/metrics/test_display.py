@@ -7,7 +7,8 @@ import pytest
 from testbed.analysis import metrics
 from testbed.analysis.metrics import _display, _registry
 from testbed.analysis.summaries import figures
-from testbed.experiment import plugin_index
+from testbed.experiment import _metric_names, plugin_index
+from testbed.experiment._expect import claim_parser
 from testbed.reports.plots._general import labels
 
 
@@ -33,7 +34,7 @@ def test_a_misspelt_place_is_refused():
 
 
 def test_a_converted_metric_needs_a_head_with_its_unit():
-    with pytest.raises(ValueError, match="shown as ms; give a head"):
+    with pytest.raises(ValueError, match="shown as ms; give it a head"):
         metrics.metric(unit="seconds", shown_as="ms")(lambda tables: None)
 
 
@@ -59,3 +60,42 @@ def test_units_of_time_and_size_are_converted(unit, shown_as, factor):
 def test_a_unit_that_cannot_be_converted_is_refused(unit, shown_as):
     with pytest.raises(ValueError, match=f"cannot show {unit} as {shown_as}"):
         metrics.metric(unit=unit, shown_as=shown_as)
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "metric"),
+    [
+        ("core packets a round", "core packets per round", "core_packets_per_round"),
+        ("core packets a multicast", "core packets per multicast", "core_packets_per_multicast"),
+        (
+            "packets a round between groups",
+            "packets per round between groups",
+            "between_groups_packets_per_round",
+        ),
+        (
+            "busiest link packets a round",
+            "busiest link packets per round",
+            "busiest_link_packets_per_round",
+        ),
+        ("messages a host", "messages per host", "traffic"),
+        ("kB sent a host", "kB sent per host", "sent_bytes"),
+        ("B/s sent a host", "B/s sent per host", "sent_bytes_per_second"),
+        ("messages an operation", "messages per operation", "msgs_per_op"),
+        ("false convictions a run", "false convictions per run", "false_convictions"),
+        (
+            "traffic until the last host had it",
+            "traffic until the last host received it",
+            "traffic_to_last",
+        ),
+    ],
+)
+def test_old_and_new_headings_name_the_same_metric(old, new, metric):
+    assert _display.spell_out(old) == new
+    for heading in old, new:
+        assert _metric_names.parse_names([heading]) == (metric,)
+        assert [bound.metric for bound in claim_parser.parse(f"{heading} <= 5")] == [metric]
+
+
+def test_a_plot_spells_out_a_unit_that_its_csv_file_keeps():
+    assert labels.get_unit("sent_bytes") == "kB a host and multicast"
+    assert labels.describe_metric("sent_bytes")[1] == "kB per host per multicast"

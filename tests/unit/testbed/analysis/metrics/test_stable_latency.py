@@ -86,7 +86,7 @@ def test_a_bound_is_open_within_our_lateness_but_not_within_a_wait(
     manifest = {**late.manifest, "experiment": {**late.manifest["experiment"], "expect": [bound]}}
     (judged,) = bounds.judge(replace(late, manifest=manifest))
     assert judged.verdict == verdict
-    assert ("lateness of up to 2 ms" in str(judged.reasons)) == (verdict == "inconclusive")
+    assert ("delay of up to 2 ms" in str(judged.reasons)) == (verdict == "inconclusive")
 
 
 @pytest.mark.parametrize(("shape", "guide"), [("grid", [0.452, 0.791]), ("tree4", [0.386, 0.505])])

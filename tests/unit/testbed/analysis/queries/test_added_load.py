@@ -103,7 +103,9 @@ def test_each_network_has_its_own_idle_rate() -> None:
 def test_only_whole_counts_show_how_the_load_grows(is_whole: bool) -> None:
     tables = counted([0] * 5, [0] * 5, (4, 8, 16, 32, 64), quiet_ns=10**9 if is_whole else -1)
     text = with_remarks(cell_summary.summarize_cells(tables))
-    assert ("4 to 64 packets a multicast (like N)" in text) == is_whole == ("cut short" not in text)
+    assert (
+        ("4 to 64 packets per multicast (like N)" in text) == is_whole == ("cut short" not in text)
+    )
     (growth,) = (each for each in claims.of_programs([tables]) if each.claim == "C11")
     assert (
         growth.measured.value == pytest.approx(1)
@@ -116,7 +118,7 @@ def test_the_headline_of_core_load_is_about_the_load() -> None:
     tables = counted([0] * 5, [0] * 3, (8, 16))
     tables.manifest.setdefault("experiment", {})["name"] = "core_load"
     assert headline.make_headline(cell_summary.summarize_cells(tables)).startswith(
-        "Mine from 8 to 16 hosts: the core's load went from 8 to 16 packets a multicast (no test)"
+        "Mine from 8 to 16 hosts: the core load went from 8 to 16 packets per multicast (no test)"
     )
 
 

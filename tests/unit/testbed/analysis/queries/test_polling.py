@@ -44,7 +44,7 @@ def test_a_factor_needs_a_wait_that_is_small_beside_time_and_gap(time, wait, cha
     rows = [row("push", 9, 0.05, rounds_to_all=4), row("mine", 9, 0.05, rounds_to_all=time) | late]
     answer = _answer.make_answer(rows)
     assert answer.effects[0]["text"].endswith(change or "not comparable")
-    assert ("of mine are late by up to ask_s = 0.5 s" in answer.headline) == bool(wait)
+    assert ("of mine are overestimated by up to ask_s = 0.5 s" in answer.headline) == bool(wait)
     assert differences._assess_comparability("rounds_to_all", rows)["comparable"] == bool(change)
 
 
@@ -53,8 +53,10 @@ def test_the_csv_file_keeps_the_warnings_on_its_figures(tmp_path: Path) -> None:
     rows = [row("push", 9, rounds_to_all=4), row("mine", 9, rounds_to_all=12) | doubts]
     _table_csv.store(tmp_path, rows)
     push, mine = pd.read_csv(tmp_path / "table.csv").fillna("").itertuples()
-    mismatch = "not comparable: the times include the wait for ask"
-    assert mine.rounds_to_all_note == f"late by up to 2.5, because hosts are polled; {mismatch}"
+    mismatch = "not comparable: the times include polling delay"
+    assert mine.rounds_to_all_note == (
+        f"overestimated by up to 2.5, because hosts are polled; {mismatch}"
+    )
     assert mine.runs_note.endswith("so the intervals are too narrow")
     assert (push.rounds_to_all_note, push.runs_note) == (mismatch, "")
 

@@ -45,7 +45,7 @@ def test_a_large_grid_holds_the_other_settings_and_counts_the_further_lines() ->
     assert headline.make_headline(rows) == (
         "Push from fan_out = 1 to 4, with 16 hosts: the time to reach all hosts fell from 16 to 4 "
         "rounds (0.25 times). Push from 4 to 16 hosts, with fan_out = 2: the time to reach all "
-        "hosts rose from 2 to 8 rounds (like N). The report page has 4 more comparisons."
+        "hosts rose from 2 to 8 rounds (like N). The HTML report lists 4 more comparisons."
     )
     assert len(entries(rows)) == 6
 
@@ -76,9 +76,9 @@ def test_each_measure_is_in_the_answer() -> None:
         for p, time, load in ((0.01, 7, 0.4), (0.3, 4, 10))
     ]
     assert headline.make_headline(rows, swept=["p"]) == (
-        "Biased from p = 0.01 to 0.3: the time to reach all hosts fell from 7 to 4 rounds "
-        "(0.57 times), the core's load rose from 0.4 to 10 packets a round (25 times), and the "
-        "cost fell from 7 to 4 messages a host (0.57 times)."
+        "Biased from p = 0.01 to 0.3: the time to reach all hosts fell from 7 to 4 rounds (0.57 "
+        "times), the core load rose from 0.4 to 10 packets per round (25 times), and the cost "
+        "fell from 7 to 4 messages per host (0.57 times)."
     )
 
 
@@ -258,7 +258,7 @@ def test_cells_that_a_fault_struck_unequally_say_why_they_are_not_compared() -> 
     rows = [row("push", rounds_to_all=4 / b) | {"fan_out": b} for b in (1, 2, 4)]
     assert "comparable" not in headline.make_headline(rows)
     rows[2]["late_faults"] = {"after_delivery": {"slow": 5}}
-    assert "struck unequally, so the cells are not comparable." in headline.make_headline(rows)
+    assert "had unequal effects, so the cells are not comparable." in headline.make_headline(rows)
 
 
 def test_fewer_but_longer_rounds_are_never_called_faster() -> None:
@@ -281,7 +281,7 @@ def test_a_cost_that_was_cut_short_is_not_the_cheapest() -> None:
         | {"cost_until": "until the runs ended", "bounds": kept}
         for name, x in (("a", 4), ("b", 9))
     ]
-    assert "cheapest that keeps residue at most 0 is a" in headline.make_headline(rows)
+    assert "cheapest that meets residue at most 0 is a" in headline.make_headline(rows)
     rows[0]["runs_cut_short"] = 5
     assert "cheapest" not in headline.make_headline(rows)
 

@@ -36,4 +36,4 @@ def test_the_headline_says_that_a_chosen_mean_omits_missed_deliveries() -> None:
     cell = row("push", 9, residue=0.2, t_last=3, last_hop=2)
     cell["last_hop"] |= {"low": -1, "high": 5}
     headline = _answer.make_answer([cell | {"chosen_metrics": ["t_last", "last_hop"]}]).headline
-    assert ", which leaves out what did not arrive. The mean of last_hop was about 2" in headline
+    assert ", which excludes missing deliveries. The mean of last_hop was about 2" in headline

@@ -32,7 +32,7 @@ def test_a_detector_is_measured_without_a_multicast(tmp_path) -> None:
     assert [column.head for column in text_tables.make_result_columns(outcome.summary)[1:]] == [
         *("seconds to first notice", "seconds to last notice", "noticed"),
         *("true convictions", "false convictions"),
-        *("false per host-hour", "B/s sent a host", "B/s at core"),
+        *("false per host-hour", "B/s sent per host", "B/s at core"),
     ]
     tables = run_directory.load(outcome.run_dir)
     assert tables.deliveries.empty and set(tables.runs["stop_ns"]) == {20 * 10**9}
@@ -46,7 +46,7 @@ def test_a_detector_is_measured_without_a_multicast(tmp_path) -> None:
 def test_false_convictions_are_shown_beside_a_stream_without_a_death(tmp_path) -> None:
     (file := tmp_path / "calm.toml").write_text('[run]\nkind = "stream"\nduration_s = 10')
     outcome = simulated(tmp_path, "protocol=swim", "nodes=6", "loss_ratio=0.5", name=str(file))
-    assert "false convictions a run" in " ".join([outcome.headline, *outcome.remarks])
+    assert "false convictions per run" in " ".join([outcome.headline, *outcome.remarks])
     assert "false per host-hour" in [
         each.head for each in text_tables.make_result_columns(outcome.summary)
     ]
@@ -99,7 +99,7 @@ def test_the_conviction_of_a_paused_host_is_stated_with_its_time(tmp_path) -> No
     reports = notes.named(run_directory.load(outcome.run_dir).events, "failed")
     took_s = reports.groupby("run")["time_ns"].max().mean() / 1e9 - 2
     long, short, *_ = outcome.headline.split(". ")
-    assert "and pause for_s = 1, swim convicted no host during a pause" in short
+    assert "and pause for_s = 1, swim declared no host failed during a pause" in short
     assert f"by all 9 others in a mean of {took_s:.2g} seconds" in long
     assert not outcome.summary[0]["false_convictions"]["mean"]
 
@@ -107,9 +107,21 @@ def test_the_conviction_of_a_paused_host_is_stated_with_its_time(tmp_path) -> No
 @pytest.mark.parametrize(
     ("kill", "rivals", "words"),
     [
-        (True, 2, r"failure was 11 against 3 .+ to convict a paused host was 10 against 2 seconds"),
-        (False, 2, r"^Slow against quick: the time to convict a paused host was 10 against 2 "),
-        (False, 3, r"Slowest against quick: the time to convict a paused host was 20 against 2 "),
+        (
+            True,
+            2,
+            r"failure was 11 against 3 .+ to declare a paused host failed was 10 against 2 seconds",
+        ),
+        (
+            False,
+            2,
+            r"^Slow against quick: the time to declare a paused host failed was 10 against 2 ",
+        ),
+        (
+            False,
+            3,
+            r"Slowest against quick: the time to declare a paused host failed was 20 against 2 ",
+        ),
     ],
 )
 def test_a_comparison_names_the_time_to_convict_a_paused_host(kill, rivals, words) -> None:
@@ -129,9 +141,9 @@ def test_figures_have_the_order_of_the_setting() -> None:
         for nodes, rate in ((10, 12), (9, 152))
     ]
     assert headline.make_headline(rows) == (
-        "Swim from 9 to 10 hosts: the time to detect a failure rose from 4.5 to 5 seconds "
-        "(1.1 times), and the rate of mistakes fell from 152 to 12 false convictions per "
-        "host-hour (0.079 times)."
+        "Swim from 9 to 10 hosts: the time to detect a failure rose from 4.5 to 5 seconds (1.1 "
+        "times), and the false positive rate fell from 152 to 12 false convictions per host-hour "
+        "(0.079 times)."
     )
 
 

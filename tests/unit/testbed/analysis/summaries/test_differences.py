@@ -150,7 +150,7 @@ def test_one_count_for_all_runs_is_shown_without_a_test(tmp_path: Path) -> None:
     assert core.verdict == differences.LOWER
     assert link.first > link.second and link.verdict == differences.OPEN
     assert text_tables.make_comparison_columns(comparison)[-1].cells[-1] == "no test"
-    assert "one count for all runs" in text_tables.list_comparison_notes(comparison)[0]
+    assert "or one packet count" in text_tables.list_comparison_notes(comparison)[0]
 
 
 def test_the_headline_speaks_of_each_network(tmp_path: Path) -> None:
@@ -171,7 +171,7 @@ def test_a_comparison_agrees_with_the_headline_of_its_run(seed: int, tmp_path: P
     verdicts = comparison.differences.set_index("metric")["verdict"]
     effects = result.effects.set_index("metric")
     assert verdicts["rounds_to_all"] == effects["verdict"]["rounds_to_all"]
-    assert verdicts["core_packets_per_round"] == "lower" and "the core's load" in result.headline
+    assert verdicts["core_packets_per_round"] == "lower" and "the core load" in result.headline
     row = comparison.differences.set_index("metric").loc["rounds_to_all"]
     for name in ("ratio", "ratio_low", "ratio_high", "level"):
         assert effects[name]["rounds_to_all"] == pytest.approx(row[name])
@@ -190,7 +190,7 @@ def test_two_values_of_a_setting_are_compared_within_a_run(tmp_path: Path) -> No
     assert f"rounds ({row.ratio:.2g} times)" in result.headline
     assert comparison.headline.startswith("Push at 60% loss against push without loss: ")
     assert f"rounds ({row.ratio:.2g} times)" in comparison.headline
-    with pytest.raises(testbed.UsageError, match=r"no such cell; choose among 0, 0\.3, 0\.6"):
+    with pytest.raises(testbed.UsageError, match=r"no such cell; choose from 0, 0\.3, 0\.6"):
         testbed.compare("loss_ratio=0", "loss_ratio=0.5", run=result)
     with pytest.raises(testbed.UsageError, match="did not vary fan_out"):
         testbed.compare("fan_out=1", "fan_out=2", run=result)

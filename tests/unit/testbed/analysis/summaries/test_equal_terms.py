@@ -22,7 +22,8 @@ from testbed.reports.plots._general import labels, layout
 
 pytestmark = pytest.mark.long
 
-UNTIL = "until the last host had it"
+STORED_UNTIL = "until the last host had it"
+UNTIL = "until the last host received it"
 BOUND = "[expect]\ntraffic = { most = 12, share = 0.5 }"
 FLOOD = """
 import re
@@ -87,7 +88,7 @@ def compared(tables: RunTables, *metrics: str) -> Any:
 def test_push_costs_its_fan_out_times_its_rounds(tmp_path: Path) -> None:
     result = simulate(tmp_path, BOUND, fan_out=[2, 8])
     assert result.headline.startswith("1 of 2 bounds is kept, 1 is broken. ")
-    assert result.headline.endswith("the cost rose from 12 to 48 messages a host (4 times).")
+    assert result.headline.endswith("the cost rose from 12 to 48 messages per host (4 times).")
     assert [*result.cells["traffic_mean"]] == [12, 48]
     older = replace(
         result.tables, runs=result.tables.runs.drop(columns=["quiet_ns", "until_quiet"])
@@ -97,12 +98,16 @@ def test_push_costs_its_fan_out_times_its_rounds(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("linger", "words"),
-    [(0, UNTIL), (1, "until 1 round after the last host had it"), (40, "until the runs ended")],
+    [
+        (0, UNTIL),
+        (1, "until 1 round after the last host received it"),
+        (40, "until the runs ended"),
+    ],
 )
 def test_a_partial_cost_says_so_everywhere(linger: int, words: str, tmp_path: Path) -> None:
     result = simulate(tmp_path, BOUND, retention="forever", linger_rounds=linger)
     assert f"with a cost counted {words}." in result.headline
-    assert f"messages a host {words}, and " in result.headline
+    assert f"messages per host {words}, and " in result.headline
     assert f"counted {words}" in text_tables.explain_columns(
         text_tables.make_summary_columns(result.summary)
     )
@@ -126,16 +131,16 @@ def test_a_total_is_not_ranked_against_a_partial_cost(tmp_path: Path) -> None:
     result = simulate(tmp_path, protocols=["push", "pull"])
     assert figures.of(result.summary).cost.metric == "traffic_to_last"
     compared_costs, _, total = result.headline.partition(" Until it stopped, ")
-    assert "12" not in compared_costs and total.startswith("push sent 12 messages a host.")
+    assert "12" not in compared_costs and total.startswith("push sent 12 messages per host.")
     total, partial = table(result.summary)["traffic"]
     assert total == "12" and partial.endswith("*")
     assert "core load per round" in table(result.summary)
     untraced = [row | {"crossings_are_core_load": False} for row in result.summary]
     legend = text_tables.explain_columns(text_tables.make_summary_columns(untraced))
     said = headline.make_headline(untraced)
-    assert re.search(r"load was [\d.]+ against [\d.]+ packets a round \(not comparable\)", said)
-    assert "the count ended after push had stopped sending, but before pull had." in said
-    assert f"per round is the mean {UNTIL}, or until the end of a protocol that stops" in legend
+    assert re.search(r"load was [\d.]+ against [\d.]+ packets per round \(not comparable\)", said)
+    assert "push had stopped sending when counting ended, but pull had not." in said
+    assert f"per round is averaged {UNTIL}, or until the end of a protocol that stops" in legend
     found = compared(result.tables, "traffic", "traffic_to_last")
     assert [row.tested for row in found.rows] == [False, True]
     assert f"(pull only {UNTIL})" in text_tables.list_comparison_notes(found)[0]
@@ -151,7 +156,7 @@ def test_the_csv_files_of_plots_mark_partial_costs(tmp_path: Path) -> None:
     protocols = ["push", "pull", "centralized"]
     folder = simulate(tmp_path, protocols=protocols, kind="stream", plots=True).run_dir / "plots"
     marked = pd.read_csv(folder / "overview.csv").dropna(subset="cost_until")
-    assert {*zip(marked["protocol"], marked["cost_until"], strict=True)} == {("pull", UNTIL)}
+    assert {*zip(marked["protocol"], marked["cost_until"], strict=True)} == {("pull", STORED_UNTIL)}
     series = {*pd.read_csv(folder / "choice.csv")["series"]}
     assert series == {
         "push",
@@ -165,7 +170,7 @@ def test_bytes_that_still_wait_for_a_link_forbid_a_ranking(linger: int, tmp_path
     slow = 'topology.default.access = "rate_mbit=25,delay_ms=10"'
     settings = {"payload_bytes": 60_000, "linger_rounds": linger}
     result = simulate(tmp_path, slow, protocols=["gossipsub", "hyparview"], **settings)
-    assert ("The count of bytes was cut short" in result.headline) == (not linger)
+    assert ("The byte count was cut short" in result.headline) == (not linger)
     assert compared(result.tables, "sent_bytes").rows[0].tested == bool(linger)
 
 
@@ -198,7 +203,7 @@ def test_a_users_protocol_has_total_costs_only_if_it_stops_sending(
     (row,) = simulate(
         tmp_path, protocols=tmp_path / "own.py", access="delay_ms=5", repeats=1, nodes=20
     ).summary
-    assert row["cost_until"] == ("" if is_total else UNTIL)
+    assert row["cost_until"] == ("" if is_total else STORED_UNTIL)
     assert (row["traffic"]["mean"] == 19) == (code != REMINDER)  # all forward their first copy
 
 
@@ -207,8 +212,8 @@ def test_rounds_that_we_chose_decide_no_comparison(tmp_path: Path) -> None:
     given = simulate(tmp_path, text, protocols=["push", "topology_aware"])
     warning = "ounds differ (0.1 s for push, 0.3 s for topology_aware)"
     assert given.headline.startswith("topology_aware against push: the time to reach all hosts ")
-    assert re.search(r" ms \(4.4 times\), the core's load [^(]+\(not comparable\)", given.headline)
-    assert "Not comparable: figures that depend on rounds of different lengths." in given.headline
+    assert re.search(r" ms \(4.4 times\), the core load [^(]+\(not comparable\)", given.headline)
+    assert "Not comparable: the figures depend on round lengths, which differ." in given.headline
     assert warning in given.headline
     assert compared(given.tables, "seconds_to_all").rows[0].verdict == "higher"
 
@@ -289,11 +294,11 @@ def test_similar_counts_do_not_hide_unequal_bytes(tmp_path: Path) -> None:
         )
         row["sent_bytes"] |= cell_summary.summarize_values([size - 20, size + 20] * 3)
     assert re.search(
-        r"4.3 against 1.4 kB a host and multicast .*\(3.1 times\)", headline.make_headline(rows)
+        r"4.3 against 1.4 kB per host per multicast .*\(3.1 times\)", headline.make_headline(rows)
     )
     rows[1]["sent_bytes"] = rows[0]["sent_bytes"]
     assert re.search(
-        r"1.4 against 1.4 kB a host and multicast [^(]*\(alike\)", headline.make_headline(rows)
+        r"1.4 against 1.4 kB per host per multicast [^(]*\(alike\)", headline.make_headline(rows)
     )
 
 
@@ -305,7 +310,7 @@ def test_a_rounding_error_is_no_difference() -> None:
 @pytest.mark.parametrize("name", ["push", "swim"])
 def test_a_subclass_with_other_options_has_a_partial_cost(name: str, tmp_path: Path) -> None:
     (file := tmp_path / "fixed.py").write_text(WITHOUT_OPTIONS.format(name=name, base=name.title()))
-    assert simulate(tmp_path, protocols=[str(file)]).summary[0]["cost_until"] == UNTIL
+    assert simulate(tmp_path, protocols=[str(file)]).summary[0]["cost_until"] == STORED_UNTIL
 
 
 @pytest.mark.parametrize(("rival", "is_fair"), [("pull", False), ("topology_aware", True)])
@@ -326,7 +331,7 @@ def test_a_cost_for_a_host_says_that_dead_hosts_count(tmp_path: Path) -> None:
         rows = simulate(tmp_path, faults, nodes=16, fan_out=3, repeats=2).summary
         legend = text_tables.explain_columns(text_tables.make_result_columns(rows))
         assert table(rows)["traffic"] == [traffic]
-        assert ("also the dead ones" in legend) == bool(faults)
+        assert ("including dead ones" in legend) == bool(faults)
 
 
 def test_the_table_of_a_detector_shows_goodbyes(tmp_path: Path) -> None:
@@ -339,4 +344,4 @@ def test_the_table_of_a_detector_shows_goodbyes(tmp_path: Path) -> None:
 def test_the_compared_load_names_its_window(tmp_path: Path) -> None:
     tables = simulate(tmp_path, protocol=["push", "pull"], nodes=8, repeats=2).tables
     (row,) = compared(tables, "core_crossings_per_round").rows
-    assert row.note == "the core's load until the last host had it"
+    assert row.note == "the core load until the last host received it"

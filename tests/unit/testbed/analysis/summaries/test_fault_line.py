@@ -29,7 +29,7 @@ SENTENCES = {
     "the host after the source runs for only 20% of every 0.1 s, from 4 s": Fault(
         "slow", at_s=4, nodes="source+1", share=0.2
     ),
-    "3 random hosts (with the source) forward no payload, from the start": Fault(
+    "3 random hosts (including the source) forward no payload, from the start": Fault(
         "drop", at_s=0, nodes=3, source="included"
     ),
     "the clock of h1 jumps by -30 s at 1 s": Fault("clock_step", at_s=1, nodes=(0,), seconds=-30),
@@ -105,7 +105,7 @@ def test_a_share_beside_dead_ratio_is_of_the_live_hosts() -> None:
 
 def test_a_long_list_of_faults_is_cut() -> None:
     faults = [Fault("pause", at_s=1, for_s=length, nodes=1) for length in range(1, 21)]
-    assert describe(faults).endswith("for 7 s; manifest.json has 13 more")
+    assert describe(faults).endswith("for 7 s; manifest.json lists 13 more")
 
 
 @pytest.mark.parametrize(

@@ -31,8 +31,8 @@ QUESTIONS = re.findall(r"^\| (.+\?) \| `testbed (simulate .+)` \|$", SLIDES.read
 KILLED_NS = 20e9
 
 TIME = "the time to reach all hosts"
-FEW_RUNS = "runs a cell can leave even a large difference unclear; raise repeats."
-INTERVAL = r"\(95% interval \S+ to \S+\)"
+FEW_RUNS = "runs per cell, even a large difference may not be significant; increase repeats."
+INTERVAL = r"\(95% CI \S+ to \S+\)"
 
 
 def rounds(tables: RunTables, **cell: object) -> float:
@@ -57,14 +57,14 @@ def push_or_pull(tables: RunTables) -> str:
     push, pull = (rounds(tables, protocol=name) for name in ("push", "pull"))
     assert pull < push
     time = rf"{TIME} was {pull:.2g} against {push:.2g} rounds \({times(pull / push)}\)"
-    return rf"Pull against push: {time}, the core's load was .+ \(\S+ times\), and the cost .+"
+    return rf"Pull against push: {time}, the core load was .+ \(\S+ times\), and the cost .+"
 
 
 def growth(tables: RunTables) -> str:
     few, many = (rounds(tables, nodes=nodes) for nodes in (8, 128))
     return (
-        rf"Push from 8 to 128 hosts: {TIME} rose from {few:.2g} to {many:.2g} rounds "
-        rf"\({times(many / few)}\), the core's load rose .+"
+        f"Push from 8 to 128 hosts: {TIME} rose from {few:.2g} to {many:.2g} rounds "
+        rf"\({times(many / few)}\), the core load rose .+"
     )
 
 
@@ -78,9 +78,9 @@ def loss(tables: RunTables) -> str:
     calm, lossy = (rounds(tables, loss_ratio=loss) for loss in (0.0, 0.3))
     cost = [sends(tables, loss_ratio=loss) / 64 / 20 for loss in (0.0, 0.3)]
     return (
-        rf"Push from 0% to 30% loss: {TIME} rose from {calm:.2g} to {lossy:.2g} rounds "
-        rf"\({times(lossy / calm)}\), the core's load went from .+, and the cost rose from "
-        rf"{cost[0]:.2g} to {cost[1]:.2g} messages a host until the last host had it "
+        f"Push from 0% to 30% loss: {TIME} rose from {calm:.2g} to {lossy:.2g} rounds "
+        rf"\({times(lossy / calm)}\), the core load went from .+, and the cost rose from "
+        f"{cost[0]:.2g} to {cost[1]:.2g} messages per host until the last host received it "
         rf"\({times(cost[1] / cost[0])}\)\."
     )
 
@@ -89,12 +89,11 @@ def fan_out(tables: RunTables) -> str:
     reached = tables.deliveries.groupby("run").size()
     hosts = tables.runs.groupby("fan_out")["run"].apply(lambda runs: reached[runs].mean())
     return (
-        rf"With fan_out = 1, push "
-        rf"reached {hosts[1]:.1f} of 64 hosts on average: "
-        r"the multicast died out\. Runs with fan_out = 2, 3, 4, 5, 6 fell short too "
-        rf"\(coverage {hosts[2] / 64:.1%} to {hosts[6] / 64:.1%}\)\. "
-        rf".*the share of hosts reached rose from {hosts[1] / 0.64:.3g}% to {hosts[6] / 64:.1%}\."
-        r"(?: No test where a cell missed hosts or was cut short\.)?"
+        f"With fan_out = 1, push reached {hosts[1]:.1f} of 64 hosts on average: the multicast "
+        r"died out\. Runs with fan_out = 2, 3, 4, 5, 6 also had incomplete coverage "
+        rf"\({hosts[2] / 64:.1%} to {hosts[6] / 64:.1%}\)\. .*the fraction of hosts reached rose "
+        rf"from {hosts[1] / 0.64:.3g}% to {hosts[6] / 64:.1%}\.(?: No significance test where "
+        r"runs missed hosts or were cut short\.)?"
     )
 
 
@@ -117,8 +116,8 @@ def core(tables: RunTables) -> str:
     means = load.groupby(batches["protocol"]).mean()
     aware, push = means["topology_aware"], means["push"]
     return (
-        r"topology_aware against push, with 64 hosts: the core's load was "
-        rf"{aware:.2g} against {push:.2g} packets a round \({times(aware / push)}\)\."
+        f"topology_aware against push, with 64 hosts: the core load was {aware:.2g} against "
+        rf"{push:.2g} packets per round \({times(aware / push)}\)\."
     )
 
 
@@ -206,8 +205,8 @@ def test_runs_that_do_not_decide_say_how_many_more_would() -> None:
 
     few = said(10)
     assert few.startswith(f"Pull against push: {TIME} was 1.2 against 1.3 rounds (unclear). ")
-    more = int(re.search(r"About (\d+) more runs of each would decide", few)[1])
-    assert "would decide" in said(10 + more // 2)
+    more = int(re.search(r"About (\d+) more runs of each are needed", few)[1])
+    assert "are needed" in said(10 + more // 2)
     assert said(11 + more).endswith("was 1.2 against 1.3 rounds (0.92 times).")
 
 
@@ -245,12 +244,11 @@ def test_the_only_setting_that_reaches_everybody_is_not_the_cheapest() -> None:
         for b, residue in ((12, 0), (1, 0.75), (5, 0.125))
     ]
     assert headline.make_headline(rows) == (
-        "With fan_out = 1, push reached 2 of 8 hosts. "
-        "Runs with fan_out = 5 fell short too (coverage 87.5%). "
-        f"Push from fan_out = 1 to 12: {TIME} went from n/a to 1 rounds (hosts missed), "
-        "the cost went from 1 to 12 messages a host (no test), "
-        "and the share of hosts reached rose from 25% to 100%. "
-        "No test where a cell missed hosts or was cut short."
+        "With fan_out = 1, push reached 2 of 8 hosts. Runs with fan_out = 5 also had incomplete "
+        f"coverage (87.5%). Push from fan_out = 1 to 12: {TIME} went from n/a to 1 rounds (hosts "
+        "missed), the cost went from 1 to 12 messages per host (no test), and the fraction of "
+        "hosts reached rose from 25% to 100%. No significance test where runs missed hosts or "
+        "were cut short."
     )
 
 
@@ -262,7 +260,7 @@ def test_a_stream_that_missed_hosts_keeps_its_time_and_load() -> None:
     ]
     time, load, *_ = entries(rows)["tree from 4 to 16 hosts"]
     assert (time, load) == ("2 to 6, no test", "13 to 90 to 28, no test")
-    assert headline.make_headline(rows).endswith("; times leave out missing deliveries.")
+    assert headline.make_headline(rows).endswith("; times exclude missing deliveries.")
 
 
 def test_nearly_all_is_not_rounded_to_all() -> None:
@@ -313,7 +311,7 @@ def test_programs_are_compared_by_the_packets_that_a_multicast_adds() -> None:
     fast = row("fast", seconds_to_all=1, added_core_packets=20, core_packets_per_round=20)
     slow = row("slow", seconds_to_all=8, added_core_packets=40, core_packets_per_round=5)
     said = headline.make_headline([each | {"timing": None} for each in (slow, fast)])
-    assert said.endswith("the core's load was 20 against 40 packets a multicast (0.5 times).")
+    assert said.endswith("the core load was 20 against 40 packets per multicast (0.5 times).")
 
 
 def test_cells_without_common_conditions_are_not_ranked() -> None:
@@ -394,19 +392,18 @@ def test_single_runs_show_no_trend() -> None:
 def test_rivals_that_met_different_faults_are_not_compared() -> None:
     spared = row("tree", rounds_to_all=1) | {"late_faults": {"after_end": {"loss": 5}}}
     assert headline.make_headline([spared, row("push", residue=0.5)]) == (
-        "Push reached 4 of 8 hosts. "
-        f"Push against tree: {TIME} was n/a against 1 rounds (hosts missed), "
-        "and the share of hosts reached was 50% against 100% (not comparable). "
-        "Faults came too late or struck unequally, so the cells are not comparable. "
-        "5 of 5 runs of tree ended before the fault loss took effect."
+        f"Push reached 4 of 8 hosts. Push against tree: {TIME} was n/a against 1 rounds (hosts "
+        "missed), and the fraction of hosts reached was 50% against 100% (not comparable). Faults "
+        "came too late or had unequal effects, so the cells are not comparable. 5 of 5 runs of "
+        "tree ended before the fault loss took effect."
     )
 
 
 def test_one_late_fault_takes_only_the_test_away() -> None:
     spared = row("tree", rounds_to_all=1) | {"late_faults": {"partly": {"loss": 1}}}
     assert headline.make_headline([spared, row("push", rounds_to_all=3)]) == (
-        f"Push against tree: {TIME} was 3 against 1 rounds (no test). "
-        "1 of 5 runs of tree met only some occurrences of the fault loss."
+        f"Push against tree: {TIME} was 3 against 1 rounds (no test). 1 of 5 runs of tree "
+        "experienced only some occurrences of the fault loss."
     )
 
 
@@ -414,8 +411,8 @@ def test_the_rival_that_missed_the_most_hosts_comes_first() -> None:
     residues = {"tree": 0, "push": 0.25, "pull": 0.5}
     rows = [row(name, 1, residue=x) | {"path_loss": [0, 0.1]} for name, x in residues.items()]
     assert headline.make_headline(rows).startswith(
-        "On lossy links (0% to 10% between hosts), pull reached 4 of 8 hosts. "
-        "Push fell short too (coverage 75%). "
+        "On lossy links (0% to 10% between hosts), pull reached 4 of 8 hosts. Push also had "
+        "incomplete coverage (75%). "
     )
     assert entries(rows)["pull against tree, on lossy links (0% to 10% between hosts)"] == [
         "50% vs 100%, no test"
@@ -434,8 +431,8 @@ def test_a_source_without_receivers_has_no_time() -> None:
 def test_an_idle_core_is_the_answer_of_a_saturated_run() -> None:
     rows = [row("push", core_packets_per_round=0) | {"sources": "all"}]
     assert headline.make_headline(rows) == (
-        "Push ran with 8 hosts, and sent no packets through the core router. "
-        "These runs test the load, not delivery: all hosts began with the multicast."
+        "Push ran with 8 hosts, and sent no packets through the core router. These runs measure "
+        "load, not delivery: all hosts started with the message."
     )
 
 
@@ -522,8 +519,9 @@ def test_a_bound_on_reach_is_told_from_the_coverage_of_live_hosts() -> None:
 
 def test_false_convictions_are_of_the_protocol_that_made_them() -> None:
     rows = [row("push", rounds_to_all=3), row("swim", rounds_to_all=3, false_convictions=20)]
-    assert "The hosts of swim made a mean of 20 false convictions a run." in headline.make_headline(
-        rows
+    assert (
+        "The hosts of swim made a mean of 20 false convictions per run."
+        in headline.make_headline(rows)
     )
 
 
@@ -543,7 +541,7 @@ def test_each_broken_bound_is_named_with_its_cells_although_no_host_was_missed()
 
 def test_cells_without_a_receiver_are_counted_beside_one_that_missed_hosts() -> None:
     rows = [row("pull", residue=0.125), row("push", hosts_cut_off=7)]
-    assert "The answer leaves out push: faults left no receiver." in headline.make_headline(rows)
+    assert "The comparison excludes push: faults left no receiver." in headline.make_headline(rows)
 
 
 def test_a_dead_source_is_named_beside_missed_hosts() -> None:
@@ -593,7 +591,7 @@ def test_a_peak_names_the_setting_that_is_paired_with_its_size() -> None:
 
 def test_the_worst_cell_never_seems_the_only_one_that_failed() -> None:
     rows = [row("a", residue=0.75, died_out=1), row("b", residue=0.5, died_out=1)]
-    assert "B fell short too (coverage 50%)." in headline.make_headline(rows)
+    assert "B also had incomplete coverage (50%)." in headline.make_headline(rows)
 
 
 @pytest.mark.parametrize(
@@ -613,7 +611,7 @@ def test_only_given_rounds_are_compared_in_seconds() -> None:
     push = row("push", rounds_to_all=2, seconds_to_all=4) | {"round_s": 2, "given_round_s": 2}
     pull = row("pull", rounds_to_all=4, seconds_to_all=2) | {"round_s": 0.5, "given_round_s": None}
     assert (
-        "4 against 2 rounds (2 times). Rounds differ (2 s for push, 0.5 s for"
+        "4 against 2 rounds (2 times). Round lengths differ (2 s for push, 0.5 s for"
         in headline.make_headline([push, pull])
     )
     given = pull | {"given_round_s": 0.5}
@@ -622,9 +620,7 @@ def test_only_given_rounds_are_compared_in_seconds() -> None:
 
 def test_a_cell_without_a_healthy_run_is_named() -> None:
     rows = [row("push", rounds_to_all=3), row("pull") | {"voided": 5}]
-    assert headline.make_headline(rows).endswith(
-        "in a mean of 3 rounds. No run of pull can be judged."
-    )
+    assert headline.make_headline(rows).endswith("in a mean of 3 rounds. No run of pull is valid.")
 
 
 def simulated(folder: Path, text: str) -> list[dict]:
@@ -741,8 +737,8 @@ def test_runs_that_ended_too_early_are_the_cause_of_missing_reports() -> None:
     ]
     rows[0]["runs_with_reports_due"] = 0
     assert (
-        "gave 10% of the failure reports that were due: "
-        "the runs ended too early, with reports outstanding; raise duration_s."
+        "made 10% of the expected failure reports: the runs ended too early, with reports "
+        "outstanding; raise duration_s."
     ) in headline.make_headline(rows).partition(". ")[0] + "."
 
 

@@ -76,7 +76,7 @@ def test_a_router_that_carries_more_than_the_chosen_core_is_named(
     assert load.head == f"load of {busiest['label']}" != "load of hub0"
     assert load.mean(cut.summary[0]).value == pytest.approx(busiest["packets_per_round"])
     assert (
-        f"in doubt: {busiest['label']} carried more"
+        f"may be wrong: {busiest['label']} carried more"
         in _loads.explain_busiest_router(cut.summary)[0]
     )
 
@@ -106,7 +106,7 @@ def test_a_busier_router_or_ring_is_named_unless_the_branches_are_equal(
     settings = {"topology": str(tree), "weights": weights, "nodes": nodes, "rounds": 60}
     rows = simulate(tmp_path, "core_load", protocol="push", **settings).summary
     assert {*map(_loads.get_busier_router, rows)} == {rival}
-    assert ("in doubt" in "".join(_loads.explain_busiest_router(rows))) == bool(rival)
+    assert ("may be wrong" in "".join(_loads.explain_busiest_router(rows))) == bool(rival)
 
 
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
@@ -115,7 +115,7 @@ def test_a_protocol_that_spares_the_core_does_not_put_it_in_doubt(tmp_path: Path
     (campus := tmp_path / "campus.py").write_text(CAMPUS)
     rows = simulate(tmp_path, "core_load", topology=str(campus), rounds=20).summary
     (note,) = _loads.explain_busiest_router(rows)
-    assert note.startswith("topology_aware spares the chosen core: b")
+    assert note.startswith("topology_aware avoids the chosen core: b")
     assert len(_loads.choose_loads(rows)) == 2
 
 

@@ -59,8 +59,8 @@ def test_a_result_has_one_line_for_all_its_cells(tmp_path, monkeypatch):
     links = {"access_delay_ms": 1, "core": "delay_ms=10,rate_mbit=5", "loss_ratio": [0, 0.5]}
     result = testbed.simulate("latency", protocols=["push"], nodes=[4, 8], repeats=2, **links)
     assert result.notes[0] == (
-        "network two_subnets: 4 to 8 hosts, 2 subnets, 3 routers, 6 to 10 links; one way between "
-        "hosts: delay 2 to 22 ms, loss 0 to 50%, rate 5 Mbit/s to unlimited"
+        "network two_subnets: 4 to 8 hosts, 2 subnets, 3 routers, 6 to 10 links; one-way paths "
+        "between hosts: delay 2 to 22 ms, loss 0 to 50%, rate 5 Mbit/s to unlimited"
     )
     assert result.notes[0] in result.report().read_text()
 
@@ -98,7 +98,7 @@ LEVELS = "groups: 2 at the top level, 4 subnets"
             "ring",
             {"subnets": 3, "grouping": "levels"},
             [
-                "ring: core routers r0, r1, r2, chosen from the routes (for another: --set "
+                "ring: core routers r0, r1, r2, chosen from the routes (to change it: --set "
                 "core=NAME); groups: the 3 subnets"
             ],
         ),
@@ -122,7 +122,7 @@ def test_each_core_of_a_network_is_named():
         1:
     ] == [
         "mine: core router r0; groups: the 4 subnets",
-        "mine: core router r1, with the packets within the core's subnets (without them: --set "
+        "mine: core router r1, including traffic within the core's subnets (to exclude it: --set "
         "lan=switched); groups: the 4 subnets",
     ]
 
@@ -147,8 +147,8 @@ def reentry_lines(graph, *core):
 )
 def test_a_route_that_counts_twice_for_the_core_is_named(graph, core, route):
     line = (
-        f"mine: some routes leave the core and enter it again, such as {route}; the load counts "
-        "their packets each time"
+        f"mine: some routes leave the core and enter it again, such as {route}; their packets "
+        "count towards the load each time"
     )
     assert reentry_lines(graph, *core) == [line] * bool(route)
 

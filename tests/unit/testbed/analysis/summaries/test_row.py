@@ -76,7 +76,8 @@ def test_a_sweep_over_the_names_of_fields_keeps_its_values_and_its_claim(tmp_pat
     found = sweep.run(plan, folder=tmp_path, progress=Progress())
     stored = testbed.load(found.folder)
     assert len(found.verdicts) == len(stored.verdicts) == 2
-    assert "in doubt" not in " ".join([found.headline, *found.remarks])
+    assert "in doubt" not in found.headline
+    assert "unreliable" not in " ".join([found.headline, *found.remarks])
     assert "laws = 1" in headline.make_headline(found.rows, swept=found.keys)
     for table in pd.DataFrame(found.rows), pd.read_csv(found.folder / "trials.csv"), stored.cells:
         assert table["laws"].tolist() == [1] * 5 + [2] * 5

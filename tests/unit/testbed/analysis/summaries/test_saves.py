@@ -47,7 +47,9 @@ def as_script(tables: RunTables, *cells: dict[str, Any], runs_before=(0, REPEATS
 
 def test_saves_that_differ_in_one_row_get_a_line(simulated: RunTables) -> None:
     (line,) = _saves.describe_saves(as_script(simulated, {}, runs_before=(0, REPEATS, REPEATS)))
-    assert line.startswith("saves 1 and 3 differ clearly in rounds to all, but share one row; ")
+    assert line.startswith(
+        "saves 1 and 3 differ significantly in rounds to all, but share one row; "
+    )
     assert 'label="idle"' in line
 
 

@@ -75,7 +75,8 @@ def test_hosts_that_stop_after_one_round_are_always_stated() -> None:
 def test_a_varied_retention_of_rounds_is_stated_with_its_limit(tmp_path: Path) -> None:
     grid = 'grid = { protocol = "push", nodes = [4, 16] }\nrun.repeats = 2\n'
     rows = simulated(tmp_path, grid + 'protocol.push = { retention = ["forever", "rounds"] }')
-    stated = "settings: retention = rounds stops a host after 3 to 6 of its rounds"  # 2 ln(N - 1)
+    # 2 ln(N - 1)
+    stated = "settings: retention = rounds stops each host after it has gossiped for 3 to 6 rounds"
     assert _settings.format_fixed_settings(rows) == stated
     assert _settings.format_fixed_settings([r for r in rows if r["retention"] == "rounds"]) == ""
 
@@ -124,7 +125,7 @@ def test_a_list_that_is_paired_with_the_sizes_is_shown(tmp_path: Path) -> None:
     )
     assert table(rows)["check_ms"] == ["0", "400"]
     legend = text_tables.explain_columns(text_tables.make_summary_columns(rows))
-    assert "check_ms is paired with the number of hosts" in legend
+    assert "check_ms is varied together with the number of hosts" in legend
     assert list(frames.make_cells_frame(rows)["check_ms"]) == [0, 400]
 
 
@@ -133,7 +134,7 @@ def test_a_round_for_each_size_is_shown_also_without_delays(tmp_path: Path) -> N
     rows = simulated(tmp_path, f'grid = {{ protocol = "push", nodes = [4, 8] }}\n{run}')
     assert table(rows)["round_s"] == ["0.1", "1"]
     legend = text_tables.explain_columns(text_tables.make_summary_columns(rows))
-    assert "round_s is paired with the number of hosts" in legend
+    assert "round_s is varied together with the number of hosts" in legend
 
 
 def test_a_footnote_names_unequal_options_and_describes_faults() -> None:

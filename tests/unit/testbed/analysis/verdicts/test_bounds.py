@@ -36,7 +36,7 @@ def test_a_bound_needs_as_many_runs_as_its_share_says() -> None:
     """59 runs without a break show that more than 95% keep the bound: 0.95^59 = 0.049."""
     assert verdicts(59, residue={"most": 0})["residue"].verdict == "supported"
     row = verdicts(58, residue={"most": 0})["residue"]
-    assert row.verdict == "inconclusive" and "one more run would decide" in row.reasons
+    assert row.verdict == "inconclusive" and "a verdict needs one more run" in row.reasons
     assert verdicts(29, residue={"most": 0, "share": 0.9})["residue"].verdict == "supported"
 
 
@@ -91,7 +91,7 @@ def test_runs_without_a_value_neither_keep_nor_break_a_bound() -> None:
     tables.manifest["experiment"] = {"cells": [], "expect": [*map(asdict, expected)]}
     kept, broken = bounds.judge(tables)
     assert (kept.verdict, kept.measured) == ("supported", 0.75)
-    assert kept.notes == ("60 of 100 runs have no false_convictions, and are left out",)
+    assert kept.notes == ("60 of 100 runs have no false_convictions, and are excluded",)
     assert broken.reasons[0].startswith("10 of 40 runs broke it, with 2; 60 of 100 runs have no")
 
 
@@ -106,7 +106,7 @@ def test_a_bound_does_not_hold_by_the_runs_that_finished(tmp_path) -> None:
     result = testbed.simulate(path, seed=1, results=tmp_path, plots=False, progress=False)
     (row,) = bounds.judge(result.tables)
     assert row.verdict == "inconclusive" and math.isnan(row.measured)
-    assert "ended too early to tell; raise horizon_rounds" in row.reasons[-1]
+    assert "ended too early for a verdict; raise horizon_rounds" in row.reasons[-1]
 
 
 @pytest.mark.parametrize(("kept", "total"), [((58, 58), 59), ((0, 0), None), ((95, 100), None)])
@@ -131,7 +131,7 @@ def test_the_answer_names_the_cheapest_cell_that_keeps_a_bound_on_most_hosts(tmp
         "core_mbit_per_second = { most = 5 }\n"
     )
     result = testbed.simulate(path, seed=1, results=tmp_path, plots=False, progress=False)
-    assert "The cheapest that keeps all bounds is push (fan_out = 3), with" in result.headline
+    assert "The cheapest that meets all bounds is push (fan_out = 3), with" in result.headline
     heads = [column.head for column in text_tables.make_summary_columns(result.summary)]
     assert heads[-3:] == ["ms to 95%", "core Mbit/s", "peak Mbit/s sent"]
     for row in result.summary:
@@ -157,7 +157,7 @@ def test_a_truncated_mean_cost_decides_only_bounds_that_it_already_exceeds(tmp_p
     result = testbed.simulate(path, seed=1, results=tmp_path, plots=False, progress=False)
     (row,) = result.verdicts
     assert row.verdict == "inconclusive"
-    assert row.reasons == ("5 of 5 runs ended too early to tell; raise horizon_rounds",)
+    assert row.reasons == ("5 of 5 runs ended too early for a verdict; raise horizon_rounds",)
     others = [{"least": 120}, {"most": 10}, {"least": 10}]
     result.tables.manifest["experiment"]["expect"] = [
         asdict(Bound(f"{place}_packets_per_multicast", **limit)) for limit in others
@@ -193,7 +193,7 @@ def test_an_experiment_carries_its_bounds(tmp_path) -> None:
         ({"residue": {"most": "0"}}, "most = '0': write a number"),
         ({"residue": {"most": 0, "leest": 0}}, "unknown key leest; did you mean least?"),
         ({"residue": {"most": 0, "least": 1}}, "`least` is greater than `most`"),
-        ({"residue": {"most": 0, "share": 1}}, "no number of runs can show"),
+        ({"residue": {"most": 0, "share": 1}}, "no number of runs can confirm"),
     ],
 )
 def test_a_slip_in_a_bound_is_named(table, said) -> None:
@@ -274,4 +274,4 @@ def test_a_sweep_has_the_verdicts_and_warnings_of_its_trials(tmp_path, capfd) ->
     assert [each.row() for each in sweep.verdicts] == document["verdicts"]
     assert cli.main(words) == 3
     for text in capfd.readouterr().out, sweep.report(tmp_path / "table.md").read_text():
-        assert "if you meant percent" in " ".join(text.split())
+        assert "if you meant a percentage" in " ".join(text.split())

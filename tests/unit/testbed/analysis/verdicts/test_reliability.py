@@ -50,15 +50,19 @@ CASES = {
     "reliable": Case("", LOAD, {}),
     "queue never fills": Case("", LOAD, {"core": "rate_mbit=100,queue_packets=30"}),
     "unfired timer": Case('"resync"', LOAD, {}, TIMER, True),
-    "full link": Case("a full link", LOAD, SATURATED | {"core": "rate_mbit=0.005"}, "", True),
+    "full link": Case("a congested link", LOAD, SATURATED | {"core": "rate_mbit=0.005"}, "", True),
     "dropped packets": Case(
-        "a full link", "added_core_packets", {"access": "rate_mbit=0.01,queue_packets=1"}, "", True
+        "a congested link",
+        "added_core_packets",
+        {"access": "rate_mbit=0.01,queue_packets=1"},
+        "",
+        True,
     ),
     "first copies": Case("first copies", LOAD, SATURATED, FORWARDS, True),
     "cut short": Case("horizon_rounds", "traffic", {"horizon_rounds": 1}, "", True),
     "unfinished runs": Case(" of 20 runs ", SENDS, GIVES_UP),
     "void runs": Case("void", "traffic", {}, CRASHES),
-    "missing metric": Case("only a stream", "atomicity", {}),
+    "missing metric": Case("only to streams", "atomicity", {}),
 }
 GENEROUS_CLAIMS = {
     "bound": "{0}(nodes=16) <= 10000",

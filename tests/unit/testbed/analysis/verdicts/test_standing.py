@@ -223,7 +223,7 @@ def open_claim(value: float, length: dict[str, int], se=0.05, **more: object) ->
 def test_the_remedy_is_the_setting_that_narrows_the_interval_enough(setting: str) -> None:
     rows = open_claim(1.05, {setting: 20})
     # 1.645 standard errors fit into 0.05 with 2.7 times the runs, and the advice is twice that.
-    assert _claim_lines.suggest_remedy(standing(rows)) == f"take more runs: --set {setting}=110"
+    assert _claim_lines.suggest_remedy(standing(rows)) == f"add runs: --set {setting}=110"
     assert "p =" not in _claim_lines.list_reasons(standing(rows))[0]
 
 

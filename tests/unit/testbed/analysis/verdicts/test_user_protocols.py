@@ -31,7 +31,7 @@ DRAW = "for _ in range(2):\n                sends.append(Send(self.rng.choice(ot
         (
             "mine",
             f"from dataclasses import dataclass\n{OWN_OPTIONS}",
-            "your mine reaches every host, as fast as the lecture's push",
+            "your protocol mine reaches every host, as fast as the lecture's push",
             "kept",
         ),
         (
@@ -64,7 +64,7 @@ def test_the_verdict_is_about_the_users_code(
     rows = [row for row in found if row.runs and not row.check]
     assert [(row.claim, row.own, wording.word(row)) for row in rows] == [("C1", name, word)]
     summary = wording.summarize_claims(rows)
-    assert f"your {name} does" in summary and "refuted" not in summary
+    assert f"your protocol {name} does" in summary and "refuted" not in summary
     assert ("does not choose its targets as C1" in wording.summarize_claims(found)) == (
         name == "twice"
     )
@@ -97,7 +97,7 @@ def test_each_line_names_its_cell_and_they_have_the_order_of_the_table(tmp_path:
     tables = [run_directory.load(path)]
     lines = user_protocols.describe_against_push(tables, _settings.name_arms)
     names = [line.partition(" reaches")[0] for line in lines]
-    assert names == ["your mine (fan_out = 3)", "your mine (fan_out = 1)"]
+    assert names == ["your protocol mine (fan_out = 3)", "your protocol mine (fan_out = 1)"]
     assert [*user_protocols.describe_against_push(tables, max_variants=1)] == []
 
 

@@ -34,7 +34,7 @@ def test_a_simulated_number_is_marked_and_follows_that_from_hosts():
         [verdict(part="infect and die", measured=0.086, **MODEL), verdict()]
     )
     hosts, model = claim.facts
-    assert hosts.startswith("On hosts") and "0.0%" in hosts
+    assert hosts.startswith("In emulation") and "0.0%" in hosts
     assert model.startswith("In a simulated model") and "8.6%" in model
 
 
@@ -43,7 +43,7 @@ def test_parts_without_a_verdict_are_counted_with_the_runs_that_they_need():
         [verdict("C16", "storm", **MODEL)], ["nak_storm", "slow_link"]
     )
     assert claim.unjudged_note == (
-        "8 of its 9 parts were not judged. Only a longer validation runs the experiment nak_storm."
+        "8 of its 9 parts were not tested. Only a longer validation runs the experiment nak_storm."
     )
 
 

@@ -34,7 +34,7 @@ def test_the_x_axis_is_the_setting_that_the_size_follows_from(result: testbed.Re
 def test_the_table_names_the_payload_and_no_peak(result: testbed.Result, capsys) -> None:
     result.show()
     screen = capsys.readouterr().out
-    assert "a payload has 1,000 bytes" in screen and "peak" not in screen
+    assert "the payload is 1,000 bytes" in screen and "peak" not in screen
 
 
 @pytest.mark.long

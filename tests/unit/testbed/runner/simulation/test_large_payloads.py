@@ -38,12 +38,12 @@ def test_large_messages_are_compared_in_milliseconds_and_bytes(tmp_path: Path) -
     rows = summary(tmp_path, "wide_area", variant="quick", protocols=protocols)
     assert rows[0]["data_bytes"]["mean"] == 131_072 + 98 * (52 + 28)
     assert " ms (" in headline.make_headline(rows) and figures.of(rows).cost.metric == "sent_bytes"
-    assert {"ms to 95%", "kB sent a host"} <= {
+    assert {"ms to 95%", "kB sent per host"} <= {
         each.head for each in text_tables.make_summary_columns(rows)
     }
-    assert "processor" not in with_remarks(rows)
+    assert "CPU" not in with_remarks(rows)
     rows[0]["receive_p99_s"] = 0.09  # as on busy hosts
-    assert "waits for a processor: 90 ms a hop" in with_remarks(rows)
+    assert "waiting for a CPU: 90 ms per hop" in with_remarks(rows)
 
 
 @pytest.mark.parametrize(
