@@ -114,7 +114,16 @@ def _render_heading(heading: Heading, head_width: int, signs: dict[int, str]) ->
     columns = [[text.translate(signs) for text in (c.head, *c.cells)] for c in heading.columns]
     lines = [*map(" ".join, zip(*map(_align_right, columns), strict=True))]
     room = max([head_width, len(lines[0]), *map(len, heading.title.split())])
-    return _align_right([*wrap(heading.title.translate(signs), room), *lines])
+    return _align_right([*_wrap_title(heading.title.translate(signs), room), *lines])
+
+
+def _wrap_title(title: str, width: int) -> list[str]:
+    """Wraps a heading, and keeps "per round" on one line if that takes no more space."""
+    lines = wrap(title, width)
+    quantity, per, divisor = title.partition(" per ")
+    at_per = wrap(quantity, width) + wrap(per.lstrip() + divisor, width)
+    fits = len(at_per) == len(lines) and all(len(n) <= max(map(len, lines)) for n in at_per)
+    return at_per if fits else lines
 
 
 def _join_side_by_side(strips: Sequence[list[str]], gap: str) -> list[str]:
