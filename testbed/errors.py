@@ -19,11 +19,11 @@ class TestbedError(Exception):
 
 
 class UsageError(TestbedError):
-    """A wrong argument, setting or file, found before a run starts. The exit status is 2."""
+    """An invalid argument, setting or file, found before a run starts. The exit status is 2."""
 
 
 class LabError(TestbedError):
-    """A lab cannot be made, entered or kept."""
+    """A lab (a private set of namespaces) cannot be created, entered or kept running."""
 
 
 class LabRefused(LabError, UsageError):

@@ -28,7 +28,7 @@ grid."""
 
 
 def names() -> list[str]:
-    """Returns the sorted names of the shipped topologies."""
+    """Returns the sorted names of the built-in topologies."""
     stems = (path.stem for path in FOLDER.iterdir() if path.suffix == ".py")
     return sorted(stem for stem in stems if stem[0].islower() and stem not in PARTS)
 
@@ -129,6 +129,6 @@ def parse(name: str, texts: Mapping[str, str]) -> dict[str, Any]:
 
 
 def build(name: str, /, **parameters: Any) -> Graph:
-    """Builds a topology by name. GraphError for a name, parameter or value that is refused."""
+    """Builds a topology by name. Raises GraphError for an invalid name, parameter or value."""
     make = find_builder(name)
     return make(**signature.fill(make, parameters, only_used=True))

@@ -126,7 +126,7 @@ __all__ = [
 
 @dataclass(frozen=True)
 class Graph(Tree):
-    """A checked network; raises GraphError when its parts do not make one."""
+    """A validated network. Raises GraphError if its parts do not form a valid network."""
 
     def __post_init__(self) -> None:
         check(self)
@@ -151,8 +151,9 @@ class Graph(Tree):
         """Makes a network from a tree of routers and, for each subnet, a pair (router, number of
         hosts).
 
-        `receive` impairs the way into every host, `send` the way out of it, and `across` every link
-        of two routers in both directions. `across_up` replaces it in the direction of the core.
+        `receive` impairs each host's incoming traffic, `send` its outgoing traffic, and `across`
+        both directions of every link between routers. `across_up` overrides `across` towards the
+        core.
         """
         return cls(name, *lay_out(routers, sizes, receive, across, send, across_up), lan)
 
@@ -197,8 +198,9 @@ class Graph(Tree):
         return of_hosts | {each for link in self.links for each in (link.up, link.down)}
 
     def uniform_load(self, fan_out: float = 1) -> Load:
-        """Returns the packets a round at each router, and on each direction (from, to) of each link
-        between routers, if every host sends to `fan_out` uniform others and nothing is lost."""
+        """Returns the packets per round at each router, and on each direction (from, to) of each
+        link between routers, if every host sends to `fan_out` uniformly chosen hosts and nothing is
+        lost."""
         return compute_uniform_load(self, fan_out)
 
 
@@ -272,8 +274,8 @@ RadioShape = tuple[Sequence[Router], Sequence[Router], Field]
 
 
 def topology(shape: Callable[..., Shape | RadioShape | Mesh]) -> Callable[..., Graph]:
-    """Makes the `build` of a topology from a function that gives its routers: a tree as a `Shape`,
-    or any connected graph as a `Mesh`.
+    """Creates a topology's `build` function from a function that returns its routers: a tree as a
+    `Shape`, or any connected graph as a `Mesh`.
 
     The function takes only the parameters of this topology. `build` also takes the parameters that
     all topologies have, such as `hosts`, `loss_ratio` and `level1`.

@@ -36,7 +36,7 @@ def install() -> None:
         places = [Path(each).resolve() for each in getattr(loaded, "__path__", ())]
         if loaded and (_folder(name) / name).resolve() not in places:
             raise ImportError(
-                f"testbed has a package {name}, but another one is loaded: {loaded}; "
-                "use the command testbed, or another process"
+                f"testbed includes a package named {name}, but another package with that name is "
+                f"already imported: {loaded}; use the `testbed` command, or a separate process"
             )
     sys.meta_path.insert(0, _Finder)

@@ -39,16 +39,16 @@ _PHRASES = {
     "(--set run.round_s=...)": "(round_s=...)",
     "(--set clock=skip)": '(clock="skip")',
     "(--set run.interval_s=...)": "(interval_s=...)",
-    "runs than --quick makes": 'runs than variant="quick" makes',
+    "runs than --quick": 'runs than variant="quick"',
     "Without --quick, more": 'Without variant="quick", more',
     "With --full, more": 'With variant="full", more',
     "a metric that --y names": "a metric that y names",
     "`--set topology=ring`": 'topology="ring"',
     "as `testbed run latency --protocol serf`": 'as testbed.run("latency", protocols="serf")',
-    "`testbed run membership` makes": 'testbed.run("membership") makes',
-    "`testbed run news_check` makes": 'testbed.run("news_check") makes',
+    "`testbed run membership`": 'testbed.run("membership")',
+    "`testbed run news_check`": 'testbed.run("news_check")',
     "`testbed run` judges": "testbed.run judges",
-    "engines, see `testbed validate`": "engines, see testbed.validate",
+    "`testbed validate`": "testbed.validate",
     "give true or false (": "give True or False (",
 }
 """Phrases that are fixed before their reader is known, in constants or in stored results."""
@@ -59,7 +59,9 @@ _CLASS_FILE = re.compile(rf"/.*?/{re.escape(_class_source.FOLDER)}/\w+/(\w+)\.py
 _NO_SETTINGS = {
     "quick": 'write variant="quick"',
     "full": 'write variant="full"',
-    "faults": 'write [[faults]] in an experiment file; the key "faults.0.share" changes one',
+    "faults": (
+        'define [[faults]] in an experiment file; use a key such as "faults.0.share" to change one'
+    ),
     "pcap": "only testbed.run captures packets",
     "engine": "only testbed.simulate has engines",
 }
@@ -162,7 +164,7 @@ def check_integer(name: str, value: Any, low: int | None = None) -> int | None:
     number = isinstance(value, Integral) and not isinstance(value, bool)
     if not number or (low is not None and int(value) < low):
         raise make_argument_error(
-            name, value, f"give a whole number{'' if low is None else f' from {low}'}"
+            name, value, f"give a whole number{'' if low is None else f' of at least {low}'}"
         )
     return int(value)
 
@@ -388,7 +390,7 @@ class Arguments:
         keys = [line.partition("=")[0].strip() for line in lines] + [key for key, _ in pairs]
         for key, value in pairs:
             if keys.count(key) > 1:
-                raise UsageError(f"{key}: given twice, in settings and as a keyword; leave one out")
+                raise UsageError(f"{key}: given twice, in settings and as a keyword; remove one")
             if key in _NO_SETTINGS:
                 raise make_argument_error(key, value, _NO_SETTINGS[key])
         self._keys = keys
@@ -413,7 +415,7 @@ class Arguments:
         pairs = [*_flatten_settings(over)]
         for key, values in pairs:
             if key in self._keys:
-                raise UsageError(f"{key}: given twice, in over and as a setting; leave one out")
+                raise UsageError(f"{key}: given twice, in over and as a setting; remove one")
             if isinstance(values, str | list | tuple) and not values:
                 raise make_argument_error(f'over["{key}"]', values, "give at least one value")
         return [
@@ -477,7 +479,7 @@ def _flatten_settings(table: Mapping[Any, Any], prefix: str = "") -> Iterator[tu
     setting's value."""
     for key, value in table.items():
         if not isinstance(key, str) or not key.strip() or "=" in key:
-            raise UsageError(f'settings: {key!r} is no key; write one such as "nodes"')
+            raise UsageError(f'settings: {key!r} is not a valid key; use a name such as "nodes"')
         dotted = prefix + key
         of_run = dotted.removeprefix("run.") in experiment_file.RUN
         if isinstance(value, dict) and value and not of_run:
@@ -500,7 +502,7 @@ def _format_toml(key: str, value: Any) -> str:
         names = (_format_toml(key, getattr(name, "__name__", str(name))) for name in value)
         pairs = zip(names, value.values(), strict=True)
         return f"{{{', '.join(f'{name} = {_format_toml(key, each)}' for name, each in pairs)}}}"
-    remedy = "leave it out" if value is None else "give a number, a string or a list of them"
+    remedy = "omit it" if value is None else "give a number, a string or a list of them"
     raise make_argument_error(key, value, remedy)
 
 
@@ -509,7 +511,9 @@ def check_for_claims(claims: list[str], **asked: Any) -> None:
     only leave these experiments out. `asked` are arguments of `testbed.experiment.load`."""
     from testbed.analysis import claims as claim_registry
 
-    error = UsageError(f"{', '.join(claims)}: judged without experiments; leave the settings out")
+    error = UsageError(
+        f"{', '.join(claims)}: evaluated without running experiments; remove the settings"
+    )
     for claim in plugin_index.check_claims(claims):
         for name in claim_registry.load(claim).CLAIM.experiments:
             try:

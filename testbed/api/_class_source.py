@@ -157,8 +157,8 @@ def _make_import_statement(name: str, value: Any) -> str:
             if getattr(sys.modules.get(str(module)), known, None) is value:
                 return f"from {module} import {known}" + (f" as {name}" if name != known else "")
     raise UsageError(
-        f"it uses {name}, of the type {type(value).__name__}, which cannot be written as source; "
-        "make it inside the class, use numbers, strings, lists and dicts"
+        f"it uses {name}, of type {type(value).__name__}, which cannot be converted to source "
+        "code; create it inside the class, use numbers, strings, lists and dicts"
     )
 
 
@@ -260,8 +260,8 @@ def _find_definition(value: Any) -> str:
                 return ast.unparse(node)
             return "\n".join(re.split("\r?\n", text)[_get_first_line(node) - 1 : node.end_lineno])
     raise UsageError(
-        f"the source of {value.__name__} is not found; define it by `class` or `def` in a notebook "
-        "or a file, and import it again if the file was edited"
+        f"the source of {value.__name__} was not found; define it with `class` or `def` in a "
+        "notebook or a file, and import it again if the file was edited"
     )
 
 
@@ -318,8 +318,8 @@ def _check_matches_live(text: str, live: Mapping[str, Any]) -> None:
             for key in sorted(actual.keys() | written.keys()):
                 if (one := actual.get(key, "missing")) != (other := written.get(key, "missing")):
                     raise UsageError(
-                        f"{key} is {one}, but by the source it is {other}; "
-                        "run the definitions again, and change no attribute afterwards"
+                        f"{key} is {one}, but its source code gives {other}; run the definitions "
+                        "again, and do not change attributes afterwards"
                     )
 
 
@@ -337,7 +337,7 @@ def _describe_attributes(name: str, value: Any) -> Iterator[tuple[str, str]]:
     if not isinstance(value, type):
         yield name, _format_literal(value) or f"a {type(value).__name__}"
         return
-    yield name, f"a class of {', '.join(base.__name__ for base in value.__bases__)}"
+    yield name, f"a subclass of {', '.join(base.__name__ for base in value.__bases__)}"
     for field in dataclasses.fields(value) if dataclasses.is_dataclass(value) else ():
         yield f"the default of {name}.{field.name}", str(_format_literal(field.default))
     for key, member in vars(value).items():

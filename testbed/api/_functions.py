@@ -56,22 +56,23 @@ def run(
     progress: bool = True,
     **keywords: Any,
 ) -> Result:
-    """Runs an experiment on emulated hosts. It is given by its name or by the path of a TOML file.
+    """Runs an experiment on emulated hosts. `experiment` is a name or the path of a TOML file.
 
-    Further keywords are settings, such as `nodes=[16, 64]`; a list is an axis of the grid.
-    `settings` takes them as a dict, also with keys such as `"protocol.push.fan_out"`, or as strings
-    `key=value`. `protocols` are names, paths or classes, and replace those of the experiment.
-    `topology` is a name, a path, a Mininet `Topo` or a networkx graph. A `Path` always means a
-    file; a string is a name unless it looks like a path. `metrics` choose the columns of the table,
-    and the panels of the overview. `expect` takes claims such as `"rounds_to_all = O(log N)"` or
-    `"seconds_to_all <= 5"`; the result's `verdicts` has them under the claim "expect". `name`
-    names the result for `load`, `compare` and `extend`, and in plots.
+    Other keyword arguments are settings, such as `nodes=[16, 64]`; each value of a list is run.
+    `settings` accepts them as a dict, which allows keys such as `"protocol.push.fan_out"`, or as
+    strings `key=value`. `protocols` are names, paths or classes, and replace those of the
+    experiment. `topology` is a name, a path, a Mininet `Topo` or a networkx graph. A `Path` always
+    means a file; a string is a name unless it looks like a path. `metrics` choose the columns of
+    the table, and the panels of the overview. `expect` takes claims such as
+    `"rounds_to_all = O(log N)"` or `"seconds_to_all <= 5"`; the result's `verdicts` lists them
+    under the claim "expect". `name` names the result for `load`, `compare` and `extend`, and in
+    plots.
 
     `variant` is "quick", "default" or "full". An interrupt keeps the finished cells, and the same
     call with `resume=True` continues. `extend` names a stored run, whose missing repeats or cells
     are added in a new directory. `pcap` saves the packets that reach the core router, and `plots`
-    writes the plots as files. Raises `UsageError` for a wrong argument, before a network is built,
-    and `LabError` if no network can be made.
+    writes the plots as files. Raises `UsageError` for an invalid argument, before a network is
+    built, and `LabError` if the network cannot be created.
     """
     machine.refuse_windows()
     from testbed.api._arguments import Arguments, check_flag, check_integer, reword_errors
@@ -118,8 +119,8 @@ def simulate(
 ) -> Result:
     """Runs an experiment in virtual time, without a network. The arguments are those of `run`.
 
-    The same seed gives the same result. The `engine` "event" runs the protocol's code; "rounds"
-    and "counts" are simpler models for many nodes.
+    The same seed gives the same result. The `engine` "event" runs the protocol's code; "rounds" and
+    "counts" are simpler models for large groups.
     """
     machine.refuse_windows()
     from testbed.api._arguments import (
@@ -166,10 +167,10 @@ def validate(
     progress: bool = True,
     **keywords: Any,
 ) -> Validation:
-    """Judges claims, such as "C1" or `["C11", "C12"]`; by default all claims of the lecture.
+    """Tests claims, such as "C1" or `["C11", "C12"]`; by default all claims of the lecture.
 
-    `replace={"push": Mine}` judges your protocol by the claims about push. `simulate=True` judges
-    by simulations, and `False` on hosts; the default is hosts if this machine can emulate them.
+    `replace={"push": Mine}` tests your protocol against the claims about push. `simulate=True` uses
+    simulation, and `False` uses emulation; the default is emulation if this machine supports it.
     `cluster` is the address of a Dask scheduler, and `remote` names machines that were added with
     `testbed remote add`. The other arguments are those of `run`. For the durations, see
     docs/reference/performance.md.
@@ -223,7 +224,7 @@ def validate(
                 outcome = _run_task(task, shown)
             except KeyboardInterrupt as stop:
                 if stop.args:
-                    stop.add_note("finished experiments are kept; resume=True continues")
+                    stop.add_note("finished experiments are kept; pass resume=True to continue")
                 raise
         return cast(Validation, _results.read_result(outcome.run_dir, outcome.notes))
 
@@ -253,12 +254,13 @@ def sweep(
     plots: bool = True,
     **keywords: Any,
 ) -> Sweep:
-    """Runs an experiment at each combination of the values in `over`, or at `random` many points.
+    """Runs an experiment for each combination of the values in `over`, or for a random sample.
 
     `over` is a dict such as `{"fan_out": [1, 2, 4], "loss_ratio": "0..0.5/6"}`; the string is a
-    range of six points. `workers` trials run at a time: by default one on hosts in real time, and
-    otherwise one for each core. The same call continues an interrupted sweep, and `resume=True`
-    refuses to begin a new one. The other arguments are those of `run` and `validate`.
+    range of six points. `random` is the number of points to sample. `workers` is the number of
+    parallel trials: by default one for real-time emulation, and otherwise one per core. Repeating
+    the call resumes an interrupted sweep; with `resume=True`, it fails if there is none to resume.
+    The other arguments are those of `run` and `validate`.
     """
     machine.refuse_windows()
     from testbed.api._arguments import (
@@ -276,7 +278,9 @@ def sweep(
         shown = check_flag("progress", progress)
         if seed is None:
             raise make_argument_error(
-                "seed", seed, "give a whole number; the same call must find its sweep"
+                "seed",
+                seed,
+                "give a whole number; a sweep needs a fixed seed so that it can be resumed",
             )
         asked = given.convert_experiment(
             experiment, variant, settings, protocols, repeats, keywords
@@ -298,7 +302,7 @@ def sweep(
             try:
                 outcome = _run_task(task, shown)
             except KeyboardInterrupt as stop:
-                stop.__notes__ = ["finished trials are kept; the same call continues the sweep"]
+                stop.__notes__ = ["finished trials are kept; repeat the call to continue the sweep"]
                 raise
         return cast(Sweep, _results.read_result(outcome.folder, outcome.notes))
 
@@ -308,7 +312,8 @@ def load(run: str | Path = "latest", *, results: str | Path = "results") -> Any:
 
     `run` is the path of a folder, the name of a result, the name of an experiment for its newest
     run in `results`, "validation" for the newest validation, or "latest" for the newest run of all.
-    Of an interrupted run, it reads the finished cells. No code of the run is executed.
+    If the run was interrupted, its finished cells are loaded. No code stored with the run is
+    executed.
     """
     machine.refuse_windows()
     from testbed.api._arguments import check_name_or_path, check_path, reword_errors
@@ -327,7 +332,7 @@ def compare(
     metrics: str | Iterable[str] = (),
     results: str | Path = "results",
 ) -> Comparison:
-    """Says what differs between two runs, each figure with a ratio, intervals and a verdict.
+    """Compares two runs, giving a ratio, confidence intervals and a verdict for each metric.
 
     `first` and `second` are results, or are named as for `load`. With `run`, they are two protocols
     of that run, or two values of a setting, such as "fan_out=2". Only cells under the same
@@ -344,7 +349,7 @@ def compare(
     from testbed.runner import tasks
 
     def name_stored_result(argument: str, value: Any) -> str:
-        remedy = "give a Result, a name or a path; for protocols of one run add run=..."
+        remedy = "give a Result, a name or a path; to compare protocols within one run, add run=..."
         return check_name_or_path(
             argument, value.run_dir if isinstance(value, Result) else value, remedy
         )
@@ -370,11 +375,11 @@ def compare(
 
 
 def in_lab(function: Callable[[], _T]) -> _T:
-    """Calls a function in private namespaces, where a plain user may start a `Network`.
+    """Calls a function in private namespaces, where an unprivileged user can start a `Network`.
 
-    The function runs in a forked process, so it changes no variable of the caller. Its result must
-    be picklable. Its networks and processes end with it. Raises `LabError` if this machine allows
-    no such namespaces.
+    The function runs in a forked process, so it cannot change the caller's variables. Its result
+    must be picklable. Its networks and processes end with it. Raises `LabError` if this machine
+    does not allow such namespaces.
     """
     machine.refuse_windows()
     from testbed.api._arguments import make_argument_error
@@ -389,8 +394,8 @@ def in_lab(function: Callable[[], _T]) -> _T:
 
 @contextmanager
 def output_folder(path: str | Path = "results") -> Iterator[Path]:
-    """Makes a folder for a script's own files, in a `with` statement. Under sudo, the files that
-    the statement makes there belong to the user who called sudo."""
+    """Creates a folder for a script's own files; use it in a `with` statement. Under sudo, files
+    created there within the block belong to the user who ran sudo."""
     from testbed.api import _arguments
     from testbed.records import atomic_files
 

@@ -144,10 +144,11 @@ class _Stored:
     run_dir: Path
 
     def report(self, file: str | Path | None = None, *, metrics: str | Iterable[str] = ()) -> Path:
-        """Writes one HTML page with verdicts, plots and epidemics to play, and returns its path.
+        """Writes one HTML page with verdicts, plots and animations, and returns its path.
 
-        The default is `report.html` in `run_dir`. A file `NAME.gif` gets an animation instead, and
-        `NAME.csv`, `.md`, `.tex` or `.txt` the table. `metrics` replace the table's columns.
+        The default is `report.html` in `run_dir`. Use `NAME.gif` to export an animation instead,
+        and `NAME.csv`, `.md`, `.tex` or `.txt` to export the table. `metrics` replace the table's
+        columns.
         """
         from testbed.api import _arguments
         from testbed.reports import html
@@ -192,11 +193,11 @@ class _Stored:
         """Draws the metrics `y` against the setting or metric `x`, or one of `plots` by its name,
         and returns the matplotlib figure. Without arguments, it draws the first of `plots`.
 
-        The setting `hue` has a line for each value, and `col` a panel. Roles that are left out are
-        chosen from the runs. `beside` adds the runs of other results. `size` is "column" or "page"
-        for a paper. With `ax`, it draws into these axes in the caller's font sizes, without title
-        and footnote; a plot of several panels needs as many axes. Matplotlib's
-        backend and `rcParams` stay as they are.
+        The plot has one line per value of the setting `hue`, and one panel per value of `col`. If
+        you omit any of `x`, `y`, `hue` and `col`, they are chosen automatically. `beside` adds the
+        runs of other results. `size` is "column" or "page" for a paper. With `ax`, it draws into
+        these axes in the caller's font sizes, without title and footnote; pass one `Axes` per
+        panel. Matplotlib's backend and `rcParams` are not changed.
 
         `labels` renames protocols and values: `{"topology_aware": "Ours", "fan_out=2": "b = 2"}`.
         `where` selects runs: `{"protocol": "push", "nodes": [16, 64]}`. `title` replaces the title.
@@ -223,7 +224,7 @@ class _Stored:
             if not isinstance(title, str | None):
                 raise _arguments.make_argument_error("title", title, "give a string")
             if output is not None and ax is not None:
-                remedy = "with ax, save your own figure with its method savefig"
+                remedy = "with ax, save your own figure with its savefig method"
                 raise _arguments.make_argument_error("output", output, remedy)
             view = plots.View(
                 *(x or "", metrics, hue or "", col or ""),
@@ -262,8 +263,8 @@ class _Judged(_Stored):
 
     @property
     def claims(self) -> dict[str, dict[str, Any]]:
-        """The standing of each claim, by its number: `claims["C1"]["holds"]`. The entries are those
-        of `claims` in `--json`. A protocol of your own has the key "C1 mine"."""
+        """The overall verdict on each claim, by its number: `claims["C1"]["holds"]`. The entries
+        are those of `claims` in `--json`. A protocol of your own has the key "C1 mine"."""
         from testbed.analysis.claims import _registry
         from testbed.analysis.summaries import _claim_lines
 
@@ -296,7 +297,7 @@ class Result(_Judged):
     summary: list[dict[str, Any]]
     """A row for each cell, with mean, standard deviation and 95% interval of each metric."""
     notes: Sequence[str] = field(default=(), compare=False)
-    """Remarks of the call that made it, such as why a claim was not judged."""
+    """Notes from the call that produced this result, such as why a claim was not tested."""
 
     def _tables(self) -> list[RunTables]:
         return [self.tables]
@@ -315,7 +316,7 @@ class Result(_Judged):
 
     @property
     def headline(self) -> str:
-        """The answer as one text: bounds, missed hosts, and a sentence for each comparison."""
+        """A text summary: bounds, missed hosts, and a sentence for each comparison."""
         return self._answer.headline
 
     @property
@@ -326,7 +327,7 @@ class Result(_Judged):
 
     @property
     def remarks(self) -> list[str]:
-        """Sentences on the runs, which the terminal prints below the table."""
+        """Remarks about the runs, which the terminal prints below the table."""
         return [*self._answer.remarks]
 
     @property
@@ -344,7 +345,8 @@ class Result(_Judged):
     @property
     def runs(self) -> pd.DataFrame:
         """A row for each run, including `voided` ones, with its varied settings, its metrics, and
-        its `core_packets` and `core_bytes`. The runs of a program have no loads of their own."""
+        its `core_packets` and `core_bytes`. Per-run loads are not available for external
+        programs."""
         runs = _tabulate_runs_with_loads(self.tables)
         cells = self.tables.manifest.get("experiment", {}).get("cells", ())
         labels = {cell["index"]: cell["label"] for cell in cells if "label" in cell}
@@ -373,7 +375,7 @@ class Result(_Judged):
 
     @property
     def routers(self) -> pd.DataFrame:
-        """A row for each cell and router: its packets and bytes, a round and in all."""
+        """A row for each cell and router: its packets and bytes, per round and in total."""
         from testbed.analysis.queries import loads
 
         return loads.tabulate_routers(self.tables)
@@ -401,8 +403,8 @@ class Result(_Judged):
             return _test_later_claims(self.run_dir, [self], claims, more)[0]
 
     def show(self, *, details: bool = False) -> None:
-        """Prints the answer, the table, the verdicts and the paths, as `testbed run` does.
-        `details` adds the reason for each verdict, and all about the network."""
+        """Prints the summary, the table, the verdicts and the paths, as `testbed run` does.
+        `details` adds the reason for each verdict, and details of the network."""
         from testbed import _spelling
         from testbed.analysis.summaries import _long_note
         from testbed.reports import figures
@@ -457,12 +459,12 @@ class Result(_Judged):
 
 @dataclass(frozen=True, repr=False)
 class Validation(_Judged):
-    """The verdicts on claims, and the experiments that they rest on."""
+    """The verdicts on claims, and the experiments that they are based on."""
 
     run_dir: Path
     verdicts: Sequence[Verdict]
     notes: Sequence[str] = ()
-    """Why runs are not healthy, and which experiments were left out."""
+    """Any failed health checks and skipped experiments."""
 
     @property
     def headline(self) -> str:
@@ -473,7 +475,7 @@ class Validation(_Judged):
 
     @cached_property
     def experiments(self) -> list[Result]:
-        """The result of each experiment that was judged."""
+        """The result of each experiment that was evaluated."""
         from testbed.reports import redraw
 
         with _reword_errors():
@@ -496,7 +498,7 @@ class Validation(_Judged):
 
 @dataclass(frozen=True, repr=False)
 class Sweep(_Stored):
-    """The trials of a sweep: one experiment at many points of its settings."""
+    """The trials of a sweep: one experiment with many combinations of settings."""
 
     run_dir: Path
     points: list[dict[str, Any]]
@@ -504,7 +506,7 @@ class Sweep(_Stored):
     trials: list[Result]
     """The result of each trial, in the order of `points`."""
     notes: Sequence[str] = ()
-    """Why runs are not healthy, and whether trials are missing."""
+    """Any failed health checks and missing trials."""
 
     def _tables(self) -> list[RunTables]:
         return [each.tables for each in self.trials]
@@ -521,12 +523,12 @@ class Sweep(_Stored):
 
     @property
     def headline(self) -> str:
-        """The answer as one text: missed hosts, and a sentence for each comparison."""
+        """A text summary: missed hosts, and a sentence for each comparison."""
         return self._answer.headline
 
     @property
     def effects(self) -> pd.DataFrame:
-        """As `Result.effects`, also along the varied settings."""
+        """Like `Result.effects`, including comparisons across the varied settings."""
         return _make_effects_frame(self._answer)
 
     @property
@@ -566,18 +568,18 @@ class Sweep(_Stored):
 
 @dataclass(frozen=True, repr=False)
 class Comparison:
-    """What differs between two runs, or between two protocols of a run."""
+    """The differences between two runs, or between two protocols of a run."""
 
     _found: differences.Comparison
 
     @property
     def headline(self) -> str:
-        """The effects of the second against the first, as one text."""
+        """A text summary of how the second differs from the first."""
         return self._found.headline
 
     @property
     def effects(self) -> pd.DataFrame:
-        """As `Result.effects`, for the second against the first."""
+        """Like `Result.effects`, comparing the second with the first."""
         return _make_effects_frame(self._found._answer)
 
     @property

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import inspect
 import sys
-from collections.abc import Iterator, Sequence
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from importlib import import_module
 from pathlib import Path
 
@@ -23,16 +24,20 @@ from testbed.reports.docs.markdown import REFERENCE, format_header, format_table
 _KEPT = "<!-- `make docs` keeps the rest of this page. Edit it here. -->"
 
 _STATUSES = {
-    0: "done; for `validate`, all that was judged holds",
-    1: "the command failed, or all runs of a cell are void",
-    2: "an argument or an input file is wrong",
-    3: "a claim is refuted, a bound is broken, or `check` found a broken promise. A sweep only "
-    "marks the cells that break a bound, and exits with 0",
-    4: "none is refuted, but a claim or a bound is open, or a named claim could not be judged",
-    129: "ended by SIGHUP: the terminal was closed",
+    0: "success; for `validate`, all tested claims hold",
+    1: (
+        "the command failed, or all runs of a cell (one combination of settings) are void (invalid)"
+    ),
+    2: "an argument or an input file is invalid",
+    3: "a claim is refuted, a bound is broken, or `check` failed",
+    4: (
+        "no claim is refuted, but a claim or bound is open (inconclusive), or a claim that you "
+        "named could not be tested"
+    ),
+    129: "terminated by SIGHUP: the terminal was closed",
     130: "interrupted",
-    137: "killed, perhaps because the machine lacks memory",
-    143: "ended by SIGTERM",
+    137: "killed, possibly because the machine ran out of memory",
+    143: "terminated by SIGTERM",
 }
 
 
@@ -57,37 +62,65 @@ def _read_handwritten_end(name: str) -> str:
 
 
 def _render_commands_page() -> str:
+    commands = _walk_commands(app.cli.commands.values())
+    uses = Counter(option for _, command in commands for option in _list_options(command))
+    # A flag with several meanings is listed with its most frequent one.
+    shared = dict(option for option, count in reversed(uses.most_common()) if count > 1).items()
     groups = "".join(
         f"## {heading}\n\n"
-        + "".join(line for each in group for line in _render_command(each, "testbed"))
+        + "".join(_render_command(name, each, shared) for name, each in _walk_commands(group))
         for heading, group in app.GROUPS.items()
     )
     return f"""{format_header("Commands", "testbed/cli/")}
-`testbed COMMAND --help` prints the same texts. `eval "$(_TESTBED_COMPLETE=bash_source testbed)"`
-completes commands and names in bash; other shells take `zsh_source` or `fish_source`.
+`testbed COMMAND --help` prints the same information. To enable tab completion in bash, run
+`eval "$(_TESTBED_COMPLETE=bash_source testbed)"`; for zsh or fish, use `zsh_source` or
+`fish_source`.
 
-{groups}## Exit statuses
+{groups}## Shared options
+
+{_format_options(sorted(shared))}
+## Exit statuses
 
 {format_table(("Status", "Meaning"), _STATUSES.items())}
-[Statistics](../internals/statistics.md#when-a-claim-holds) has the status of each standing.
-With `--registered`, the status of `validate` is 0 if every verdict is the one that the claim
-expects. All shipped claims expect to hold.
+[Statistics](../internals/statistics.md#when-a-claim-holds) lists the exit status for each verdict.
+A sweep exits with 3 or 4 only if it [tests a claim](#testbed-sweep), for example with `--expect`.
+With `--registered`, `validate` exits with 0 if every claim gets its expected verdict. All built-in
+claims are expected to hold.
 """
 
 
-def _render_command(command: click.Command, above: str) -> Iterator[str]:
-    name = f"{above} {command.name}"
+def _walk_commands(
+    commands: Iterable[click.Command], parent: str = "testbed"
+) -> Iterator[tuple[str, click.Command]]:
+    """Yields each command with its full name, followed by its subcommands."""
+    for command in commands:
+        name = f"{parent} {command.name}"
+        yield name, command
+        yield from _walk_commands(getattr(command, "commands", {}).values(), name)
+
+
+def _list_options(command: click.Command) -> list[tuple[str, str]]:
+    """Returns the flags and the help text of each visible option."""
     context = click.Context(command)
-    usage = " ".join([name, *command.collect_usage_pieces(context)])
+    options = (each for each in command.params if isinstance(each, click.Option))
+    return [record for each in options if (record := each.get_help_record(context))]
+
+
+def _format_options(options: Iterable[tuple[str, str]]) -> str:
+    rows = [(f"`{flags.replace('|', ',')}`", text) for flags, text in options]
+    return format_table(("Option", "Meaning"), rows)
+
+
+def _render_command(name: str, command: click.Command, shared: Collection[tuple[str, str]]) -> str:
+    usage = " ".join([name, *command.collect_usage_pieces(click.Context(command))])
     about = inspect.cleandoc(command.help or "").replace("\b\n", "")
-    yield f"### {name}\n\n    {usage}\n\n{about}\n\n"
-    records = (
-        each.get_help_record(context) for each in command.params if isinstance(each, click.Option)
-    )
-    if options := [(f"`{flags.replace('|', ',')}`", text) for flags, text in filter(None, records)]:
-        yield format_table(("Option", "Meaning"), options) + "\n"
-    for each in getattr(command, "commands", {}).values():
-        yield from _render_command(each, name)
+    text = f"### {name}\n\n    {usage}\n\n{about}\n\n"
+    options = _list_options(command)
+    if own := [each for each in options if each not in shared]:
+        text += _format_options(own) + "\n"
+    if flags := [f"`{each[0].split()[0]}`" for each in options if each in shared]:
+        text += f"[Shared options](#shared-options): {', '.join(flags)}.\n\n"
+    return text
 
 
 def _render_python_page() -> str:
@@ -105,7 +138,7 @@ Later versions keep these names, and those of the [protocol interface](protocol-
 {interfaces.document_module(topologies)}
 ## Mininet's classes
 
-They have Mininet's methods, with
+These classes provide Mininet's methods, with
 [some differences](limitations.md#what-differs-from-mininet).
 
 {interfaces.document_module(emulator, members=False)}"""
@@ -115,17 +148,18 @@ def _render_protocol_page() -> str:
     api, options = map(import_module, ("agents.api", "agents.options"))
     first = ["Protocol", "Message", "View"]
     return f"""{format_header("Protocol interface", "agents/api.py and agents/options.py")}
-The [tutorial](../tutorial.md#6-your-own-protocol) has a whole protocol.
+The [tutorial](../tutorial.md#6-your-own-protocol) shows a complete protocol.
 
 {inspect.getdoc(api)}
 
 A node may deliver a multicast only after the source's bytes have reached it, in the body of a
-message or in a stored value. Otherwise its run is void; `ENCODES` and `AGREES` loosen this rule.
-If not even the source sends these bytes, as when a protocol gossips only ids, the protocol runs
-and passes `check` with a warning, and gets no verdict. It cannot have large payloads, `check_ms`
-or the fault `drop`.
-Payloads are zeros unless the experiment sets `payloads`, so only `testbed check` notices a protocol
-that sends zeros in their place, and only by that warning.
+message or in a stored value. Otherwise the run is void (invalid). `ENCODES` and `AGREES` relax this
+rule.
+
+A protocol whose source never sends these bytes, such as one that gossips only IDs, still runs. It
+passes `check` with a warning, but gets no verdict, and cannot use large payloads, `check_ms` or the
+`drop` fault. Payloads consist of zeros unless the experiment sets `payloads`. If a protocol sends
+zeros instead of the payload, that warning from `testbed check` is therefore the only sign of it.
 
 ## Protocols and messages
 

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING
 import click
 
 from testbed.cli import exits
-from testbed.errors import UsageError
 from testbed.progress import Progress, progress_bar
 
 if TYPE_CHECKING:
@@ -22,14 +21,16 @@ if TYPE_CHECKING:
 details_option = click.option(
     "--details",
     is_flag=True,
-    help="Also print the reason for each verdict, all caveats, and all about the network.",
+    help="Also print the reason for each verdict, all caveats, and details of the network.",
 )
 
 
 def is_standard_output(output: Path | None, as_json: bool) -> bool:
-    """Returns whether `--output` is "-". Raises `UsageError` if `--json` also needs that stream."""
+    """Returns whether `--output` selects standard output. With `--json`, which needs that stream,
+    "-" is a file name, and a notice says so."""
     if str(output) == "-" and as_json:
-        raise UsageError("--output - and --json both write to standard output; remove one")
+        exits.say("--json uses standard output, so --output - writes a file named ./-", 0)
+        return False
     return str(output) == "-"
 
 
@@ -91,4 +92,4 @@ class Screen:
             with suppress(OSError):  # if printing fails, let the files be completed first
                 (replace(outcome, details=True) if self.details else outcome).show_summary()
             bar = self._display.enter_context(progress_bar())
-            bar.note("judging and drawing plots" if self.plots else "judging")
+            bar.note("evaluating claims and drawing plots" if self.plots else "evaluating claims")

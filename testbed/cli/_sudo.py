@@ -18,7 +18,7 @@ def restart_if_apparmor_refuses() -> None:
     missing or refuses. Results belong to the caller, as after any command under sudo."""
     if refusals.APPARMOR not in (lab.problem() or "") or not shutil.which("sudo"):
         return
-    say("AppArmor denies network namespaces to plain users here; trying with sudo", 0)
+    say("AppArmor denies network namespaces to unprivileged users here; trying with sudo", 0)
     # A wrong password must not end the command, so sudo asks for it first.
     if subprocess.run(["sudo", "env", "true"], check=False).returncode:
         return

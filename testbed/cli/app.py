@@ -48,10 +48,10 @@ GROUPS = {
 """All commands, under their headings in `--help`."""
 
 EXAMPLES = {
-    "testbed validate --quick": "judge the lecture's claims",
+    "testbed validate --quick": "test the lecture's claims",
     "testbed run latency --set nodes=16": "measure gossip on 16 hosts",
-    "testbed simulate latency --protocol ./mine.py": "try a protocol of your own",
-    'testbed simulate latency --quick --expect "rounds_to_all = O(log N)"': "judge your own claim",
+    "testbed simulate latency --protocol ./mine.py": "try your own protocol",
+    'testbed simulate latency --quick --expect "rounds_to_all = O(log N)"': "test your own claim",
 }
 """The example commands at the end of `--help`, each with its purpose."""
 
@@ -97,7 +97,7 @@ class Commands(click.Group):
 @click.group(cls=Commands, context_settings={"help_option_names": ["-h", "--help"]})
 @click.version_option(package_name="gossip-testbed", prog_name="testbed")
 def cli() -> None:
-    """Judges the claims made for epidemic multicast on real networks of emulated routers.
+    """Tests claims about epidemic multicast on networks of emulated routers.
 
     \b
     In a clone, each topology is also a script that opens Mininet's prompt:

@@ -48,7 +48,8 @@ def in_lab(work: Callable[[], int], runs: Path | None = None, *, kept: str = "")
     if status not in KILLED:
         return status
     message = (
-        "killed, perhaps because the machine lacks memory; free some, or choose fewer nodes or runs"
+        "killed, possibly because the machine ran out of memory; free some memory, or choose "
+        "fewer nodes or runs"
     )
     kept = kept or (_describe_surviving_results(runs, started_s) if runs else "")
     return say("; ".join(filter(None, [message, kept])), status)
@@ -232,7 +233,7 @@ def _suggest_setting(error: click.ClickException) -> str:
 
     key, command = error.option_name.lstrip("-").replace("-", "_"), error.ctx.command
     if command.name == "plot" and key in ("kind", "type", "plot", "name", "cdf"):
-        return " Name the plot after the run; `testbed list plots` has the names"
+        return " Put the plot's name after the run; see `testbed list plots` for the names"
     if key not in (*experiment_file.GRID, *experiment_file.RUN):
         return ""
     if command.name == "plot":

@@ -70,10 +70,10 @@ results_option = click.option(
     type=UserPathType(path_type=Path),
     default=Path("results"),
     show_default=True,
-    help="Folder of the run directories.",
+    help="Folder in which results are stored.",
 )
 resume_option = click.option(
-    "--resume", is_flag=True, help="Continue the newest run of this command that was interrupted."
+    "--resume", is_flag=True, help="Resume the most recent interrupted run of this command."
 )
 extend_option = click.option(
     "--extend",
@@ -81,10 +81,10 @@ extend_option = click.option(
     is_eager=True,
     shell_complete=runs,
     help="Add the missing repeats, values or protocols to this stored run, in a new directory. "
-    "EXPERIMENT and the run's settings may be left out.",
+    "EXPERIMENT and the run's settings may be omitted.",
 )
 plots_option = click.option(
-    "--no-plots", is_flag=True, help="Draw no plots; `testbed plot` draws them later."
+    "--no-plots", is_flag=True, help="Skip the plots; you can draw them later with `testbed plot`."
 )
 
 
@@ -104,14 +104,14 @@ junit_option = click.option(
     is_eager=True,
     type=UserPathType(path_type=Path),
     metavar="FILE",
-    help="Write the verdicts into this file, as CI systems read them (JUnit XML).",
+    help="Write the verdicts to this file as JUnit XML, for CI systems.",
 )
 set_option = click.option(
     "--set",
     "settings",
     multiple=True,
     metavar="KEY=VALUE",
-    help="Set one value, such as loss_ratio=0.3; repeatable.",
+    help="Override a setting, such as loss_ratio=0.3; repeatable.",
 )
 
 
@@ -140,7 +140,7 @@ def seed_option(default: int | None = None) -> Callable[[Any], Any]:
         metavar="N",
         default=default,
         show_default="random" if default is None else True,
-        help="Seed of all random choices.",
+        help="Seed for all random choices.",
     )
 
 
@@ -203,16 +203,22 @@ def experiment_options(command: Callable[..., Any]) -> Callable[..., Any]:
                 "./file.toml for a program; repeatable.",
             ),
             set_option,
-            click.option("--repeats", type=int, metavar="N", help="Number of runs per cell."),
+            click.option(
+                "--repeats",
+                type=int,
+                metavar="N",
+                help="Number of runs per cell (combination of settings).",
+            ),
             metric_option(
-                "Show this metric in the table and the overview, in place of the usual ones"
+                "Show this metric in the table and the overview plot, instead of the default "
+                "metrics"
             ),
             click.option(
                 "--expect",
                 multiple=True,
                 metavar="CLAIM",
-                help='Judge a claim, such as "rounds_to_all = O(log N)", "seconds_to_all <= 5" or '
-                '"traffic <= 0.7 * push"; repeatable.',
+                help='Test a claim, such as "rounds_to_all = O(log N)", "seconds_to_all <= 5" '
+                'or "traffic <= 0.7 * push"; repeatable.',
             ),
             variant_option("quick", "Use the experiment's [quick] settings."),
             variant_option("full", "Use the experiment's [full] settings: more sizes and runs."),

@@ -187,7 +187,7 @@ class Extension:
     def _check_addition(self, added: Experiment, whole: Experiment, typed: Arguments) -> None:
         if not added.cells:
             more = _spelling.choose_spelling("--repeats, --set or --protocol", "repeats or values")
-            remedy = f"ask for more with {more}"
+            remedy = f"add runs with {more}"
             if asked := {key: [*typed[key]] for key in ("expect", "metrics") if typed.get(key)}:
                 words = format_arguments(
                     {"name": self._name, "variant": "default", "repeats": None, **asked}
@@ -196,7 +196,7 @@ class Extension:
                 remedy = "to analyse them again, use: " + _spelling.choose_spelling(
                     f"testbed show {shlex.join(words)}", f"testbed.load({self._name!r}).{call}"
                 )
-            self._refuse("it has all these runs already", remedy)
+            self._refuse("it already contains all these runs", remedy)
         _claim_checks.check_claims([whole])
 
     def _refuse(self, reason: str, remedy: str = "") -> NoReturn:
@@ -218,14 +218,14 @@ class Extension:
         if stale := manifest.get("stale_data"):
             self._refuse(f"its runs may have used an earlier version of {stale[0]}")
         if model := {manifest.get("engine", ""), engine} - {"", "event"}:
-            self._refuse(f"the engine {min(model)} draws each cell as a whole")
+            self._refuse(f"the {min(model)} engine samples all runs of a cell together")
         now = {"testbed_code": provenance.code_hash(), "python": platform.python_version()}
         now |= {"kernel": platform.release()} if evidence == "emulated" else {}
         for key, value in now.items():
             if manifest[key] != value:
                 what = "the testbed's code" if key == "testbed_code" else f"the version of {key}"
-                remedy = "repeat it by the command in its manifest, and extend the repeat"
-                self._refuse(f"{what} has changed since, from {manifest[key]} to {value}", remedy)
+                remedy = "rerun the command in its manifest, and extend the new result"
+                self._refuse(f"{what} has changed from {manifest[key]} to {value}", remedy)
 
     def _check_protocols(self, earlier: Sequence[Experiment], wanted: Experiment) -> None:
         """Raises `UsageError` if a stored protocol's name now stands for other code, such as
@@ -235,7 +235,7 @@ class Extension:
         }
         for name, (words, identity) in _identify_protocols(wanted).items():
             if name in stored and stored[name][1] != identity:
-                reason = f"the code of {name} was {stored[name][0]} and is {words}"
+                reason = f"the code of {name} was {stored[name][0]} and is now {words}"
                 self._refuse(reason, advise_comparison())
 
     def _select_runnable_cells(self, experiment: Experiment, is_named: bool) -> list[Cell]:
@@ -251,7 +251,7 @@ class Extension:
                 return (cell.protocol, cell.run.round_s) not in rounds
             if programs.find(cell.protocol_source):
                 if simulated and is_named:
-                    text = f"{cell.protocol} is left out, because a program cannot be simulated"
+                    text = f"{cell.protocol} is skipped, because a program cannot be simulated"
                     warnings.warn(text, Notice, stacklevel=1)
                 return cell.protocol not in ran and (simulated or not is_named)
             return not simulated and cell.run.transport == "tcp"
@@ -276,7 +276,7 @@ class Extension:
         cells = [replace(cell, protocol_source=code[cell.protocol]) for cell in cells]
         latest = {_make_cell_key(asdict(cell)): cell for cell in cells}
         if lost := [cell for key, cell in self._cells.items() if key not in latest]:
-            self._refuse(f"its files give another cell {lost[0]['index']} today")
+            self._refuse(f"its files now define cell {lost[0]['index']} differently")
         grid = [latest.pop(key) for key in self._cells]
         by_size, has_new_series = _list_size_settings(wanted[-1], typed), False
         settings = {id(cell): _list_settings(cell) for cell in (*grid, *latest.values())}
@@ -302,7 +302,7 @@ class Extension:
         """Raises `UsageError` unless one experiment could vary the `changes` between a new cell and
         the most similar other cell. `name` is the new cell's experiment."""
         if name != (stored := self._manifest["experiment"]["name"]):
-            self._refuse(f"the experiment was {stored} and is {name}")
+            self._refuse(f"the experiment was {stored} and is now {name}")
         fixed = [key for key in changes if key in (*RUN, "network")]
         if len(fixed) < len(changes):  # defaults, such as the horizon, follow the other changes
             fixed = [k for k in fixed if any(_sets_any_of(each, k) for each in typed["settings"])]
@@ -408,7 +408,7 @@ def _describe_changes(
     changed = (
         name for name in {**old, **new} if name not in free and old.get(name) != new.get(name)
     )
-    return {name: f"{name} was {old.get(name)} and is {new.get(name)}" for name in changed}
+    return {name: f"{name} was {old.get(name)} and is now {new.get(name)}" for name in changed}
 
 
 def _names_protocols(arguments: Arguments) -> bool:

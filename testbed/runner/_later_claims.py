@@ -81,7 +81,7 @@ def _check_cells_exist(folder: Path, experiments: Sequence[Experiment], tables: 
                 f"`testbed {verb} --extend {shlex.quote(str(folder))}`",
                 f"testbed.{verb} with extend=",
             )
-        raise UsageError(f"{error}; to make these runs, use {place}") from None
+        raise UsageError(f"{error}; to add these runs, use {place}") from None
 
 
 def _can_extend(tables: RunTables) -> bool:

@@ -32,9 +32,11 @@ class NetworkChange(NamedTuple):
         old, new = manifest_json.from_text(self.old), manifest_json.from_text(self.new)
         if {*old.cores} != {*new.cores}:
             was, now = (", ".join(sorted(graph.cores)) or "none" for graph in (old, new))
-            return f"this version chooses another core for {self.topology}: {now} instead of {was}"
+            return (
+                f"this version chooses a different core for {self.topology}: {now} instead of {was}"
+            )
         if old.group_ranges != new.group_ranges:
-            return f"this version chooses other groups of hosts for {self.topology}"
+            return f"this version groups the hosts of {self.topology} differently"
         return f"this version builds the network {self.topology} differently: {self._summarize()}"
 
     def _summarize(self) -> str:
@@ -75,9 +77,9 @@ def _list_changes(old: Any, new: Any, place: Iterable[str] = ()) -> Iterator[str
     elif not (
         isinstance(old, list) and isinstance(new, list) and isinstance([*old, *new][0], dict)
     ):
-        yield f"{' '.join(place)} was {old!s:.60} and is {new!s:.60}"
+        yield f"{' '.join(place)} was {old!s:.60} and is now {new!s:.60}"
     elif len(old) != len(new):
-        yield f"it had {len(old)} {' '.join(place)} and has {len(new)}"
+        yield f"it had {len(old)} {' '.join(place)} and now has {len(new)}"
     else:
         was, now = ({_name_part(part): part for part in parts} for parts in (old, new))
         for name in filter(now.__contains__, was):

@@ -33,7 +33,8 @@ def list_notes(
     too_few_runs_notes, script = [], tables.manifest.get("script", {})
     if claim_files and script.get("only_loads"):
         too_few_runs_notes = [
-            f"only loads are judged; times need {LEAST_RUNS} multicasts at each size"
+            f"only claims about load are tested; claims about latency need {LEAST_RUNS} "
+            "multicasts at each size"
         ]
     asked_claim_files = [] if script and script.get("claims") is None else claim_files
     network_notes = describe_user_networks(experiment["cells"], asked_claim_files, judged_claim_ids)
@@ -94,7 +95,10 @@ def _describe_unjudged_claims(
         if claim.id not in judged_claim_ids:
             experiments = " or ".join(claim.experiments)
             example = f", as in the experiment {experiments}" if experiments else ""
-            yield f'{claim.id} ("{claim.title}") is not judged: it needs further runs{example}'
+            yield (
+                f'{claim.id} ("{claim.title}") was not tested: it needs other kinds of '
+                f"runs{example}"
+            )
 
 
 def describe_user_networks(
@@ -121,7 +125,7 @@ def describe_user_networks(
             has_user_protocol or not claim_protocols or claim_protocols & protocols
         ):
             assumptions = "".join(f"\n  - {assumption}" for assumption in claim.assumptions)
-            yield f"{claim.id} is not judged here. It assumes:{assumptions}"
+            yield f"{claim.id} was not tested here. It assumes:{assumptions}"
     for name, graph in user_graphs.items():
         host_counts = [len(graph.span(subnet.name)) for subnet in graph.subnets]
         if len(host_counts) > 8:
@@ -150,7 +154,7 @@ def _describe_busiest_host_links(tables: RunTables) -> Iterator[str]:
         cell, protocol, _ = packets_by_link.nlargest(1).index[0]
         busiest_links = packets_by_link.loc[cell, protocol].nlargest(8)
         link_list = ", ".join(f"{link} {packets:,.1f}" for link, packets in busiest_links.items())
-        yield f"busiest links with {protocol}, in packets a round: {link_list}"
+        yield f"busiest links with {protocol}, in packets per round: {link_list}"
 
 
 def _describe_printed_output(run_dir: Path) -> Iterator[str]:
@@ -161,7 +165,7 @@ def _describe_printed_output(run_dir: Path) -> Iterator[str]:
             line_count = sum(1 for _ in file)
         log_path = path.relative_to(run_dir)
         lines = f"{line_count:,} line{'s' if line_count != 1 else ''}"
-        yield f"the protocols printed {lines}: {log_path} in the results"
+        yield f"the protocols printed {lines}: see {log_path} in the results"
 
 
 def _describe_program_counts(tables: RunTables) -> Iterator[str]:
@@ -184,7 +188,7 @@ def _describe_program_events(tables: RunTables) -> Iterator[str]:
         for name, occurrences in events[events["cell"] == row["cell"]].groupby("name"):
             yield (
                 f"{cell_name}, {row['nodes']} nodes, loss {text_tables.format_loss(row)}: {name} "
-                f"{len(occurrences) / (row['runs'] - row['voided']):.3g} times in a run, at "
+                f"{len(occurrences) / (row['runs'] - row['voided']):.3g} times per run, at "
                 f"{occurrences['seconds'].min():.1f} to {occurrences['seconds'].max():.1f} s"
             )
 
@@ -198,8 +202,8 @@ def _describe_unknown_hosts(tables: RunTables) -> Iterator[str]:
     for name, runs in tables.runs.groupby("protocol")["run"]:
         if count := counts[runs].sum():
             yield (
-                f"{name}: {count:,.0f} failure reports are left out, because they have no host's "
-                "name or address; compare the pattern `failed` and `hostnames` with the logs"
+                f"{name}: {count:,.0f} failure reports were ignored because they contain no known "
+                "host name or address; compare the pattern `failed` and `hostnames` with the logs"
             )
 
 
@@ -226,7 +230,9 @@ def _describe_failed_requests(tables: RunTables) -> Iterator[str]:
             f"{problem}: {total:,.0f}" for problem, total in totals.items() if total > 0
         ):
             broadcasts = broadcasts_per_run[run_numbers].sum()
-            yield f"{name} got {broadcasts:,.0f} broadcasts; {failures}; see the folder `logs`"
+            yield (
+                f"{name} received {broadcasts:,.0f} broadcasts; {failures}; see the folder `logs`"
+            )
 
 
 def _describe_stale_latest(folder: Path) -> Iterator[str]:

@@ -168,7 +168,7 @@ def call_in_lab(name: str, work: Callable[[], Result]) -> Result:
     if status in (129, 130, 143):  # ended by SIGHUP, SIGINT or SIGTERM
         raise KeyboardInterrupt
     if not pickled_result:
-        raise TestbedError(f"{name}: its lab ended with status {status}")
+        raise TestbedError(f"{name}: its lab process exited with status {status}")
     error, result = pickle.loads(pickled_result)
     if error is not None:
         raise error
@@ -180,11 +180,13 @@ def ending(status: int) -> str:
     negative status is a signal: -9 means SIGKILL."""
     if status >= 0:
         return (
-            f"its process ended with status {status}; run the {_spelling.command_or_call()} again"
+            f"its process exited with status {status}; run the {_spelling.command_or_call()} again"
         )
     name = signal.Signals(-status).name
-    short = " is memory short?" if status == -signal.SIGKILL else ""
-    return f"its process was ended by {name};{short} run the {_spelling.command_or_call()} again"
+    short = " the machine may be out of memory;" if status == -signal.SIGKILL else ""
+    return (
+        f"its process was terminated by {name};{short} run the {_spelling.command_or_call()} again"
+    )
 
 
 def attempt(work: Callable[[Task], Any], task: Task) -> tuple[TestbedError | None, Any]:
@@ -199,5 +201,5 @@ def attempt(work: Callable[[Task], Any], task: Task) -> tuple[TestbedError | Non
         words = atomic_files.describe_shortage(error)
         if not words:
             traceback.print_exc()
-            words = f"{type(error).__name__}: {error}; a bug, with its traceback above"
+            words = f"{type(error).__name__}: {error}; this is a bug, see the traceback above"
         return TestbedError(f"{task}: {words}"), None

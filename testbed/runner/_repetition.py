@@ -124,16 +124,19 @@ def describe_copies(manifest: Mapping[str, Any]) -> Iterator[str]:
     """Yields a line on the user's copied files, and one on the other files that a repeat needs."""
     reasons = manifest.get("not_copied", {})
     if kept := sorted(manifest.get("sources", {}).keys() - reasons.keys()):
-        yield f"Kept in {FOLDER}/: {_join_names(kept)}."
+        yield f"Copied to {FOLDER}/: {_join_names(kept)}."
     needed = [f"{name} ({why})" for name, why in sorted(reasons.items())]
     needed += [f"{each} (a virtual environment)" for each in manifest.get("environments", ())]
     for name, listing in sorted(manifest.get("listed", {}).items()):
         if len(fnmatch.filter(manifest["sources"], name.replace("**/", ""))) < listing["files"]:
             needed.append(f"the rest of {name} (listed, but not opened)")
     if needed:
-        yield f"Not copied, but a repeat needs: {_join_names(needed)}."
+        yield f"Not copied, but needed to reproduce this result: {_join_names(needed)}."
     if stale := manifest.get("stale_data"):
-        yield f"Edited after your module read it, so a repeat may differ: {_join_names(stale)}."
+        yield (
+            "Edited after your module read it, so a rerun may give different results: "
+            f"{_join_names(stale)}."
+        )
 
 
 def _join_names(names: Sequence[str]) -> str:

@@ -55,7 +55,7 @@ class Originals:
             if not os.path.isfile(self.paths[name]):
                 yield f"{name} is missing"
             elif hash_file(Path(self.paths[name])) != digests.get(name):
-                yield f"{name} has changed since"
+                yield f"{name} has changed since the stored runs"
 
     def _rebase_path(self, path: str) -> str:
         if not Path(path).is_relative_to(self._first_folder):

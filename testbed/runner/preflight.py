@@ -39,8 +39,9 @@ def preflight_check(cells: Iterable[Cell]) -> None:
             ]
         if failures and cell.run.messages:  # the probe multicasts
             warnings.warn(
-                f"{cell.protocol} fails: {failures[0]}. That was in a short trial, on which no "
-                "result or verdict rests; `testbed check` shows the shortest way to the error",
+                f"{cell.protocol} fails: {failures[0]}. This happened in a short trial run, which "
+                "does not affect any result or verdict; `testbed check` shows the shortest "
+                "sequence of events that causes the error",
                 Notice,
                 stacklevel=2,
             )
@@ -63,7 +64,7 @@ def allow_encoding(experiment: Experiment) -> Experiment:
         if cell.protocol in unchecked_protocols and (setting := _find_payload_setting(cell)):
             raise UsageError(
                 f"{cell.protocol} never sends the source's bytes, so {setting} would have no "
-                "effect; leave that out, pass the payload on, or set ENCODES = True"
+                "effect; remove that setting, forward the payload, or set ENCODES = True"
             )
     for name in sorted(unchecked_protocols):
         warnings.warn(payload_probe.format_hidden_payload_warning(name), Notice, stacklevel=2)
@@ -80,7 +81,7 @@ def _find_payload_setting(cell: Cell) -> str:
         return f"payload_bytes = {cell.run.payload_bytes}"
     if cell.run.check_ms:
         return f"check_ms = {cell.run.check_ms:g}"
-    return "the fault drop" if any(fault.kind == "drop" for fault in cell.faults) else ""
+    return "the drop fault" if any(fault.kind == "drop" for fault in cell.faults) else ""
 
 
 def _hides_payloads(cell: Cell) -> bool:

@@ -42,7 +42,7 @@ class Site:
     """A fixed number of hosts instead. Then every site must have one."""
     receive: Impairment | None = None
     send: Impairment | None = None
-    """Of the links of its hosts. In the fields that these do not set, they are like the others."""
+    """`receive` and `send` impair its hosts' links. Unset fields are inherited from the network."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,17 +53,18 @@ class Mesh:
     """Their `level` and `parent` are ignored."""
     edges: Sequence[Edge]
     sites: Sequence[Site] | None = None
-    """None: one at each router. A router or its name stands for a `Site` there."""
+    """By default, each router has one site. A router or its name stands for a `Site` there."""
     core: Sequence[str] = ()
-    """The routers of the core, also as "c1,c2". A packet counts once, where it leaves the core.
-    Empty: the testbed chooses the core, if the network has one."""
+    """The routers of the core, also as "c1,c2". A packet counts once, where it leaves the core. If
+    empty, the testbed chooses the core, if the network has one."""
     routing: Metric = "delay"
     name: str | None = None
-    """None: the name of the topology's file."""
+    """Defaults to the name of the topology's file."""
     root: str | None = None
-    """Of the spanning tree. None: the first router of the core, or else the centre of the graph."""
+    """The root of the spanning tree. Defaults to the first router of the core, or else the centre
+    of the graph."""
     hosts: int | None = None
-    """The number of hosts unless another is asked for. None: 4 for each site."""
+    """The default number of hosts. None means 4 per site."""
 
     def __post_init__(self) -> None:
         check_items("routers", self.routers, "name", 'Router("a")')

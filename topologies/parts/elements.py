@@ -35,15 +35,15 @@ __all__ = [
 @dataclass(frozen=True, slots=True)
 class Router:
     """`level` and `parent` (the router above) are its place in the spanning tree, whose root has
-    level 0 and no parent. `link` impairs the link to the parent, in both directions. In the
-    fields that `link` does not set, the link is like the others."""
+    level 0 and no parent. `link` impairs the link to the parent, in both directions. Fields that
+    `link` does not set are inherited from the network."""
 
     name: str
     level: int = 0
     parent: str | None = None
     link: Impairment | None = None
     label: str = ""
-    """Any text for people, such as the name of a city."""
+    """A display name, such as the name of a city."""
     position: tuple[float, float] | None = None
     """Its place on a map, with y upwards: (longitude, latitude)."""
     switch: bool = False
@@ -56,8 +56,8 @@ class Router:
 
 @dataclass(frozen=True, slots=True)
 class Edge:
-    """A link of two routers before it has addresses. In the fields that its impairments do not
-    set, it is like the other links."""
+    """A link between two routers, before addresses are assigned. Impairment fields that it does not
+    set are inherited from the network."""
 
     a: str
     b: str

@@ -8,4 +8,4 @@ __all__ = ["LISTED", "GraphError", "suggest_names"]
 
 
 class GraphError(ValueError):
-    """A network that cannot be built. One line: the thing, the value, the remedy."""
+    """A network that cannot be built. The message names the object, the value and the fix."""

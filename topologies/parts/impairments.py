@@ -26,8 +26,8 @@ LossKind = Literal["end_to_end", "per_link"]
 class Impairment:
     """The impairment of one direction of one link. By default there is none.
 
-    Ratios are 0..1 of the packets (a loss of 1 is a dead link). Raises GraphError for a value
-    outside its domain, nan included, and for a field that means nothing without another.
+    Ratios are fractions of packets, from 0 to 1 (a loss of 1 is a dead link). Raises GraphError if
+    a value is out of range or NaN, or if a field requires another field that is not set.
     """
 
     loss_ratio: float = declare(0.0, "loses", low=0, high=1, words="loss", amount="{}% loss")
@@ -136,7 +136,8 @@ class Impairment:
         """The probabilities, for each packet, that a good link turns bad, and that a bad one turns
         good.
 
-        A loss of 0.2 in bursts of 4: (0.0625, 0.25), bad for a fifth of the time.
+        For example, a loss of 0.2 in bursts of 4 gives (0.0625, 0.25), so the link is in the bad
+        state a fifth of the time.
         """
         assert self.burst_packets is not None
         bad = (self.loss_ratio - self.good_loss_ratio) / (

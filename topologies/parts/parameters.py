@@ -50,7 +50,7 @@ _T = TypeVar("_T")
 
 @dataclass(frozen=True, slots=True)
 class Domain:
-    """The values that a parameter takes, both bounds included, in words for `help`."""
+    """The valid range of a parameter (inclusive), with its unit and help text."""
 
     low: float | None = None
     high: float | None = None

@@ -16,12 +16,12 @@ from testbed.errors import UsageError
 
 @click.command()
 @click.argument("run", required=False, shell_complete=runs)
-@metric_option("Show this metric in place of the result's columns")
+@metric_option("Show this metric instead of the result's columns")
 @click.option(
     "--expect",
     multiple=True,
     metavar="CLAIM",
-    help='Test a claim, such as "rounds_to_all <= 1.2 * push", in place of the stored claims; '
+    help='Test a claim, such as "rounds_to_all <= 1.2 * push", instead of the stored claims; '
     "repeatable.",
 )
 @details_option

@@ -18,13 +18,15 @@ from testbed.cli.options import (
     "--schedules",
     type=click.IntRange(1),
     metavar="N",
-    help="Number of random schedules. By default 100; for an assignment 20, as in `testbed grade`.",
+    help="Number of random schedules. The default is 100, or 20 for an assignment, as in `testbed "
+    "grade`.",
 )
 @click.option(
     "--assignment",
     "task",
     metavar="NAME",
-    help="Compare it with this assignment. By default, the one that the file names.",
+    help="Check the protocol against this assignment. The default is the assignment named in the "
+    "file.",
 )
 @seed_option(default=1)
 @as_json

@@ -24,7 +24,8 @@ if TYPE_CHECKING:
     "--run",
     metavar="RUN",
     shell_complete=runs,
-    help="Compare A and B within this result: two protocols, or two of SETTING=VALUE.",
+    help="Compare A and B within this result: two protocols, or two values written as "
+    "SETTING=VALUE.",
 )
 @metric_option("Compare only this metric")
 @click.option(
@@ -44,10 +45,10 @@ def compare(
     results: Path,
     as_json: bool,
 ) -> int:
-    """Says what differs between two results.
+    """Compares two results.
 
-    It prints the means and their factors. With --metric, and on the page of --output, each ratio
-    has its interval and a verdict.
+    It prints the means and their ratios. With --metric, and in the page written by --output, each
+    ratio has a confidence interval and a verdict.
 
     A and B are results, named as for `testbed plot`. With --run, they are two protocols of that
     result, or two values of a setting that it varied: `testbed compare fan_out=1 fan_out=4 --run

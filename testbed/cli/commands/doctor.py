@@ -42,7 +42,7 @@ _PRIVATE_WORLD = "private world"
 @click.command()
 @as_json
 def doctor(as_json: bool) -> int:
-    """Says what this machine can do, and how to get what is missing."""
+    """Checks this machine, and explains how to fix any problems."""
     checks = run_checks()
     if as_json:
         print_json(make_json_document(checks))

@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 @click.option(
     "--assignment",
     "name",
-    help="A name of `testbed assignment`, or ./mine.toml. By default the assignment that most "
-    "solutions name, or else push.",
+    help="A name listed by `testbed assignment`, or ./mine.toml. The default is the assignment "
+    "named in most solutions, or else push.",
 )
 @click.option(
     "--output",
@@ -38,14 +38,14 @@ if TYPE_CHECKING:
     type=click.IntRange(0),
     default=0,
     metavar="N",
-    help="Also run the N best solutions on emulated hosts, 20 s each.",
+    help="Also run the N best solutions on emulated hosts (20 s each).",
 )
 @click.option(
     "--due",
     type=click.DateTime(["%Y-%m-%d %H:%M", "%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M%z"]),
     metavar="TIME",
-    help="Mark uploads after this time as late, such as '2026-10-01 18:00'. For exports of "
-    "Blackboard and Gradescope.",
+    help="Mark submissions after this time (such as '2026-10-01 18:00') as late. Applies to "
+    "Blackboard and Gradescope exports.",
 )
 @as_json
 def grade(
@@ -56,17 +56,20 @@ def grade(
     as_json: bool,
     due: datetime | None = None,
 ) -> int:
-    """Grades the solutions of a class, and says what is wrong with each.
+    """Grades students' solutions, and writes feedback for each.
 
-    FOLDER is the export of Canvas, Moodle, Blackboard, Gradescope or GitHub Classroom, as a .zip
-    file or unpacked. Or it has a .py file, or a folder with one, for each student. The same command
-    continues after an interruption, and grades only new and changed solutions.
+    FOLDER is an export from Canvas, Moodle, Blackboard, Gradescope or GitHub Classroom, as a .zip
+    file or unpacked. It can also contain one .py file, or one subfolder with such a file, per
+    student. Repeating the command resumes after an interruption, and grades only new and changed
+    solutions.
     """
     from testbed.teaching.grading import grade_class
 
     chosen = grade_class.choose_assignment(folder, name)
     if hosts and "notices" in chosen.points:
-        raise UsageError(f"--hosts: {name or chosen.name} spreads no multicasts; leave --hosts out")
+        raise UsageError(
+            f"--hosts: {name or chosen.name} is not a multicast assignment; remove --hosts"
+        )
 
     def grade_and_print() -> int:
         from testbed import progress
@@ -86,7 +89,10 @@ def grade(
     try:
         return in_lab(grade_and_print)  # solutions get no network, and leave no process behind
     except LabRefused as error:
-        say(f"no private namespaces here: {error}; solutions only have limits", 0)
+        say(
+            f"private namespaces are unavailable: {error}; solutions run with resource limits only",
+            0,
+        )
         if hosts:
             raise
         return grade_and_print()
@@ -95,9 +101,11 @@ def grade(
 @click.command()
 @click.argument("name", required=False)
 @click.argument("folder", type=UserPathType(path_type=Path), default=Path("."))
-@click.option("--answer", is_flag=True, help="Write the model answer instead, for yourself.")
+@click.option(
+    "--answer", is_flag=True, help="Write the reference solution instead, for the instructor."
+)
 def assignment(name: str | None, folder: Path, answer: bool) -> int:
-    """Writes an assignment for students: a text and a file to complete.
+    """Writes an assignment for students: instructions and starter code.
 
     Without NAME, lists the assignments.
     """
@@ -113,7 +121,9 @@ def assignment(name: str | None, folder: Path, answer: bool) -> int:
     if answer:
         files = {f"{name}_answer.py": assignments.make_model_answer(chosen)}
     if there := [file for file in files if (folder / file).exists()]:
-        raise UsageError(f"{folder / there[0]}: exists; name another folder, or remove it")
+        raise UsageError(
+            f"{folder / there[0]}: already exists; choose another folder, or remove it"
+        )
     folder.mkdir(parents=True, exist_ok=True)
     for file, text in files.items():
         (folder / file).write_text(text, encoding="utf-8")

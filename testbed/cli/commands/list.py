@@ -59,7 +59,7 @@ def show(listed: Sequence[dict[str, Any]]) -> None:
         click.echo(f"{entry['name']:<{width}}  {entry['about']}{unit}")
         _show_options([option for option in own if option not in common])
     if common:
-        click.echo("\nAll of them also have:")
+        click.echo("\nCommon options:")
         _show_options(common)
 
 
@@ -80,7 +80,7 @@ def _list_results(folder: Path, as_json: bool) -> None:
         click.echo(f"No results in {folder}; run an experiment, or name a folder with --results.")
     else:
         _print_results(stored)
-        click.echo(f"{_format_size(sum(each.size_bytes for each in stored))} in all")
+        click.echo(f"{_format_size(sum(each.size_bytes for each in stored))} in total")
 
 
 def _print_results(stored: Sequence[StoredResult]) -> None:

@@ -18,25 +18,25 @@ from testbed.errors import UsageError
     type=click.IntRange(0, 65535),
     metavar="N",
     default=0,
-    help="Port of the page. [default: a free one]",
+    help="Port to serve the page on. [default: any free port]",
 )
 @results_option
 def open_(port: int, results: Path) -> int:
     """Shows all results in the browser.
 
-    The page lists all runs with their answers, compares two of them, and shows how far a run under
-    way has got. Only this machine can open it. Ctrl-C ends the command.
+    The page lists all runs with their results, compares any two of them, and shows the progress of
+    running experiments. It is accessible only from this machine. Press Ctrl-C to stop the server.
     """
     from testbed.reports.html.results_server import ResultsServer
 
     if not results.is_dir():
-        raise UsageError(f"results folder {results}: there is none; name another --results DIR")
+        raise UsageError(f"results folder {results}: not found; specify another with --results DIR")
     try:
         home = ResultsServer(results.resolve(), port)
     except OSError as error:
         raise UsageError(f"--port {port}: {error.strerror}; choose another one") from error
     with home:
-        click.echo(f"{home.address}  (Ctrl-C ends it)")
+        click.echo(f"{home.address}  (press Ctrl-C to stop)")
         # Without a screen, Python would choose a browser that takes over the terminal.
         if os.environ.get("DISPLAY") or os.environ.get("WAYLAND_DISPLAY"):
             webbrowser.open(home.address)

@@ -45,7 +45,7 @@ def remote() -> None:
     """Runs experiments on other machines, over ssh.
 
     First `add` a machine, and `setup` the testbed on it. Then `run` works like `testbed run`: the
-    hosts are on that machine, and the results arrive on yours.
+    experiment runs on that machine, and the results are copied to yours.
     """
 
 
@@ -53,36 +53,38 @@ def remote() -> None:
 @click.argument("machine", metavar="NAME")
 @click.argument("address", metavar="[USER@]HOST[:PORT]", required=False)
 @click.option(
-    "--vagrant", is_flag=True, help="Add the machine that `vagrant up` has made in this folder."
+    "--vagrant",
+    is_flag=True,
+    help="Add the virtual machine that `vagrant up` created in this folder.",
 )
 def add(machine: str, address: str | None, vagrant: bool) -> int:
     """Gives a machine a name, and tests the connection to it.
 
-    HOST may be a name of ~/.ssh/config.
+    HOST may be an alias from ~/.ssh/config.
     """
     from testbed.runner.remote import connection, machines
 
     if (address is None) != vagrant:
-        raise UsageError("name either an address, USER@HOST, or --vagrant")
+        raise UsageError("specify either an address (USER@HOST) or --vagrant")
     named = machines.parse(machine, address or "vagrant")
     if vagrant:
         named = machines.Machine(machine, vagrant=os.getcwd())
 
     def confirm_host_key(question: str) -> bool:
-        return sys.stdin.isatty() and click.confirm(f"{question}. Is it right?", err=True)
+        return sys.stdin.isatty() and click.confirm(f"{question}. Is this correct?", err=True)
 
     with connection.connect(named, confirm_host_key) as connected:
         ready = connected.ask("look")["code"]
     machines.save_machine(named)
     if not ready:
-        say(f"{machine} is added; next: testbed remote setup {machine}", 0)
+        say(f"{machine} was added; next: testbed remote setup {machine}", 0)
     return 0
 
 
 @remote.command()
 @machine_argument
 def remove(machine: str) -> int:
-    """Forgets a machine. Its files stay as they are."""
+    """Removes a machine from the list, without deleting its files."""
     from testbed.runner.remote import machines
 
     machines.remove(machine)
@@ -109,8 +111,8 @@ def list_(as_json: bool) -> int:
 def setup(machine: str) -> int:
     """Sets up this version of the testbed on a machine.
 
-    The script setup.sh installs the libraries there. It names missing Debian packages, and installs
-    them through sudo.
+    The script setup.sh installs the libraries there. It lists missing Debian packages, and installs
+    them with sudo.
     """
     from testbed.runner.remote import dispatch, machines, terminal
 
@@ -135,9 +137,9 @@ def run(
     details: bool = False,
     **asked: Any,
 ) -> int:
-    """Runs an experiment on the hosts of another machine.
+    """Runs an experiment in emulation on another machine.
 
-    EXPERIMENT is a shipped name or the path of a TOML file.
+    EXPERIMENT is the name of a built-in experiment or the path of a TOML file.
 
     If the connection breaks, the run continues, and `testbed remote fetch` gets its results later.
     Ctrl-C ends the run, and keeps its finished cells on that machine for --resume.
@@ -202,7 +204,7 @@ def fetch(machine: str, results: Path, as_json: bool, details: bool = False) -> 
 @remote.command()
 @machine_argument
 def stop(machine: str) -> int:
-    """Ends the run that is in progress on a machine."""
+    """Stops the run that is in progress on a machine."""
     from testbed.runner.remote import dispatch, machines
 
     if not dispatch.stop(machines.find(machine)):

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     "--x",
     default="",
     metavar="NAME",
-    help="The setting on the x axis, as --set names it, or a metric.",
+    help="The setting (named as in --set) or metric on the x axis.",
 )
 @click.option(
     "--y",
@@ -37,10 +37,11 @@ if TYPE_CHECKING:
     "--hue",
     default="",
     metavar="SETTING",
-    help="A line for each value of this setting. With `router` or `level`, for the load of each.",
+    help="Draw one line per value of this setting. With `router` or `level`, draw the load of each "
+    "router or level.",
 )
 @click.option(
-    "--col", default="", metavar="SETTING", help="A panel for each value of this setting."
+    "--col", default="", metavar="SETTING", help="Draw one panel per value of this setting."
 )
 @click.option(
     "--label",
@@ -60,7 +61,7 @@ if TYPE_CHECKING:
 @click.option(
     "--size",
     type=click.Choice(["column", "page"]),
-    help="For a paper: as wide as one column or as the page, with 8 pt text and no title.",
+    help="Size the plot for a paper: column or page width, with 8 pt text and no title.",
 )
 @click.option(
     "--with",
@@ -105,11 +106,11 @@ def plot(
     """Draws any metric against any setting, or all plots of a result.
 
     RUN is the name or folder of a result, the name of an experiment (for its newest result), or
-    `latest` (the newest result that is no sweep). PLOT is a name of `testbed list plots`.
+    `latest` (the newest result that is not a sweep). PLOT is a name from `testbed list plots`.
 
-    With --x, --y, --hue or --col, it draws one plot, and chooses the roles that you leave out.
-    Without these and without a PLOT, it draws all plots that fit the result. The numbers of each
-    plot are written beside it as CSV. The PLOT infection_curve takes --hue.
+    With --x, --y, --hue or --col, the command draws one plot, and chooses any of these options that
+    you omit. Without these options or a PLOT, it draws all plots that apply to the result. The data
+    of each plot is saved next to it as CSV. The infection_curve plot also accepts --hue.
     """
     from testbed.progress import progress_bar
     from testbed.runner import background, fast_imports
@@ -145,7 +146,7 @@ def plot(
     elif files:
         click.echo("\n".join(files.values()))
     else:
-        say(f"{run_dir}: there is no plot for these tables", 0)
+        say(f"{run_dir}: no plot applies to this result", 0)
     return 0
 
 
@@ -182,9 +183,9 @@ def _write_one_plot(
     type=UserPathType(path_type=Path, dir_okay=False),
     metavar="FILE",
     help="Write the page to this file, or to standard output with -. NAME.csv, .md, .tex or .txt "
-    "gets the table, and NAME.gif an animation. [default: report.html in the run directory]",
+    "exports the table, and NAME.gif an animation. [default: report.html in the run directory]",
 )
-@metric_option("Show this metric in place of the result's columns")
+@metric_option("Show this metric instead of the result's columns")
 @results_option
 @as_json
 def report(
@@ -192,7 +193,7 @@ def report(
 ) -> int:
     """Writes a result as an HTML page, or its table as CSV, Markdown, LaTeX or text.
 
-    The page has the verdicts with their plots, and an epidemic that you can play. It is a single
+    The page shows the verdicts with their plots, and an animation of a multicast. It is a single
     file and works offline.
 
     RUN is named as for `testbed plot`. The default is `latest`.
@@ -207,7 +208,7 @@ def report(
         click.echo(html.text(run_dir, parse_names(metrics)).encode(), nl=False)
         return 0
     with progress_bar() as progress:
-        progress.note("making the page")
+        progress.note("writing the report")
         file = html.write(run_dir, output, metrics)
     if as_json:
         print_json({"schema": 1, "run_dir": str(run_dir), "report": str(file)})

@@ -45,7 +45,7 @@ def run(
 ) -> int:
     """Runs an experiment on emulated hosts.
 
-    EXPERIMENT is a shipped name or the path of a TOML file.
+    EXPERIMENT is the name of a built-in experiment or the path of a TOML file.
 
     With --expect or [expect], the command exits with 3 if a claim is refuted or a bound is broken,
     and with 4 if one is open.

@@ -9,7 +9,7 @@ import click
 
 @click.command()
 def setup() -> int:
-    """Names the Debian packages that are missing.
+    """Lists the Debian packages that are missing.
 
     It also prints the command that installs them. In a clone, `make setup-all` does it for you.
     """

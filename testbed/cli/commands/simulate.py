@@ -41,7 +41,8 @@ start, and no matrix here is large. Both settings save a seventh of a small simu
     type=click.Choice(ENGINES),
     default="event",
     show_default=True,
-    help="event runs the protocol's code; rounds and counts are simpler models for many nodes.",
+    help="`event` runs the protocol's code; `rounds` and `counts` are simpler models for large "
+    "groups.",
 )
 @plots_option
 @details_option
@@ -58,14 +59,14 @@ def simulate(
 ) -> int:
     """Runs an experiment in virtual time, without a network.
 
-    EXPERIMENT is a shipped name or the path of a TOML file.
+    EXPERIMENT is the name of a built-in experiment or the path of a TOML file.
 
     With --expect or [expect], the command exits with 3 if a claim is refuted or a bound is broken,
     and with 4 if one is open.
 
-    The engine `event` runs the same protocol code as on hosts. `rounds` stores the state of every
-    node. `counts` stores only the number of infected nodes, for up to 2^32 nodes. Both refuse
-    settings that they do not model.
+    The `event` engine runs the same protocol code as emulation. `rounds` stores the state of every
+    node. `counts` stores only the number of infected nodes, for up to 2^32 nodes. These two engines
+    reject settings that they do not model.
     """
     from testbed.runner import tasks
 

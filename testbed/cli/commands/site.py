@@ -17,16 +17,18 @@ from testbed.cli.options import UserPathType
     metavar="DIR",
     default=Path("node_modules/pyodide"),
     show_default=True,
-    help="Folder of the npm package pyodide.",
+    help="Folder containing the pyodide npm package.",
 )
 @click.option(
-    "--one-file", is_flag=True, help="Write a page that opens by a double click, without a server."
+    "--one-file",
+    is_flag=True,
+    help="Write a page that opens directly from disk, without a web server.",
 )
 def site(folder: Path, pyodide: Path, one_file: bool) -> int:
     """Writes the lecture as a web page that simulates gossip in the browser.
 
-    DIR gets static files, which any web server can serve. Readers need no Linux and no
-    installation.
+    The command writes static files to DIR, which any web server can serve. Readers need only a
+    browser.
     """
     from testbed.teaching import site as pages
 

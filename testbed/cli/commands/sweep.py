@@ -11,7 +11,7 @@ from testbed.cli._screen import details_option, present_sweep
 from testbed.cli.exits import INTERRUPTED, in_lab, say
 from testbed.cli.options import cluster_options, experiment_options, plots_option, seed_option
 
-KEPT = "finished trials are kept; the same command continues the sweep"
+KEPT = "finished trials are kept; repeat the command to continue the sweep"
 
 
 @click.command()
@@ -35,13 +35,15 @@ KEPT = "finished trials are kept; the same command continues the sweep"
     "--workers",
     type=click.IntRange(1),
     metavar="N",
-    help="Trials at the same time. [default: 1 on hosts in real time; otherwise one per core]",
+    help="Number of trials to run in parallel. [default: 1 for real-time emulation; otherwise one "
+    "per core]",
 )
 @cluster_options
 @click.option(
     "--resume",
     is_flag=True,
-    help="Refuse to begin a new sweep. The same command continues a sweep even without it.",
+    help="Fail if there is no sweep to resume. Repeating a command resumes its sweep even without "
+    "this option.",
 )
 @plots_option
 @details_option
@@ -62,14 +64,15 @@ def sweep(
     details: bool = False,
     **asked: Any,
 ) -> int:
-    """Runs an experiment on a grid or at random points.
+    """Runs an experiment over a grid or random sample of settings.
 
-    EXPERIMENT is a shipped name or the path of a TOML file.
+    EXPERIMENT is the name of a built-in experiment or the path of a TOML file.
 
-    The same command continues a sweep that was interrupted; finished trials are not run again.
+    Repeat the command to resume an interrupted sweep; finished trials are not run again.
 
-    With --expect or a law in [expect], it exits with 3 if a claim is refuted or a bound is broken,
-    and with 4 if one is open.
+    With --expect, or with a growth rate or comparison in [expect], the command exits with 3 if a
+    claim is refuted or a bound is broken, and with 4 if one is open. Otherwise, the bounds in
+    [expect] only mark cells, and do not affect the exit status.
     """
     from testbed.emulator import lab
     from testbed.runner import tasks

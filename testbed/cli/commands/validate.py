@@ -24,8 +24,8 @@ from testbed.errors import TestbedError, UsageError
 
 @click.command()
 @click.argument("claims", nargs=-1, metavar="[CLAIM ...]", shell_complete=names_of("claims"))
-@variant_option("quick", "Take fewer sizes and runs, and judge only some claims on hosts.")
-@variant_option("full", "Take more sizes and runs, for narrower intervals.")
+@variant_option("quick", "Use fewer group sizes and runs, and test only some claims in emulation.")
+@variant_option("full", "Use more group sizes and runs, for narrower confidence intervals.")
 @click.option(
     "--registered", is_flag=True, help="Exit with 0 if every verdict is the expected one."
 )
@@ -34,12 +34,16 @@ from testbed.errors import TestbedError, UsageError
     "--replace",
     multiple=True,
     metavar="OLD=NEW",
-    help="Judge NEW (a name, ./file.py or ./file.toml) by the claims about OLD; repeatable.",
+    help="Test NEW (a name, ./file.py or ./file.toml) against the claims about OLD; repeatable.",
 )
 @click.option("--hosts", is_flag=True, help="Stop if hosts cannot be emulated here.")
-@click.option("--simulate", is_flag=True, help="Judge by simulations, and emulate no hosts.")
-@click.option("--sudo", is_flag=True, help="Use sudo if AppArmor denies namespaces to plain users.")
-@click.option("--details", is_flag=True, help="List every claim, and each part with its rule.")
+@click.option("--simulate", is_flag=True, help="Test the claims in simulation only.")
+@click.option(
+    "--sudo", is_flag=True, help="Use sudo if AppArmor denies namespaces to unprivileged users."
+)
+@click.option(
+    "--details", is_flag=True, help="List every claim and its parts, with their decision rules."
+)
 @cluster_options
 @set_option
 @seed_option()
@@ -64,24 +68,26 @@ def validate(
     details: bool = False,
     sudo: bool = False,
 ) -> int:
-    """Judges the lecture's claims by experiments.
+    """Runs experiments to test the lecture's claims.
 
     Prints a summary of the results, and writes an HTML report with plots and intervals.
 
-    CLAIM is a number or a name of `testbed list claims`; C1 to C23 by default. A claim that you
-    name is run, also with --quick.
+    CLAIM is a number or a name from `testbed list claims`; the default is C1 to C23. A claim that
+    you name is always run, even with --quick.
 
-    --quick takes about 2 minutes, the default some 20, and --full hours. --full also judges
-    claims without a number, such as `twins`, which compares runs on hosts with simulated ones.
+    Start with --quick: the default takes much longer, and --full takes hours (see
+    docs/reference/performance.md). --full also tests unnumbered claims, such as `twins`, which
+    compares emulation with simulation.
 
-    With --quick, hosts skip their idle time. By default they do so for claims about counts, and
-    measure times in real time. --set clock=real runs everything in real time.
+    With --quick, emulated hosts run in virtual time, which skips idle periods. By default, counts
+    are measured in virtual time and latencies in real time. --set clock=real runs everything in
+    real time.
 
-    With --simulate, and where hosts cannot be emulated, simulations judge the claims, as far as
-    they can.
+    With --simulate, or if emulation is unavailable, the claims are tested in simulation where
+    possible.
 
-    Exits with 3 if a claim is refuted, else with 4 if one is open, or if no run judges a claim that
-    you named.
+    The exit status is 3 if a claim is refuted. Otherwise it is 4 if a claim is open (inconclusive),
+    or if a claim that you named could not be tested.
     """
     from testbed.runner import tasks
 
@@ -102,7 +108,7 @@ def validate(
             with progress.progress_bar() as shown:
                 outcome = task.work(shown)
         except KeyboardInterrupt as stop:
-            kept = "finished experiments are kept; the same command with --resume continues"
+            kept = "finished experiments are kept; repeat the command with --resume to continue"
             cells = getattr(stop, "__notes__", ["no experiment was finished"])
             what = kept if stop.args else cells[0]
             return say(f"interrupted; {what}", INTERRUPTED)
@@ -126,7 +132,7 @@ def validate(
         remote=remote,
     ) as task:
         if task.needs_lab:
-            return in_lab(run_validation, kept="the same command with --resume continues")
+            return in_lab(run_validation, kept="repeat the command with --resume to continue")
         return run_validation()
 
 
@@ -139,7 +145,7 @@ def _write_page(run_dir: Path, *, quiet: bool) -> None:
         html.write(run_dir)
     except (TestbedError, OSError) as error:
         command = shlex.join(["testbed", "report", str(run_dir)])
-        say(f"no page was written, `{command}` tries again: {error}", 0)
+        say(f"the report could not be written (retry with `{command}`): {error}", 0)
         return
     if not quiet:
         click.echo(_summary_screen.format_report_line(run_dir))

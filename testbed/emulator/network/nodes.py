@@ -40,7 +40,7 @@ _OWN_MOUNTS = [
 
 
 class Node(mininet.node.Node):
-    """A mininet.node.Node; see the module. `netns=FD` gives it an existing namespace."""
+    """A Mininet node. `netns=FD` gives it an existing namespace."""
 
     # These are set on the class, because Mininet's __init__ starts the shell before it returns.
     settings: Mapping[str, str] = {}
@@ -326,8 +326,8 @@ def _warn_cpu_share_ignored() -> None:
 
 
 class CPULimitedHost(Host):
-    """Mininet's host with a limit of its processor time, on machines without control groups of
-    version 1: it can be kept to some cores, not to a share of them."""
+    """Mininet's CPU-limited host, for machines without cgroups v1. It can be pinned to specific
+    cores, but not limited to a fraction of their CPU time."""
 
     _cores: Set[int] = frozenset()
 

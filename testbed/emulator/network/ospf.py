@@ -29,7 +29,7 @@ _FOLDER = "/run/frr"
 
 
 class OSPFRouter(Router):
-    """A router for `addRouter(..., cls=OSPFRouter)`. The others must be of this class, too."""
+    """A router for `addRouter(..., cls=OSPFRouter)`. All routers must then use this class."""
 
     def __init__(self, name: str, **params: Any) -> None:
         # The daemons write into both folders. Those of the machine are left alone.

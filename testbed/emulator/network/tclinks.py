@@ -32,7 +32,7 @@ _HOW = ("speedup", "use_hfsc", "use_tbf", "latency_ms", "enable_ecn", "enable_re
 
 
 class TCIntf(Intf, mininet.link.TCIntf):
-    """An interface with a bandwidth, a loss and a delay for what it sends."""
+    """An interface that applies a bandwidth limit, loss and delay to outgoing packets."""
 
     bwParamMax = math.inf  # Mininet's own ignores a larger `bw`
     _side: int | None = None

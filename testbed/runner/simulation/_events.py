@@ -113,7 +113,7 @@ class EventSimulation(Workloads):
                     self._chunk_s *= done_s / used_s
                     break
         if processes > 1:
-            self.progress.note(f"simulating on {processes} processors")
+            self.progress.note(f"simulating on {processes} CPU cores")
             with closing(work.run_forked(self._simulate_forked, processes)) as parts:
                 for part in parts:
                     self.progress.note(part.title)
@@ -123,8 +123,8 @@ class EventSimulation(Workloads):
             self._save_part(part)
             if processes > 1 and not place:
                 self.progress.say(
-                    "One process simulates the rest: a protocol keeps state outside its objects "
-                    "or gives warnings, or the machine has ended a process."
+                    "The remaining runs are simulated in one process, because a protocol has "
+                    "global state or issues warnings, or because a worker process was killed."
                 )
 
     def _save_part(self, part: _Part) -> None:

@@ -107,12 +107,12 @@ def _check_model(cell: Cell, engine: str) -> None:
     wrong = (
         (source not in known, f"protocol {source}", f"choose {', '.join(known)}"),
         (cell.timing != "sync", f"timing = {cell.timing}", _suggest_setting("timing", "sync")),
-        (cell.run.payload_bytes > MOST_PAYLOAD, "large messages", "leave payload_bytes out"),
-        (bool(cell.faults), "faults", "leave them out"),
+        (cell.run.payload_bytes > MOST_PAYLOAD, "large messages", "remove payload_bytes"),
+        (bool(cell.faults), "faults", "remove them"),
         (
             bool(cell.network),
             f"the network of the file {cell.topology}",
-            "choose a shipped topology",
+            "choose a built-in topology",
         ),
         (
             retention not in ("forever", *silent),

@@ -83,8 +83,8 @@ def without_programs(experiment: Experiment) -> Experiment:
     if not names:
         return experiment
     why = (
-        f"program {', '.join(sorted(names))}: it has a clock of its own, so virtual time cannot "
-        f"run it; use {_spelling.spell_subcommand('run')}"
+        f"program {', '.join(sorted(names))}: it uses the real clock, so it cannot be simulated; "
+        f"use {_spelling.spell_subcommand('run')}"
     )
     return without(experiment, names, why)
 
@@ -93,8 +93,8 @@ def _check_congestion_control(experiment: Experiment) -> None:
     for cell in experiment.cells:
         if cell.run.transport == "tcp" and cell.run.congestion_control != "cubic":
             raise UsageError(
-                f"congestion_control = {cell.run.congestion_control}: the simulator has only "
-                "cubic; leave the setting out, or run a program on hosts"
+                f"congestion_control = {cell.run.congestion_control}: the simulator supports only "
+                "cubic; remove the setting, or run an external program in emulation"
             )
 
 
@@ -143,5 +143,5 @@ def run(
             resume=resume,
             processes=machine.count_processors(),
         )
-    progress.note("judging and drawing plots" if plots else "judging")
+    progress.note("evaluating claims and drawing plots" if plots else "evaluating claims")
     return _finish.conclude(final, engine, draw_plots=plots, on_summary=on_summary)

@@ -252,7 +252,7 @@ def run(
     """
     if workers < 1:
         raise UsageError(
-            f"{_spelling.spell_option('workers', workers)}: give a whole number from 1"
+            f"{_spelling.spell_option('workers', workers)}: give a whole number of at least 1"
         )
     if crew is not None:
         plan = replace(plan, elsewhere=crew.facts())
@@ -272,7 +272,7 @@ def run(
             if not run_directory.complete_runs(place):
                 raise
             call = _spelling.command_or_call()
-            kept = f"finished trials are kept; the same {call} continues the sweep"
+            kept = f"finished trials are kept; repeat the {call} to continue the sweep"
             raise error.keeping(kept) from error
         return replace(sweep, resumed=len(whole), notes=running.notes, plots=drawn)
 
@@ -344,7 +344,7 @@ class _TrialRunner:
         self.workers = max(1, min(self.workers, answer.crowd - 1))
         note = (
             f"{answer.crowd} trials at once are too many for this machine "
-            f"({answer.value['share']:.0%} of the runs of a cell late): continuing with "
+            f"({answer.value['share']:.0%} of a cell's runs were late): continuing with "
             f"{self.workers}, and repeating that trial"
         )
         self.notes.append(note)

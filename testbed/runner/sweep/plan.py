@@ -216,10 +216,13 @@ def _choose_folder(plan: Plan, results_folder: Path, resume: bool) -> Path:
         raise refusal
     if resume and not first.is_dir():
         flag = _spelling.spell_option("resume", True)
-        raise UsageError(f"{flag}: there is no {first}; start without {flag}")
+        raise UsageError(f"{flag}: {first} does not exist; start without {flag}")
     if earlier:
-        other = "other code, other data or another machine"
-        message = f"{earlier[-1]} has this sweep from {other}; it stays, and all trials run again"
+        other = "different code, different data or another machine"
+        message = (
+            f"{earlier[-1]} contains this sweep, but from {other}; that folder is kept, and all "
+            "trials run again"
+        )
         warnings.warn(message, Notice, stacklevel=1)
     folders = chain([first], (Path(f"{first}-{number}") for number in count(2)))
     return next(each for each in folders if each not in earlier)
@@ -239,14 +242,15 @@ def check_code_and_format(document: Mapping[str, Any], code: str, place: Path) -
     """Raises `UsageError` if `document` was written by other code or in another format."""
     if document.get("format") != run_directory.FORMAT:
         raise UsageError(
-            f"{place}: format {repr(document.get('format'))[:20]}, this version writes "
-            f"{run_directory.FORMAT}; remove it, or name another {_spelling.spell_results_option()}"
+            f"{place}: format {repr(document.get('format'))[:20]}, but this version writes "
+            f"{run_directory.FORMAT}; remove it, or choose another "
+            f"{_spelling.spell_results_option()}"
         )
     if document.get("code") != code:
         commit = str(document.get("commit"))[:12]
         raise UsageError(
-            f"{place}: started by other code (commit {commit}, or changed since); "
-            f"use that code, remove the folder, or name another {_spelling.spell_results_option()}"
+            f"{place}: started with different code (commit {commit}, or changed since); use that "
+            f"code, remove the folder, or choose another {_spelling.spell_results_option()}"
         )
 
 
@@ -268,8 +272,8 @@ def _check_data(document: Mapping[str, Any], place: Path) -> None:
         modules = [name for name in added if _is_module(originals.paths[name])]
         if change := next(chain(originals.list_data_changes(), originals.list_edits(modules)), ""):
             raise UsageError(
-                f"{place}: started with other data: {change}; undo that change, remove the "
-                f"folder, or name another {_spelling.spell_results_option()}"
+                f"{place}: started with different data: {change}; undo that change, remove the "
+                f"folder, or choose another {_spelling.spell_results_option()}"
             )
 
 
@@ -281,8 +285,8 @@ def _check_machine(document: Mapping[str, Any], machine: Mapping[str, Any], plac
     other = [name for name, value in machine.items() if document.get(name) != value]
     if other:
         raise UsageError(
-            f"{place} was started with another {', '.join(other)}; use the same, remove it, or "
-            f"name another {_spelling.spell_results_option()}"
+            f"{place} was started with different values for: {', '.join(other)}; use the original "
+            f"values, remove the folder, or choose another {_spelling.spell_results_option()}"
         )
 
 

@@ -94,7 +94,7 @@ def parse_axes(texts: Sequence[str], tables: Document) -> list[Axis]:
         if not (key and equals and values):
             raise UsageError(f"{_spelling.spell_option('over', text)}: write {_format_example()}")
         if key in given:
-            raise UsageError(f"{_format_axis_name(key)}: named twice; give all its values at once")
+            raise UsageError(f"{_format_axis_name(key)}: given twice; give all its values at once")
         given[key] = values
     for kind in ("protocol", "topology"):  # these keys decide which others exist
         for key in (kind, f"grid.{kind}"):
@@ -112,11 +112,11 @@ def _parse_axis(key: str, text: str, tables: Document) -> Axis:
     axis = Axis(key, (), float(low), float(high), bool(log), int(steps or 0), kind is int)
     wrong = None
     if kind not in (int, float):
-        wrong = f"{experiment_file.word(kind)} has no range; give a list"
+        wrong = f"{experiment_file.word(kind)} cannot be given as a range; give a list"
     elif not axis.low < axis.high:
         wrong = "give the lower end first"
     elif log and axis.low <= 0:
-        wrong = "a logarithmic range begins above 0"
+        wrong = "a logarithmic range must begin above 0"
     elif steps and axis.steps < 2:
         wrong = "give 2 points or more"
     if wrong:
@@ -150,7 +150,7 @@ def list_points(axes: Sequence[Axis], number: int | None, seed: int) -> list[Poi
     rows: Iterable[Iterable[Any]]
     size = math.prod(axis.size() for axis in axes) if number is None else number
     if size > MOST:
-        raise UsageError(f"sweep: {size} trials; choose at most {MOST}")
+        raise UsageError(f"sweep: {size} trials are too many; choose at most {MOST}")
     if number is None:
         rows = itertools.product(*(axis.grid() for axis in axes))
     else:

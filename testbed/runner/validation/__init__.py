@@ -1,10 +1,10 @@
-"""Judges claims: `testbed validate`.
+"""Tests claims: `testbed validate`.
 
-`_loading` loads the experiments that the claims need, and `_plans` makes steps of them.
-`entry` runs them, and `_judging` adds samples of the models and decides. A claim with interim
-analyses is judged as soon as its own experiments are done. `_resumption` continues an interrupted
+`_loading` loads the experiments that the claims need, and `_plans` turns them into steps. `entry`
+runs them, and `_judging` adds samples of the models and decides. A claim with interim analyses is
+evaluated as soon as its own experiments are done. `_resumption` continues an interrupted
 validation. `_idle_work` uses the processors while hosts wait in real time, and the runner's
-`_work_queue` uses all of them if the clock skips. `_early_verdicts` prints the verdicts that come
+`_work_queue` uses all of them in virtual time. `_early_verdicts` prints the verdicts that come
 before the end.
 
 Experiments are scheduled as follows:

@@ -100,7 +100,7 @@ def make_real_time_check(experiments: Sequence[Experiment]) -> Experiment | None
         copies[index] = replace(cell, index=index, run=run)
     if not copies:
         return None
-    description = "Small cells in real time, to check those that skip their idle time"
+    description = "Small groups in real time, to cross-check the runs in virtual time"
     variant = experiments[0].variant
     return Experiment(_real_time.EXPERIMENT, description, (), (), variant, (*copies.values(),))
 
@@ -155,8 +155,8 @@ def _describe_disagreement(tables: Sequence[RunTables]) -> str:
     for each in _real_time.compare(tables):
         if each.disagrees:
             return (
-                f"skipping idle time changes the result of {each.protocol}: {each}; "
-                f"give {_spelling.spell_setting('clock', 'real')}"
+                f"virtual time changes the result of {each.protocol}: {each}; use "
+                f"{_spelling.spell_setting('clock', 'real')}"
             )
     return ""
 

@@ -89,7 +89,7 @@ def plan_larger_sizes(
     return replace(
         larger,
         name=_larger_sizes.EXPERIMENT,
-        description="How long a multicast takes in larger groups, which tell log N from other laws",
+        description="Latency in larger groups, to distinguish log N from other growth rates",
         claims=(),
         cells=tuple(replace(cell, index=index) for index, cell in enumerate(cells)),
     )
@@ -102,7 +102,7 @@ def describe_larger_sizes(usual: Experiment, larger: Experiment) -> str:
         if cell.nodes > max(map(_get_nodes, usual.cells)):
             runs[cell.nodes] += cell.run.repeats
     added = join_words([f"{runs[nodes]:,} runs with {nodes:,} hosts" for nodes in sorted(runs)])
-    return f"To tell log N from faster laws, {added} are simulated, too."
+    return f"To distinguish log N from faster growth rates, {added} are also simulated."
 
 
 def _scale_repeats(cell: Cell, usual: Experiment) -> Cell:

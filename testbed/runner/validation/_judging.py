@@ -197,7 +197,7 @@ def make_sampling_tasks(
 
     def draw_samples(name: str) -> Sampled:
         if plan.unmodelled:
-            because = f"its model does not know the setting {plan.unmodelled}"
+            because = f"its model does not support the setting {plan.unmodelled}"
             (skipped,) = claim_registry.load(name).CLAIM.skipped(because=because)
             return [replace(skipped, evidence="simulated")], []
         engines = ModelSampler(seed, times * FACTOR[plan.variant])
@@ -251,7 +251,7 @@ def conclude(
     queue = queue or WorkQueue(progress)
     left = {name: task for name, task in tasks.items() if name not in done and name not in queue}
     progress.expect(estimate_sampling_s(plan) * (len(left) + 2))
-    progress.note("judging and drawing plots")
+    progress.note("evaluating claims and drawing plots")
     both: dict[str, Callable[[], Any]] = {
         ON_RUNS: partial(_judge_on_runs, rest, planned, plan),
         PLOTS: draw_plots,

@@ -74,7 +74,7 @@ class ExperimentLoader:
         for old in (old for old in self.stand_ins if old not in running):
             if any(old in self._find_protocols(name) for name in self.documents):
                 full = _spelling.choose_spelling("--full", 'variant="full"')
-                raise UsageError(f"{old}: only a longer validation runs it; give {full}")
+                raise UsageError(f"{old}: only a longer validation runs it; use {full}")
             raise UsageError(
                 f"{old}: no claim is about this protocol; {suggest_names(old, running)}"
             )
@@ -119,7 +119,7 @@ class ExperimentLoader:
         )
         of_user = ((cell.topology, cell.graph(), None) for cell in loaded.cells if cell.network)
         drawn = sorted({cell.topology for cell in loaded.cells if OTHER_DRAWS in cell.left_out})
-        remarks = (f"left out of {topology}: {OTHER_DRAWS}" for topology in drawn)
+        remarks = (f"ignored in {topology}: {OTHER_DRAWS}" for topology in drawn)
         for line in (*describe_hierarchies(of_user), *remarks):
             warnings.warn(line, Notice, stacklevel=1)
         needed = self._find_protocols(name)
@@ -146,7 +146,7 @@ class ExperimentLoader:
             return {}
         key = self.unmodelled
         change = f"the setting {key}" if key else _spelling.spell_option("replace")
-        because = f"the runs on three levels are fixed, so {change} leaves them out"
+        because = f"the runs on three levels have fixed settings, so they are skipped with {change}"
         return {name: because for name in _three_levels.EXPERIMENTS if name in self._registered}
 
     def _is_meant_for_hosts(self, name: str) -> bool:
@@ -168,7 +168,7 @@ class ExperimentLoader:
         return {protocol for claim in users for protocol in claim.protocols.get(name, shipped)}
 
     def _leave_out(self, name: str, error: UsageError) -> None:
-        warnings.warn(f"{error}; {name} is left out", PluginWarning, stacklevel=3)
+        warnings.warn(f"{error}; {name} is skipped", PluginWarning, stacklevel=3)
         self.errors[name] = str(error)
 
 

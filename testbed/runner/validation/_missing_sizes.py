@@ -48,11 +48,14 @@ def load_with_enough_sizes(
             with warnings.catch_warnings(action="ignore"):  # the first load has given them
                 larger = load([f"nodes={','.join(map(str, enough))}"])
             added = _format_sizes([size for size in enough if size not in sizes])
-            _warn(f"{loaded.name} also runs with {added} hosts, because growth needs {needs}")
+            _warn(
+                f"{loaded.name} also runs with {added} hosts, because testing a growth rate needs "
+                f"{needs}"
+            )
             return larger
     remedy = f"; give {format_sizes_setting(enough)}" if "nodes" in chosen else ""
     _warn(
-        f"{loaded.name} has only {_format_sizes(sizes)} hosts, so it cannot judge the growth "
+        f"{loaded.name} has only {_format_sizes(sizes)} hosts, so it cannot test the growth rate "
         f"in {names}: that needs {needs}{remedy}"
     )
     return loaded

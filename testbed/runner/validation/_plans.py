@@ -194,8 +194,8 @@ def make(
     loader = ExperimentLoader(wanted, variant, settings, stand_ins, hosts=hosts, named=named)
     if loader.has_program and not loader.on_hosts:
         raise UsageError(
-            f"{', '.join(claims)}: judged by simulations alone, which cannot run a program; "
-            "choose a longer validation or another claim"
+            f"{', '.join(claims)}: tested only in simulation, which cannot run a program; choose "
+            "a longer validation or another claim"
         )
     loader.check_replaced_protocols()
     forget_files()  # once for all experiments
@@ -328,8 +328,8 @@ def _check_stand_ins_are_used(
         users = [claim for claim in wanted if not experiments.isdisjoint(claim.experiments)]
         if all(old in claim.shown_only for claim in users):
             raise UsageError(
-                f"{option}: no verdict would be about it, because {old} runs only for "
-                f"comparison in {', '.join(claim.id for claim in users)}; choose another claim"
+                f"{option}: no verdict would apply to it, because {old} runs only for comparison "
+                f"in {', '.join(claim.id for claim in users)}; choose another claim"
             )
 
 

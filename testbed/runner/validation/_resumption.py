@@ -92,7 +92,7 @@ def begin(folder: Path, request: Mapping[str, Any], seed: int) -> ResumeLog:
                 option = _spelling.spell_option("seed")
                 raise UsageError(
                     f"{option} {seed}: the same validation is running in {folder}; wait for it, "
-                    f"or name another {option} or {_spelling.spell_results_option()}"
+                    f"or choose another {option} or {_spelling.spell_results_option()}"
                 )
         # Left by a validation that was killed at this point.
         for rest in place.glob(f"{PARTIAL}*.jsonl"):
@@ -144,8 +144,8 @@ def resume(folder: Path, request: Mapping[str, Any], seed: int | None) -> Resume
     path, header = others[0]
     other = ", ".join(_list_request_differences(header, request)) or f"seed {header['seed']}"
     raise UsageError(
-        f"{resume}: {path} was started with another {other}; use the same, or start without "
-        f"{resume}"
+        f"{resume}: {path} was started with different values for: {other}; use the original "
+        f"values, or start without {resume}"
     )
 
 

@@ -347,7 +347,7 @@ class PlanExecutor:
         return _Finished(path)
 
     def _draw_samples(self, draw: Callable[[], Sampled], progress: Progress) -> Sampled:
-        progress.note("sampling its model")
+        progress.note("simulating the claim's model")
         sampled = draw()
         progress.advance(_judging.estimate_sampling_s(self.plan))
         return sampled
@@ -378,7 +378,7 @@ class PlanExecutor:
         named = {step.name: step for step in sorted(steps, key=lambda step: -step.expected_s)}
         late = {}
         at_once = LIGHT_PER_CORE * machine.count_processors()
-        self.progress.note(f"{len(steps)} small experiments side by side")
+        self.progress.note(f"{len(steps)} small experiments in parallel")
         with Workers[str](lambda name: self._emulate_step_in_lab(named[name], Progress())) as pool:
             for answer in pool.work_off(deque(named), lambda: at_once):
                 if _was_late(answer.value):
@@ -478,7 +478,7 @@ class PlanExecutor:
         """Judges a family on the runs of these steps, and prints early verdicts. Returns whether a
         claim was decided."""
         tables = self.tables([step.name for step in steps])
-        self.progress.note("judging")
+        self.progress.note("evaluating claims")
         decided = family.look([*tables.values()], self.plan, level)
         self._early.update(family, decided, self.progress)
         return bool(decided)
@@ -547,12 +547,12 @@ def _explain_missing_hierarchy(plan: Plan) -> list[str]:
 
 def _list_notes(plan: Plan, ledger: ResumeLog) -> tuple[str, ...]:
     notes = [
-        f"{name} was run twice, because the machine was too busy at first: {path} is not judged"
+        f"{name} was run twice, because the machine was too busy at first: {path} is ignored"
         for name, path in ledger.spoilt.items()
     ]
     if more := ledger.whole.keys() - {step.name for step in plan.steps}:
         again = ", ".join(sorted({name.partition(",")[0] for name in more}))
-        notes.append(f"Claims were open at first, so more runs followed: {again}")
+        notes.append(f"Some claims were inconclusive at first, so runs were added to: {again}")
     notes += _explain_missing_hierarchy(plan)
     if not (later := {*plan.left_out} - {*plan.errors}):
         return tuple(notes)
@@ -561,5 +561,5 @@ def _list_notes(plan: Plan, ledger: ResumeLog) -> tuple[str, ...]:
     without = [claim.id for claim in judged if later & {*claim.experiments}]
     return (
         *notes,
-        f"{longer} experiments judge {', '.join(without)}.",
+        f"{longer} experiments test {', '.join(without)}.",
     )

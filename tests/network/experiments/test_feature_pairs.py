@@ -78,7 +78,7 @@ REFUSED = {
     ("kill", "saturated"): "saturated",
     ("topo", "two_sizes"): "Sites has 8",
     ("ring", "level"): "level1",
-    ("push", "comparison"): "no cell is left to judge",
+    ("push", "comparison"): "no cell is left to test",
 }
 """The pairs that the manual rules out, with words of their errors."""
 

@@ -190,4 +190,4 @@ def test_a_validation_stays_open_if_the_clocks_disagree(tmp_path):
     assert "Real time disagrees" in " ".join(outcome.notes)
     on_hosts = [row for row in outcome.verdicts if row.runs and row.evidence == "emulated"]
     assert {row.verdict for row in on_hosts} == {"inconclusive"}
-    assert all("skipping idle time changes" in row.reasons[0] for row in on_hosts)
+    assert all("virtual time changes" in row.reasons[0] for row in on_hosts)

@@ -107,6 +107,6 @@ def test_an_interrupted_sweep_keeps_finished_trials_and_no_partial_ones(tmp_path
     process.send_signal(signal.SIGINT)
     _, words = process.communicate(timeout=30)
     assert process.returncode == 130
-    kept = "finished trials are kept; the same command continues the sweep"
+    kept = "finished trials are kept; repeat the command to continue the sweep"
     assert words == f"testbed: interrupted; {kept}\n"
     assert not list(tmp_path.glob(f"sweeps/*/*/{PARTIAL}*"))

@@ -131,7 +131,9 @@ def test_a_killed_command_suggests_freeing_memory_and_resuming(tmp_path: Path) -
     os.kill(innermost(process.pid), signal.SIGKILL)
     _, said = process.communicate(timeout=60)
     assert process.returncode == 137
-    assert said.startswith("testbed: killed, perhaps because the machine lacks memory; free some")
+    assert said.startswith(
+        "testbed: killed, possibly because the machine ran out of memory; free some"
+    )
     assert said.endswith(
         "(1 of 2 cells are complete); to continue, repeat the command with --resume\n"
     )

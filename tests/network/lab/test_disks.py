@@ -167,7 +167,7 @@ def test_a_validation_whose_disk_was_full_goes_on_and_runs_nothing_again(tmp_pat
 
     status, text, runs, later = on_a_disk(disk, "4m", full_then_larger)
     warning, _error = text.splitlines()
-    assert (status, later) == (1, 4) and "cannot judge the growth" in warning
+    assert (status, later) == (1, 4) and "cannot test the growth" in warning
     assert (
         "No space left on device; free up disk space; finished experiments are kept: --res" in text
     )

@@ -111,4 +111,4 @@ def test_a_container_without_privileges_judges_by_simulation(tmp_path: Path) -> 
     done = containers.run(judged, folder, ROOT)
     assert (done.returncode, "holds in simulation" in done.stdout) == (0, True), done.stderr
     said = done.stderr.splitlines()[0]
-    assert "so simulations judge the claims" in said and "start the container with" in said
+    assert "so the claims are tested in simulation" in said and "start the container with" in said

@@ -47,7 +47,9 @@ def test_the_clock_starts_at_the_broadcast(tmp_path: Path) -> None:
 def test_a_figure_is_counted_or_missing(tmp_path: Path) -> None:
     outcome = run(tmp_path, "", "neighbours=total", "linger_rounds=1")
     found = means(outcome)
-    remarks = [note for note in outcome.notes[1:] if not note.startswith(("Kept in", "Not copied"))]
+    remarks = [
+        note for note in outcome.notes[1:] if not note.startswith(("Copied to", "Not copied"))
+    ]
     assert (found["maelstrom_valid"], found["msgs_per_op"], remarks) == (1, 2, [])
     unknown = {"duplicates_per_message", "most_sends", "most_early_sends", "busiest_node"}
     assert not unknown & found.keys()
@@ -65,7 +67,7 @@ def test_a_failed_read_is_named_and_costs_no_timeout(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("quirk", "valid", "said"),
     [
-        ("mute", 0, "got 6 broadcasts; broadcasts without broadcast_ok: 6"),
+        ("mute", 0, "received 6 broadcasts; broadcasts without broadcast_ok: 6"),
         ("refuses", 1, "broadcasts without broadcast_ok: 1"),
         ("forgets", 0, "values that a node listed and then forgot"),
     ],
@@ -89,7 +91,7 @@ def test_a_node_that_is_ended_is_told_the_cause(tmp_path, quirk, said, logged) -
 def test_a_node_that_does_not_start_leaves_all_that_it_printed(tmp_path: Path) -> None:
     with pytest.raises(SessionError, match="last words") as raised:
         run(tmp_path, "crashes")
-    named = Path(raised.value.__notes__[0].removeprefix("its whole output is in "))
+    named = Path(raised.value.__notes__[0].removeprefix("its full output is in "))
     assert "first words\n" + "more\n" * 5000 + "last words" in logs(named)
 
 

@@ -164,7 +164,7 @@ def test_newlines_before_the_text_get_a_warning(tmp_path: Path) -> None:
 def test_patterns_that_were_written_for_a_pipe_still_work(tmp_path: Path, more: str) -> None:
     pretty = "import functools; print = functools.partial(print, *'*' * sys.stdout.isatty())"
     program = flood(tmp_path, {BIND: f"{BIND}; {pretty}; print('up')"}, more)
-    with pytest.warns(Notice, match="so it ran with a pipe"):
+    with pytest.warns(Notice, match="so it was run with a pipe"):
         tables = play(tmp_path, program, nodes="2,4", repeats=1, horizon_rounds=1)
     assert_healthy(tables)
     assert metrics.per_run(tables)["residue"].tolist() == [0, 0]

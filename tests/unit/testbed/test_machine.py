@@ -42,7 +42,7 @@ def test_a_mac_validates_by_simulation(tmp_path: Path) -> None:
     words = "validate first_half --quick --registered --sudo --seed 1"
     done = on(MACOS, tmp_path, COMMAND, *words.split())
     assert done.returncode == 0, done.stderr
-    assert "simulations judge the claims: emulated hosts need Linux" in done.stderr
+    assert "the claims are tested in simulation: emulated hosts need Linux" in done.stderr
 
 
 @pytest.mark.parametrize("words, status", [("run latency", 2), ("doctor", 1)])

@@ -41,7 +41,10 @@ def test_packages_of_the_same_names_in_the_folder_do_not_matter(tmp_path: Path) 
 def test_a_loaded_package_of_the_same_name_is_an_error_that_names_it(tmp_path: Path) -> None:
     foreign(tmp_path)
     error = said("import agents, testbed", tmp_path)
-    assert "testbed has a package agents, but another one is loaded" in error
+    assert (
+        "testbed includes a package named agents, but another package with that name is already "
+        "imported"
+    ) in error
     assert str(tmp_path / "agents") in error
 
 

@@ -103,7 +103,7 @@ def test_two_protocols_of_a_result_are_compared(result: testbed.Result, tmp_path
     assert found.differences["difference"].tolist() == [0] * 9
     assert "<table>" in found._repr_html_()
     assert found.report(tmp_path / "page.html").is_file()
-    with pytest.raises(UsageError, match=r"of one run add run=\.\.\."):
+    with pytest.raises(UsageError, match=r"within one run, add run=\.\.\."):
         testbed.compare("push", "pull", results=tmp_path)
 
 
@@ -151,13 +151,13 @@ def test_an_interrupt_keeps_the_finished_cells(tmp_path: Path, monkeypatch) -> N
 WRONG = [
     ("simulate", {"nodez": 8}, "unknown key nodez; did you mean nodes"),
     ("simulate", {"nodes": "8"}, "nodes = '8': give a whole number"),
-    ("simulate", {"nodes": None}, "nodes=None: leave it out"),
+    ("simulate", {"nodes": None}, "nodes=None: omit it"),
     ("simulate", {"nodes": []}, "nodes = []: name at least one"),
     ("simulate", {"nodes": range(10**12)}, "give at most 100,000 values"),
     ("simulate", {"loss_ratio": 30}, "loss_ratio = 30"),
     ("simulate", {"replacement": "no"}, "True or False"),
     ("simulate", {"settings": "nodes"}, "settings='nodes': give a dict"),
-    ("simulate", {"settings": {1: 2}}, "settings: 1 is no key"),
+    ("simulate", {"settings": {1: 2}}, "settings: 1 is not a valid key"),
     ("simulate", {"settings": {"nodes": 8}, "nodes": 9}, "nodes: given twice"),
     ("simulate", {"protocols": "pusj"}, "did you mean push"),
     ("simulate", {"protocols": "epidemic"}, "topology_aware, tree"),
@@ -185,7 +185,7 @@ WRONG = [
     ("sweep", {"over": {"nodes": []}}, "give at least one value"),
     ("sweep", {"over": {"nodes": "8..16"}}, "or add random=..."),
     ("sweep", {"over": {"nodes": "16..8/2"}}, 'over={"nodes": "16..8/2"}: give the lower end'),
-    ("sweep", {"over": {"nodes": 8}, "workers": 0}, "workers=0: give a whole number from 1"),
+    ("sweep", {"over": {"nodes": 8}, "workers": 0}, "workers=0: give a whole number of at least 1"),
     ("validate", {"claims": 1}, "claims=1: give a string"),
     ("validate", {"claims": "C99"}, "unknown claim C99"),
     ("validate", {"replace": "push=pull"}, "give a dict"),

@@ -119,11 +119,11 @@ def test_options_that_were_defined_again_do_not_replace_those_of_the_class(cell)
 @pytest.mark.parametrize(
     ("change", "message"),
     [
-        ("Few.LEVEL = 2", "Few.LEVEL is 2, but by the source it is 1"),
+        ("Few.LEVEL = 2", "Few.LEVEL is 2, but its source code gives 1"),
         ("Few.on_round = lambda *_: []", "Few.on_round is <lambda>"),
         (MESSAGES.replace("__slots__ = ()", "__slots__, LEVEL = (), 2"), "run the"),
-        ("COPIES = object()", "it uses COPIES, of the type object"),
-        ("Few = type('Made', (Base,), {})", "the source of Made is not found"),
+        ("COPIES = object()", "it uses COPIES, of type object"),
+        ("Few = type('Made', (Base,), {})", "the source of Made was not found"),
     ],
 )
 def test_a_class_that_its_source_does_not_describe_is_refused(cell, change, message):

@@ -127,7 +127,7 @@ def test_list_shows_the_parameters_of_all_topologies_once(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     assert main(["list", "topologies"]) == 0
-    own, _, common = capsys.readouterr().out.partition("All of them also have:")
+    own, _, common = capsys.readouterr().out.partition("Common options:")
     assert "    subnets = " in own and "    subnets = " not in common
     assert "core_delay_ms = " not in own and common.count("core_delay_ms = ") == 1
 

@@ -57,7 +57,7 @@ def test_details_and_json_include_the_notes_omitted_from_the_screen(tmp_path, mo
     assert printed().splitlines()[-4:-1] == [
         "",
         "network: hierarchy, 8 hosts in 4 subnets; core r0; no loss or delay",
-        "Kept in sources/: mine.py.",
+        "Copied to sources/: mine.py.",
     ]
     page, _ = content.load_content((tmp_path / "results/latency/latest").resolve())
     assert any(note.startswith("Your protocol mine reaches every host") for note in page.notes)

@@ -66,7 +66,7 @@ def test_an_experiment_that_needs_a_protocol_is_refused_for_a_program(name: str,
 
 
 def test_virtual_time_has_no_programs() -> None:
-    with pytest.raises(UsageError, match="program inn: it has a clock of its own"):
+    with pytest.raises(UsageError, match="program inn: it uses the real clock"):
         simulation.without_programs(experiment.load("news"))
 
 
@@ -77,14 +77,14 @@ def test_a_program_that_is_missing_is_left_out_of_a_shipped_experiment(monkeypat
     assert {cell.protocol for cell in left.cells} == {"swim", "cassandra"}
     with pytest.raises(UsageError, match=r"program inn: command .* not found"):
         experiment.installed(experiment.load("news"))
-    with pytest.warns(PluginWarning, match="install .*; news is left out"):
+    with pytest.warns(PluginWarning, match="install .*; news is skipped"):
         plan = _plans.make(["membership", "usenet"], "full", (), {})
     assert {step.experiment.name for step in plan.steps} == {"membership"}
     assert {"news", "news_check"} <= {*plan.left_out}
 
 
 def test_a_claim_that_only_simulations_judge_cannot_judge_a_program() -> None:
-    with pytest.raises(UsageError, match="C9: judged by simulations alone"):
+    with pytest.raises(UsageError, match="C9: tested only in simulation"):
         _plans.make(["C9"], "quick", (), {"push": "serf"})
 
 

@@ -101,7 +101,7 @@ def test_an_unfinished_validation_goes_on_with_its_own_code_only(
 
     (path,) = stored.glob("validation/unfinished-*")
     before = path.read_text()
-    with pytest.raises(UsageError, match="was started with another code"):
+    with pytest.raises(UsageError, match="was started with different values for: code"):
         resumed()
     assert path.read_text() == before
 
@@ -147,7 +147,7 @@ def test_a_stored_sweep_opens_but_resumes_only_with_its_own_code(stored: Path) -
     plan = planned()
     place = plan.folder(stored)  # a later version may have more settings in its question
     folder.rename(place)
-    with pytest.raises(UsageError, match=r"started by other code \(commit 8815552"):
+    with pytest.raises(UsageError, match=r"started with different code \(commit 8815552"):
         sweeps.run(plan, folder=stored, progress=Progress(), resume=True)
     for path in (place / "sweep.json", *place.glob("*/*/manifest.json")):
         path.write_text(json.dumps(json.loads(path.read_text()) | {"code": plan.code}))

@@ -62,7 +62,9 @@ def test_a_protocol_need_not_work_in_subnets_that_the_experiment_lacks(
 
 
 def test_an_exception_is_told_at_once(tmp_path: Path) -> None:
-    with pytest.warns(Notice, match="mine fails: NameError: name 'sent'.* short trial.* no result"):
+    with pytest.warns(
+        Notice, match="mine fails: NameError: name 'sent'.* short trial.* not affect any result"
+    ):
         preflight_check(latency(tmp_path, "return sends", "return sent").cells)
 
 

@@ -33,7 +33,9 @@ def test_an_error_of_the_users_is_raised_as_it_is(capfd: pytest.CaptureFixture[s
 
 
 def test_a_bug_is_named_and_its_traceback_kept(capfd: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(TestbedError, match=r"^C11: ZeroDivisionError: .* by zero; a bug, with"):
+    with pytest.raises(
+        TestbedError, match=r"^C11: ZeroDivisionError: .* by zero; this is a bug, see"
+    ):
         worked(C11=lambda: 1 / 0)
     said = capfd.readouterr().err
     assert "lambda: 1 / 0" in said and "ZeroDivisionError" in said
@@ -60,15 +62,18 @@ def test_a_resource_shortage_is_reported_without_a_traceback(
 
 
 def test_an_unexpected_os_error_is_reported_as_a_bug() -> None:
-    with pytest.raises(TestbedError, match=r"^C11: PermissionError: .*; a bug, with"):
+    with pytest.raises(TestbedError, match=r"^C11: PermissionError: .*; this is a bug, see"):
         worked(C11=lambda: _raise(OSError(errno.EACCES, "Permission denied")))
 
 
 @pytest.mark.parametrize(
     ("number", "words"),
     [
-        (signal.SIGKILL, r"ended by SIGKILL; is memory short\? run the command again"),
-        (signal.SIGTERM, r"ended by SIGTERM; run the command again"),
+        (
+            signal.SIGKILL,
+            r"terminated by SIGKILL; the machine may be out of memory; run the command again",
+        ),
+        (signal.SIGTERM, r"terminated by SIGTERM; run the command again"),
     ],
 )
 def test_a_signal_that_ends_a_task_is_named(number: int, words: str) -> None:
@@ -77,7 +82,7 @@ def test_a_signal_that_ends_a_task_is_named(number: int, words: str) -> None:
 
 
 def test_a_process_that_exits_without_a_result_is_reported_with_its_status() -> None:
-    with pytest.raises(TestbedError, match=r"^C1: its process ended with status 3; run"):
+    with pytest.raises(TestbedError, match=r"^C1: its process exited with status 3; run"):
         worked(C1=lambda: os._exit(3))
 
 

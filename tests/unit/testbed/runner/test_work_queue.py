@@ -56,7 +56,10 @@ def refuse(_: Progress) -> None:
     [
         (refuse, "^too many nodes$"),
         (lambda _: 1 / 0, "bad: ZeroDivisionError"),
-        (lambda _: os.kill(os.getpid(), signal.SIGKILL), "bad: .* SIGKILL; is memory short"),
+        (
+            lambda _: os.kill(os.getpid(), signal.SIGKILL),
+            "bad: .* SIGKILL; the machine may be out of memory",
+        ),
     ],
 )
 def test_a_failure_ends_the_wait_for_any_task(task: _work_queue.Task, words: str) -> None:

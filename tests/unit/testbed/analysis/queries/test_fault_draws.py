@@ -145,7 +145,7 @@ def test_an_older_result_keeps_no_bound_by_shared_faults_and_has_no_repeat(tmp_p
     (old.run_dir / "manifest.json").write_text(json.dumps(manifest))
     assert {each.verdict for each in testbed.load(old.run_dir).verdicts} == {"inconclusive"}
     loaded = experiment.load(str(tmp_path / "case.toml"), settings=["concurrent=24"])
-    with pytest.warns(Notice, match="fewer runs now share a draw"):
+    with pytest.warns(Notice, match="fewer runs now share the same random choice"):
         StoredResult(old.run_dir, manifest).as_repeat(loaded, "simulated")
 
 

@@ -203,4 +203,6 @@ def test_a_repeat_of_divided_runs_is_a_new_experiment(tmp_path, monkeypatch, cap
         stored = simulate(tmp_path, OWN.format(1), repeats=2)
     monkeypatch.chdir(stored.run_dir)
     assert cli.main(shlex.split(stored.tables.manifest["command"])[1:]) == 3
-    assert "now last at least 100 rounds; so this" in " ".join(capfd.readouterr().err.split())
+    assert "now last at least 100 rounds; this is therefore" in " ".join(
+        capfd.readouterr().err.split()
+    )

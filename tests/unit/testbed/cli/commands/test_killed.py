@@ -37,7 +37,7 @@ def test_runs_that_were_complete_before_the_kill_are_named(
     assert exits.in_lab(int, tmp_path / "latency") == status
     (path,) = (found.parent for found in tmp_path.glob("latency/[0-9]*/manifest.json"))
     said = capsys.readouterr().err
-    assert said.startswith("testbed: killed, perhaps because the machine lacks memory; ")
+    assert said.startswith("testbed: killed, possibly because the machine ran out of memory; ")
     assert said.endswith(f"; the run itself is complete: testbed plot '{path}'\n")
 
     os.utime(path, (0, 0))

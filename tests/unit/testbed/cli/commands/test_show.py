@@ -229,3 +229,11 @@ def test_a_dash_writes_the_page_to_standard_output(line: str, released, command)
     status, text, _ = command(f"{line.format(OLD_SIMULATION)} --output -")
     assert status == 0 and text.startswith("<!") and text.strip().endswith("</html>")
     assert not Path("-").exists()
+
+
+@pytest.mark.parametrize("line", ["report {0}", "compare {0} {0}"])
+def test_a_dash_is_a_file_name_if_json_uses_standard_output(line: str, released, command) -> None:
+    status, text, notices = command(f"{line.format(OLD_SIMULATION)} --output - --json")
+    assert status == 0 and json.loads(text)
+    assert Path("-").read_text().strip().endswith("</html>")
+    assert "writes a file named ./-" in notices

@@ -36,7 +36,7 @@ def test_simulations_judge_and_one_line_names_the_remedy(
     assert said.out.startswith("C18 holds in simulation.")
     page = Path(said.out.splitlines()[-1].removeprefix("Report:").strip())
     assert page.name == "report.html" and "C18 holds in simulation" in page.read_text()
-    assert said.err.splitlines()[0].endswith(f"so simulations judge the claims: {REFUSED}")
+    assert said.err.splitlines()[0].endswith(f"so the claims are tested in simulation: {REFUSED}")
 
 
 def test_hosts_can_be_insisted_on(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
@@ -49,7 +49,7 @@ def test_simulations_can_be_asked_for_where_hosts_could_run(tmp_path, capfd, mon
     monkeypatch.setattr(abilities, "obstacle", lambda: None)
     at = ["--results", str(tmp_path)]
     assert cli.main(["validate", "C18", "--quick", "--simulate", "--seed", "1", *at]) == 0
-    assert "no hosts can be emulated" not in capfd.readouterr().err
+    assert "emulation is unavailable" not in capfd.readouterr().err
     (written,) = tmp_path.glob("validation/2*/verdicts.json")
     assert {row["evidence"] for row in json.loads(written.read_text())["verdicts"]} == {"simulated"}
 

@@ -220,7 +220,7 @@ def test_an_extension_names_a_variable_with_another_value():
     options = {"protocols": "./mine.py", "nodes": 4, "plots": False, "progress": False}
     testbed.simulate("latency", repeats=1, **options)
     sys.modules["kit.sizes"].SIZE = 2
-    with pytest.warns(Notice, match=r"another value of kit.sizes.SIZE;"):
+    with pytest.warns(Notice, match=r"a different value of kit.sizes.SIZE;"):
         testbed.simulate("latency", repeats=2, extend="latest", **options)
 
 

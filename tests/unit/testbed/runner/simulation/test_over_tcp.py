@@ -68,7 +68,7 @@ def test_hosts_and_models_refuse_a_tcp_that_they_lack(tmp_path: Path) -> None:
         emulation.run(loaded, folder=tmp_path, progress=Progress())
     with pytest.raises(UsageError, match="transport = tcp cannot take effect"):
         simulation.run(loaded, folder=tmp_path, progress=Progress(), engine="rounds")
-    with pytest.raises(UsageError, match="bbr: the simulator has only cubic"):
+    with pytest.raises(UsageError, match="bbr: the simulator supports only cubic"):
         over_tcp(tmp_path, "latency", "congestion_control=bbr")
 
 

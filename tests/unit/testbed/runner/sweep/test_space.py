@@ -92,10 +92,10 @@ def test_points_can_be_typed_again() -> None:
         ("loss_ratio=1..0/3", "lower end first"),
         ("loss_ratio=log:0..1/3", "above 0"),
         ("loss_ratio=0..1/1", "2 points"),
-        ("timing=1..2/2", "has no range"),
+        ("timing=1..2/2", "cannot be given as a range"),
         ("nodes=2..200000/200000", "at most 100000"),
-        ("loss_ratio=0..1/100001", "100001 trials; choose at most 100000"),
-        ("loss_ratio=0..1/1000000000", "1000000000 trials; choose at most 100000"),
+        ("loss_ratio=0..1/100001", "100001 trials are too many; choose at most 100000"),
+        ("loss_ratio=0..1/1000000000", "1000000000 trials are too many; choose at most 100000"),
     ],
 )
 def test_a_wrong_axis_is_one_line(over: str, words: str) -> None:
@@ -105,7 +105,7 @@ def test_a_wrong_axis_is_one_line(over: str, words: str) -> None:
 
 
 def test_a_repeated_key_or_no_key_at_all_is_refused() -> None:
-    with pytest.raises(UsageError, match="named twice"):
+    with pytest.raises(UsageError, match="given twice"):
         points("fan_out=1", "fan_out=2")
     with pytest.raises(UsageError, match="no setting to vary"):
         points()

@@ -107,7 +107,7 @@ def test_runs_of_other_code_or_format_are_not_mixed(tmp_path: Path) -> None:
     run_directory.discard(next(p for r in first.rows if (p := folder / r["run_dir"]) != latest))
     for file in (folder / "sweep.json", latest / "manifest.json"):
         text = file.read_text()
-        for key, words in (("code", "started by other code"), ("format", "format 99")):
+        for key, words in (("code", "started with different code"), ("format", "format 99")):
             file.write_text(json.dumps(json.loads(text) | {key: 99}))
             with pytest.raises(UsageError, match=words):
                 swept(tmp_path)
@@ -162,7 +162,9 @@ def test_a_killed_trial_is_reported_with_its_signal(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(entry, "_simulate_trial", lambda *_: os.kill(os.getpid(), signal.SIGKILL))
-    with pytest.raises(TestbedError, match=r"^trial \d \(fan_out = \d, .*SIGKILL; is memory short"):
+    with pytest.raises(
+        TestbedError, match=r"^trial \d \(fan_out = \d, .*SIGKILL; the machine may be out of memory"
+    ):
         swept(tmp_path)
 
 
@@ -194,7 +196,7 @@ def test_trials_that_disturb_each_other_are_done_again_by_fewer_workers(
 ) -> None:
     found = swept(tmp_path, emulated_as(monkeypatch, LATE), workers=2)
     assert 1 <= len(found.notes) <= 2, "the two that ran at once, or one and then the next alone"
-    assert "(100% of the runs of a cell late): continuing with 1" in found.notes[0]
+    assert "(100% of a cell's runs were late): continuing with 1" in found.notes[0]
     assert len(run_directory.complete_runs(found.folder)) == 4
     assert [row["trial"] for row in found.rows] == [0, 1, 2, 3]
 
@@ -243,7 +245,7 @@ def test_a_simulated_trial_is_never_late(tmp_path: Path, monkeypatch: pytest.Mon
     [
         (
             "_write_trial_table",
-            "full; finished trials are kept; the same command continues the sweep",
+            "full; finished trials are kept; repeat the command to continue the sweep",
         ),
         ("_simulate_trial", "full, or elsewhere"),
     ],
@@ -271,7 +273,7 @@ def test_trials_on_hosts_are_not_mixed_with_those_of_another_machine(
     monkeypatch.setattr(platform, "python_version", lambda: "4" if what == "python" else _PYTHON)
     if what == "backends":
         monkeypatch.setattr(backend_choice, "BACKENDS", ())
-    words = f"was started with another {what}; use the same, remove"
+    words = f"was started with different values for: {what}; use the original values, remove"
     with pytest.raises(UsageError, match=words), plans.open_folder(on_hosts, tmp_path):
         pass
     with plans.open_folder(simulated, tmp_path):
@@ -322,15 +324,15 @@ def test_editing_a_users_protocol_prevents_resuming_its_sweep(tmp_path: Path, mi
     first = swept(tmp_path, old)
     mine.write_text(mine.read_text() + "# changed\n")
     new = planned(f"protocol=push,{mine}", settings=("nodes=8",))
-    with pytest.raises(UsageError, match="started by other code"):
+    with pytest.raises(UsageError, match="started with different code"):
         sweep.run(new, folder=tmp_path, progress=Progress(), resume=True)
-    with pytest.warns(Notice, match="it stays, and all trials run again"):
+    with pytest.warns(Notice, match="that folder is kept, and all trials run again"):
         second = swept(tmp_path, new)
     assert (second.folder, second.resumed) == (Path(f"{first.folder}-2"), 0)
     assert (swept(tmp_path, old).resumed, swept(tmp_path, new).resumed) == (2, 2)
     run_directory.discard(second.folder / second.rows[0]["run_dir"])
     mine.write_text(mine.read_text() + "# changed again\n")
-    with pytest.raises(UsageError, match="-2: started by other code"):
+    with pytest.raises(UsageError, match="-2: started with different code"):
         swept(tmp_path, planned(f"protocol=push,{mine}", settings=("nodes=8",)))
 
 

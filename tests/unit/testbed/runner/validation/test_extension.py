@@ -73,7 +73,7 @@ def test_more_repeats_also_reach_the_larger_sizes(settings: list[str], repeats: 
     plan = _plans.make(["C1"], "quick", settings, {"push": "pull"}, hosts=False)
     cells = [cell for step in plan.steps if step.extends for cell in step.experiment.cells]
     assert {(cell.nodes, cell.run.repeats) for cell in cells} == {(1024, repeats)}
-    assert f" {repeats} runs with 1,024 hosts are simulated" in plan.describe_added_sizes()
+    assert f" {repeats} runs with 1,024 hosts are also simulated" in plan.describe_added_sizes()
 
 
 @pytest.mark.long

@@ -44,5 +44,8 @@ def test_screen_and_page_say_why_the_network_is_left_out(tmp_path: Path, capsys)
     screen = " ".join(capsys.readouterr().out.split())
     (page,) = (path.read_text("utf-8") for path in tmp_path.glob("validation/2*/report.html"))
     for text in (screen, page):
-        assert "three levels are fixed, so the setting topology leaves them out" in text
+        assert (
+            "three levels have fixed settings, so they are skipped with the setting topology"
+            in text
+        )
         assert "longer validation" not in text and "With --full" not in text

@@ -206,7 +206,7 @@ def test_an_experiment_left_open_by_chance_runs_again_with_new_seeds(
         run_directory.load(path).runs["seed"] for path in tmp_path.glob("core_load/2*")
     )
     assert not {*first} & {*second}
-    assert outcome.notes[0].endswith("more runs followed: core_load")
+    assert outcome.notes[0].endswith("runs were added to: core_load")
 
 
 @pytest.mark.long
@@ -226,7 +226,7 @@ def test_simulations_get_a_second_look_too(tmp_path: Path) -> None:
         run_directory.load(path).runs["seed"] for path in tmp_path.glob("core_load/2*")
     )
     assert not {*first} & {*second}
-    assert outcome.notes[0].endswith("more runs followed: core_load")
+    assert outcome.notes[0].endswith("runs were added to: core_load")
 
 
 @pytest.mark.long
@@ -303,7 +303,7 @@ def test_a_named_claim_that_a_quick_validation_leaves_out_runs_as_by_default(cla
 
 @pytest.mark.parametrize("hosts", [True, False])
 def test_a_named_claim_does_not_refuse_the_settings_for_another_one(hosts: bool) -> None:
-    with pytest.warns(PluginWarning, match="unknown key fan_out.*slow_link is left out"):
+    with pytest.warns(PluginWarning, match="unknown key fan_out.*slow_link is skipped"):
         plan = _plans.make(["C1", "C13"], "quick", ["fan_out=3"], {}, hosts, named=True)
     assert "latency" in {step.experiment.name for step in plan.steps}
     assert "unknown key fan_out" in plan.errors["slow_link"]
