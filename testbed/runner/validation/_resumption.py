@@ -144,7 +144,7 @@ def resume(folder: Path, request: Mapping[str, Any], seed: int | None) -> Resume
     path, header = others[0]
     other = ", ".join(_list_request_differences(header, request)) or f"seed {header['seed']}"
     raise UsageError(
-        f"{resume}: {path} was started with different values for: {other}; use the original "
+        f"{resume}: {path} was started with a different configuration ({other}); use the original "
         f"values, or start without {resume}"
     )
 

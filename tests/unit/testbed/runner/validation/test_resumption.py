@@ -97,12 +97,14 @@ def test_resuming_with_a_different_request_is_refused(
     monkeypatch.setattr(
         _resumption, "request_of", lambda *given: {**real(*given), what: "another one"}
     )
-    with pytest.raises(UsageError, match=rf"another {word}; .* without --resume"):
+    with pytest.raises(
+        UsageError, match=rf"different configuration \({word}\); .* without --resume"
+    ):
         judged(interrupted, resume=True)
 
 
 def test_resuming_with_a_different_seed_is_refused(interrupted: Path) -> None:
-    with pytest.raises(UsageError, match="another seed 5"):
+    with pytest.raises(UsageError, match=r"different configuration \(seed 5"):
         judged(interrupted, seed=6, resume=True)
 
 
