@@ -107,9 +107,9 @@ def test_a_program_of_two_files_is_interrupted_and_resumed(sshd: Path, tmp_path:
     assert "finished runs are kept on lab1" in command.communicate(timeout=60)[1]
     (kept,) = home.glob("interrupted/*/results/latency/unfinished-*")
 
-    assert "another --seed;" in machine.remote(*run, "--resume", "--seed", "6")[2]
+    assert "a different --seed;" in machine.remote(*run, "--resume", "--seed", "6")[2]
     (machine.here / "settings.py").write_text("EDITED = True")
-    assert "another code;" in machine.remote(*run, "--resume")[2]
+    assert "a different code;" in machine.remote(*run, "--resume")[2]
     (machine.here / "settings.py").write_text("")
     status, out, err = machine.remote(*run, "--resume", "--junit", "r.xml", "--json")
     assert status == 0, err

@@ -17,7 +17,9 @@ def test_assumptions_that_a_network_does_not_meet_are_said() -> None:
         "network": manifest_json.to_text(graph),
     }
     claim, network = describe_user_networks([cell, cell], CHOSEN, {"C1"})
-    assert claim.startswith("C12 was not tested here. It assumes:\n  - two subnets or more")
+    assert claim.startswith(
+        "C12 was not tested here. It assumes:\n  - the network has at least two subnets"
+    )
     assert network == "mine: hosts: 3 at r1, 2 at r2, 1 at r3, 1 at r4"
     assert [*describe_user_networks([{**cell, "protocol": "push"}], CHOSEN, {"C1"})] == [network]
 
