@@ -22,7 +22,7 @@ from testbed.reports.plots._general.cells import PlotCell, cells_of, group_cells
 from testbed.reports.plots._general.points import Point
 from testbed.reports.plots._view import View
 
-TITLE = "Which one to choose"
+TITLE = "Time against cost"
 NEEDS = "it needs three protocols or variants with a time and a cost under the same conditions"
 CLAIMS: tuple[str, ...] = ()
 FEWEST = 3
@@ -58,7 +58,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     costs = [name for name in dict.fromkeys(costs) if all(name in row for row in rows)]
     plot = _ChoicePlot.lay_out(rivals, costs, [stated.time.metric], View(panels=1))
     where = labels.describe_group(rivals[0], [*dict.fromkeys(["nodes", *conditions])], cells)
-    title = f"{TITLE} of {len(rivals)}? Lower left is best. {where}"
+    title = f"{TITLE} of {len(rivals)} options (lower left is best), {where}"
     has_grey = any(map(plot.is_beaten, rivals))
     with _style.style_context():
         return plot.make_figure(

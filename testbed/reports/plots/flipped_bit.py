@@ -69,7 +69,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     limit = _style.join_distinct(arm.options["news_limit"] for arm in every)
     _style.set_footnote(
         figure,
-        f"{counts}. A link carries up to {limit} data packets per round. "
+        f"{counts}. A link carries up to {limit} packets with new states per round. "
         f"{_captions.describe_conditions(every)}"
         f"{_selection.describe_omitted_cells(tables, (a.cells[0] for a in every))}",
     )

@@ -112,7 +112,7 @@ def _make_subtitle(row: pd.Series[Any]) -> str:
     if row["cut off"] == 0:
         return "no host cut off"
     if pd.isna(row["until_s"]):
-        return f"{row['cut off']:.0f} {of} cut off permanently"
+        return f"{row['cut off']:.0f} {of} stay cut off"
     return f"{row['cut off']:.0f} {of} cut off, for {row['until_s']:.2f} s"
 
 

@@ -29,7 +29,7 @@ NEEDS = "it needs emulated and simulated runs of the experiment twins"
 CLAIMS = ("twins",)
 SHOWN = {
     "rounds_to_all": "time to the last infection",
-    "sends_to_last_infection": "messages sent until then",
+    "sends_to_last_infection": "traffic until then",
     "core_crossings_per_round": "core crossings",
 }
 

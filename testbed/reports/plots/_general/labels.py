@@ -167,8 +167,6 @@ def format_value(name: str, value: Any) -> str:
     _, unit_text = describe_setting(name)
     if name in ("label", RESULT) and isinstance(value, str):
         return value
-    if name == "evidence":
-        return str(value)
     if name == "nodes":
         return f"{value:,} hosts"
     if name == "replacement" and isinstance(value, bool):

@@ -242,7 +242,7 @@ class TradeOffPlot(drawing.Plot):
             axes.tick_params(labelleft=False)
 
     def _make_legend(self) -> _frame.Entries:
-        ring = (Line2D([], [], **_make_ring_style()), "Pareto-optimal")
+        ring = (Line2D([], [], **_make_ring_style()), "not clearly outperformed")
         entries = super()._make_legend()
         return [*entries, ring] if any(self.unbeaten.values()) else entries
 
@@ -255,8 +255,8 @@ class TradeOffPlot(drawing.Plot):
             same = f" with the same {join_words(conditions)}" if conditions else ""
             reach = " and in hosts reached" if self.reach_metrics else ""
             yield (
-                f"A point is Pareto-optimal unless another one{same} is no worse on both "
-                f"axes{reach}, and clearly better in one."
+                f"A point is outperformed if another one{same} is no worse on both axes{reach}, "
+                "and clearly better in one."
             )
         for name in self.layout.y:
             if not _pareto.get_cost_sign(name):

@@ -173,7 +173,7 @@ def test_interior_node_dies_draws_each_delivery_and_the_lost_subtree(tmp_path) -
     assert [*rows["is_below"].mean()] == [0, 0, 0, 1, 1, 1]
     delay_s = dots["time_s"] + 0.55 - 0.2 * rows.cumcount()
     assert delay_s.round(6).between(0.01, 0.15).all()
-    assert axes.get_title().endswith("3 of 6 survivors cut off permanently")
+    assert axes.get_title().endswith("3 of 6 survivors stay cut off")
     note = " ".join(text.get_text() for text in axes.figure.texts)
     assert "predicted: 3 hosts cut off" in " ".join(note.split())
 

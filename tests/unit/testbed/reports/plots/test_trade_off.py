@@ -109,13 +109,13 @@ def test_the_choice_plot_begins_with_the_core_and_greys_cells_beaten_in_all_pane
 
 def test_the_variants_of_one_protocol_get_a_choice(runs):
     figure = choice.draw([runs(*FAN_OUTS, "protocol=push")])
-    assert "of 3?" in figure.get_suptitle()
+    assert "of 3 options" in figure.get_suptitle()
 
 
 def test_the_trials_of_a_sweep_are_rivals_in_the_choice(runs):
     small = ("latency", "nodes=8", "protocol=push", "repeats=3")
     trials = [runs(*small, f"fan_out={fan_out}") for fan_out in (1, 2, 4)]
-    assert "of 3?" in choice.draw(trials).get_suptitle()
+    assert "of 3 options" in choice.draw(trials).get_suptitle()
 
 
 def test_a_network_without_a_core_proposes_the_load_between_groups(runs, tmp_path):
