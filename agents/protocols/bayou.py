@@ -132,7 +132,7 @@ class Bayou(Protocol):
             )
         if options.primary >= (options.founders or nodes):
             raise OptionError(
-                f"primary={options.primary}: this node is not a server from the beginning; choose "
+                f"primary={options.primary}: this node is not one of the initial servers; choose "
                 f"0..{min(options.founders or nodes, nodes) - 1} (default {BayouOptions.primary})"
             )
 

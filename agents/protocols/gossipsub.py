@@ -162,8 +162,8 @@ class Gossipsub(Protocol):
     def check(cls, options: GossipsubOptions, nodes: int) -> None:
         if not options.low <= options.degree <= options.high:
             raise OptionError(
-                f"degree={options.degree}: it lies outside low={options.low} and "
-                f"high={options.high}; choose a value between them (default 6)"
+                f"degree={options.degree}: must be between low={options.low} and "
+                f"high={options.high}; choose a value in that range (default 6)"
             )
         if 0 < options.peers < options.degree:
             raise OptionError(

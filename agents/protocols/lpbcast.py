@@ -102,8 +102,8 @@ class Lpbcast(Protocol):
         check_fan_out(options.fan_out, nodes, LpbcastOptions.fan_out)
         if options.fan_out > options.view:
             raise OptionError(
-                f"fan_out={options.fan_out}: a node knows view={options.view} others; choose no "
-                f"more than that (default {LpbcastOptions.fan_out})"
+                f"fan_out={options.fan_out}: a node knows only view={options.view} peers; choose "
+                f"no more than that (default {LpbcastOptions.fan_out})"
             )
 
     def multicast(self, payload: bytes, now: float) -> Actions:

@@ -88,7 +88,7 @@ class Pbbf(Protocol):
         if options.awake_s > options.frame_s:
             raise OptionError(
                 f"awake_s={options.awake_s:g}: a frame lasts frame_s={options.frame_s:g}; choose "
-                f"less (default {PbbfOptions.awake_s:g})"
+                f"a shorter time (default {PbbfOptions.awake_s:g})"
             )
 
     def on_start(self, now: float) -> Actions:

@@ -176,20 +176,19 @@ class Pbcast(Protocol):
         others = max(nodes - 1, 0)
         if options.neighbours > others:
             raise OptionError(
-                f"neighbours={options.neighbours}: {nodes} nodes have {others} other(s) each; "
-                f"choose 0..{others} (default 0, all)"
+                f"neighbours={options.neighbours}: with {nodes} nodes, each has only {others} "
+                f"peer(s); choose 0..{others} (default 0, all)"
             )
         if options.fan_out > (options.neighbours or others):
             raise OptionError(
-                f"fan_out={options.fan_out}: a node gossips with "
-                f"{options.neighbours or others} other(s); choose fewer, or more nodes "
-                "(default 1)"
+                f"fan_out={options.fan_out}: a node gossips with {options.neighbours or others} "
+                "peer(s); choose a lower fan_out or more nodes (default 1)"
             )
         if 0 < options.retransmission_limit < HEADER_BYTES:
             raise OptionError(
-                f"retransmission_limit={options.retransmission_limit}: a datagram without payload "
-                f"takes more; choose {HEADER_BYTES} and more, or 0 for any "
-                f"(default {PbcastOptions.retransmission_limit})"
+                f"retransmission_limit={options.retransmission_limit}: smaller than an empty "
+                f"datagram; choose at least {HEADER_BYTES}, or 0 for no limit (default "
+                f"{PbcastOptions.retransmission_limit})"
             )
 
     def is_gossiping(self) -> bool:

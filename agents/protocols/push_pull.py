@@ -126,8 +126,8 @@ class PushPull(Protocol):
         counted = options.termination != "none"
         if options.retention != retention and (counted or options.exchange != two_way):
             raise OptionError(
-                f"retention={options.retention}: only a two-way exchange without termination "
-                f"pushes by it; choose exchange=two_way and termination=none, or "
+                f"retention={options.retention}: applies only to a two-way exchange without "
+                "termination; choose exchange=two_way and termination=none, or "
                 f"retention={retention} (defaults {two_way}, none, {retention})"
             )
         if options.counter_limit and not counted:

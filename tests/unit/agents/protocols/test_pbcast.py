@@ -223,9 +223,12 @@ def test_a_hostile_digest_costs_one_full_solicitation() -> None:
     ("options", "message"),
     [
         ({"neighbours": 8}, r"neighbours=8: .*choose 0\.\.7 \(default 0"),
-        ({"neighbours": 2, "fan_out": 3}, r"fan_out=3: .*2 other\(s\).*default 1"),
+        ({"neighbours": 2, "fan_out": 3}, r"fan_out=3: .*2 peer\(s\).*default 1"),
         ({"buffer_rounds": 0}, r"buffer_rounds = 0: give a whole number from 1"),
-        ({"retransmission_limit": 39}, r"limit=39: .*choose 40 .*0 for any \(default 10000"),
+        (
+            {"retransmission_limit": 39},
+            r"limit=39: .*choose at least 40, .*0 for no limit \(default 10000",
+        ),
     ],
 )
 def test_options_that_do_not_fit_the_group_are_refused(
