@@ -135,6 +135,7 @@ def run(
     resume: bool,
     junit: Path | None,
     details: bool = False,
+    result_name: str | None = None,
     **asked: Any,
 ) -> int:
     """Runs an experiment in emulation on another machine.
@@ -145,6 +146,7 @@ def run(
     Ctrl-C ends the run, and keeps its finished cells on that machine for --resume.
     """
     from testbed import experiment, progress
+    from testbed.records._named_result import check_new_name
     from testbed.runner._seeded_loading import choose_seed
     from testbed.runner.remote import dispatch, machines
     from topologies._hooks import use_seed
@@ -152,6 +154,9 @@ def run(
     target = machines.find(machine)
     with use_seed(seed := choose_seed(seed, continues=resume)):
         loaded = experiment.load(**asked)
+    if result_name is not None:
+        check_new_name(result_name, results, [*experiment.names(), loaded.name])
+        loaded = replace(loaded, origin={**loaded.origin, "name": result_name})
     check_results(results)
     with progress.progress_bar() as bar:
         run_dir = dispatch.run(

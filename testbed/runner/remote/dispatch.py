@@ -41,7 +41,7 @@ _PAUSE_S = 2.0
 _FRUITLESS = 10
 """A request that loses so many connections in a row without progress would fail for ever."""
 
-_SAME = {"settings": "setting", "code": "code", "seed": "--seed"}
+_SAME = {"settings": "setting", "code": "code", "seed": "--seed", "name": "--name"}
 """What must be equal so that a command continues a job, in words."""
 
 _Answer = TypeVar("_Answer")
@@ -90,7 +90,8 @@ def _find_resumable_job(line: _Reconnector, data: bytes, any_seed: bool, is_rand
         about = archive.extractfile(job_archive.ABOUT)
         assert about is not None
         wanted = json.load(about)
-    same = [key for key in _SAME if not (any_seed and key == "seed")]
+    is_omitted = {"seed": any_seed, "name": not wanted["name"]}
+    same = [key for key in _SAME if not is_omitted.get(key)]
     there, others, seeds = line.ask("look"), [], []
     jobs = {job["id"]: job for job in (*there["jobs"], *there["interrupted"])}
     for name, job in sorted(jobs.items(), reverse=True):

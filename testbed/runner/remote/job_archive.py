@@ -73,6 +73,7 @@ def _build_archive(job: Job, said: set[str]) -> bytes:
         "started": datetime.now(UTC).isoformat(timespec="seconds"),
         "sources": {place: source for source, place in moved.items()},
         "seed": job.seed,
+        "name": job.experiment.origin.get("name"),
         "settings": hashlib.sha256(settings.encode()).hexdigest(),
         "code": provenance.code_hash(files.values()),
     }

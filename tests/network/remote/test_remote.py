@@ -98,7 +98,7 @@ def test_a_program_of_two_files_is_interrupted_and_resumed(sshd: Path, tmp_path:
     assert "no unfinished run of latency on lab1" in machine.remote(*run, "--resume")[2]
 
     signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job ignores it
-    command = machine.start(*run, "--seed", "5")
+    command = machine.start(*run, "--seed", "5", "--name", "before")
     home = machine.there / HOME
     while not any(map(unfinished.list_newest_first, home.glob("jobs/*/results/latency"))):
         assert command.poll() is None, command.stderr.read()
@@ -108,6 +108,7 @@ def test_a_program_of_two_files_is_interrupted_and_resumed(sshd: Path, tmp_path:
     (kept,) = home.glob("interrupted/*/results/latency/unfinished-*")
 
     assert "a different --seed;" in machine.remote(*run, "--resume", "--seed", "6")[2]
+    assert "a different --name;" in machine.remote(*run, "--resume", "--name", "after")[2]
     (machine.here / "settings.py").write_text("EDITED = True")
     assert "a different code;" in machine.remote(*run, "--resume")[2]
     (machine.here / "settings.py").write_text("")
@@ -116,6 +117,7 @@ def test_a_program_of_two_files_is_interrupted_and_resumed(sshd: Path, tmp_path:
     assert kept.name == f"unfinished-{Path(json.loads(out)['run_dir']).name}"
     assert [row["protocol"] for row in json.loads(out)["summary"]].count("node") == 2
     assert "<error" not in (machine.here / "r.xml").read_text()
+    assert run_directory.find("before", machine.here / "results").name in kept.name
     assert not [*home.glob("jobs/*"), *home.glob("interrupted/*")]
 
 

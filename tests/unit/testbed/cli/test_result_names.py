@@ -10,6 +10,7 @@ import testbed
 from testbed.cli import main
 from testbed.errors import UsageError
 from testbed.records._result_names import read_name
+from testbed.runner.remote import dispatch, machines
 
 SMALL = {"nodes": 4, "repeats": 2, "protocols": "pull", "plots": False, "progress": False}
 
@@ -69,3 +70,17 @@ def test_a_sweep_keeps_each_name_until_it_is_reused() -> None:
     assert testbed.load("first").run_dir == sweep.run_dir.resolve()
     assert simulate(name="first") == testbed.load("first").run_dir
     assert testbed.load("second").run_dir == sweep.run_dir.resolve()
+
+
+def test_a_remote_run_checks_its_name_and_sends_it_with_the_experiment(monkeypatch) -> None:
+    sent = []
+
+    def send(_machine, experiment, **_) -> None:
+        sent.append(experiment.origin.get("name"))
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(machines, "find", lambda name: name)
+    monkeypatch.setattr(dispatch, "run", send)
+    command = ["remote", "run", "lab1", "latency", "--set=nodes=4"]
+    statuses = [main(command + words) for words in ([], ["--name=before"], ["--name=latest"])]
+    assert (statuses, sent) == ([130, 130, 2], [None, "before"])
