@@ -33,9 +33,12 @@ def draw_plot(
     tables in each of the `folders`. Raises `UsageError`."""
     if OVERVIEW in (names := view.plots(names)):
         redraw.refuse_validation(folders[0])
-    view = replace(view, random=redraw.find_random_settings(folders))
+    # Only a validation has several experiments in one result.
+    has_all = all(len({t.manifest["experiment"]["name"] for t in own}) == 1 for own in results)
+    view = replace(view, random=redraw.find_random_settings(folders), has_every_experiment=has_all)
     tables, view = _shown_runs.prepare_results(folders, results, view)
-    list_fitting = cache(partial(figures.list_figure_names, tables, verdicts))
+    plain_view = View(has_every_experiment=has_all)
+    list_fitting = cache(partial(figures.list_figure_names, tables, verdicts, plain_view))
     return figures.draw_first_fitting(names or list_fitting(), tables, ax, list_fitting, view, size)
 
 

@@ -24,9 +24,11 @@ from testbed.reports.plots import _frame, _style
 from testbed.reports.plots._view import OVERVIEW, View
 
 
-def list_figure_names(tables: Sequence[RunTables], verdicts: Sequence[Verdict]) -> list[str]:
+def list_figure_names(
+    tables: Sequence[RunTables], verdicts: Sequence[Verdict], view: View | None = None
+) -> list[str]:
     """Returns the names of the figures for which the runs have data, the main one first."""
-    return sort_plot_names(_draw_figures(tables, ()), tables, verdicts)
+    return sort_plot_names(_draw_figures(tables, (), view), tables, verdicts)
 
 
 def sort_plot_names(
@@ -142,6 +144,7 @@ def _draw_figures(
 ) -> dict[str, Figure]:
     # A validation has many experiments. Each plot shows only those of its own claims.
     several = len({each.manifest["experiment"]["name"] for each in tables}) > 1
+    several &= not (view and view.has_every_experiment)
     return {
         plot.name + ending: figure
         for plot in plots.sketches(

@@ -62,6 +62,8 @@ class View:
     """The user's title, which replaces that of each plot."""
     note: str = ""
     """A sentence that is added to the footnote of each plot."""
+    has_every_experiment: bool = False
+    """Whether each plot shows all experiments. In a validation, it shows those of its claims."""
 
     def __post_init__(self) -> None:
         if len(self.title) > MAX_TITLE_CHARS:

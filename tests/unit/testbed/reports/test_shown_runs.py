@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 from click.testing import CliRunner
+from matplotlib.text import Text
 
 import testbed
 from testbed.cli.commands.report import plot
@@ -64,6 +65,14 @@ def test_names_and_titles_are_literal_and_a_hidden_baseline_keeps_its_verdict(ve
     where = {"protocol": "mine", "nodes": [8, 10]}
     versions[2].plot(beside=versions[1], y="rounds_to_all", where=where, title=title, output=file)
     assert all(f"<!-- {text} -->" in file.read_text() for text in (title, "_$v_2$", "holds"))
+
+
+@pytest.mark.parametrize("name", [None, "infection_curve"])
+def test_a_plot_shows_the_results_of_two_different_experiments(versions, name, tmp_path):
+    (tmp_path / "own.toml").write_text('[grid]\nnodes = [4, 6]\nprotocol = "pull"')
+    own = testbed.simulate(tmp_path / "own.toml", repeats=3, seed=1, results=tmp_path, plots=False)
+    texts = [text.get_text() for text in own.plot(name, beside=versions[0]).findobj(Text)]
+    assert all(any(text.startswith(each) for text in texts) for each in ("pull", "mine"))
 
 
 def invoke(result, *words):
