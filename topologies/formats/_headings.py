@@ -26,6 +26,11 @@ _STATISTICS = ("median|p50", "avg|average|mean", r"(min|max)(imum)?|p\d+")
 """The most typical one comes first."""
 _NAMES_OF_ENDS = ("", "node", "router", "region", "name", "id")
 """As in `src_node`, which counts before `src_port`."""
+_NUMBERED_END = re.compile(
+    r"((node|router|switch|host|server|peer|vertex|end|endpoint|region|zone|site|city|office"
+    r"|location|place|building|station|device|datacenter|pop|dc|as|name|id|n)_?)*[1au]"
+)
+"""Other numbered columns, such as `port1` or `rtt1`, are properties of a link."""
 _FILLERS = ("one", "way", "round", "trip", "time", "in", "link")
 _AXIS = re.compile(r"(?i)(\u2193|\brows?\b)|\u2192|\bcol(umn)?s?\b")
 _EMPTY = ("", "n_a", "na", "nan", "null", "none", "x")
@@ -79,6 +84,7 @@ def find_numbered_ends(header: Sequence[str]) -> tuple[int, int] | None:
     pairs = [
         (at, columns[name[:-1] + second])
         for name, at in columns.items()
+        if _NUMBERED_END.fullmatch(name)
         for first, second, third in ("123", "abc", "uvw")
         if name.endswith(first) and (has_time or name == "node1")
         if name[:-1] + second in columns and name[:-1] + third not in columns

@@ -384,3 +384,11 @@ def test_a_warning_tells_a_generated_subnet_from_the_node_of_that_name(tmp_path)
     )
     with pytest.warns(match="s2 means the generated subnet s2 .* is the router r_s2"):
         experiment.load(str(file))
+
+
+@pytest.mark.parametrize("columns", ["rtt1,rtt2", "port1,port2"])
+def test_numbered_properties_of_a_link_are_not_its_ends(read, columns):
+    graph, _ = read("csv", "node1,port1,node2,port2,delay_ms\nx,1,y,2,5\ny,3,z,4,7")
+    assert between(graph, "x", "z") == (12, 0)
+    with pytest.raises(GraphError, match="from,to"):
+        read("csv", f"site,peer,{columns},delay_ms\nx,y,1,2,5\nx,z,3,4,7")
