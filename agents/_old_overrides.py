@@ -23,8 +23,10 @@ from agents._old_methods import RENAMED
 def connect_old_names(module: ModuleType) -> tuple[str, ...]:
     """Connects the old method names in a user's module to the current ones. Returns a warning for
     each method whose meaning is ambiguous."""
-    classes = (each for each in vars(module).values() if isinstance(each, type))
-    notes = (note for cls in classes if not _is_built_in(cls) for note in _connect_class(cls))
+    classes = [x for x in vars(module).values() if isinstance(x, type) and not _is_built_in(x)]
+    # A base class is connected through its subclass, whose file may call the base's helpers.
+    bases = {base for cls in classes for base in cls.__mro__[1:]}
+    notes = (note for cls in classes if cls not in bases for note in _connect_class(cls))
     return tuple(dict.fromkeys(notes))
 
 

@@ -1,11 +1,14 @@
 """A user's subclass keeps its behaviour although a built-in method has been renamed."""
 
+import sys
 from importlib import import_module
+from types import ModuleType
 
 import pytest
 
 from agents import registry
 from agents._old_methods import RENAMED
+from agents._old_overrides import connect_old_names
 from agents.protocols.pull import Pull
 from testbed import experiment
 
@@ -55,3 +58,14 @@ def test_an_ambiguous_method_stays_a_helper_and_gets_a_warning(load):
     assert plugin.protocol._make_answer is Pull._make_answer
     with pytest.warns(match="Pull._copy is now called _make_answer"):
         experiment.load("latency", protocols=[str(plugin.path)], settings=["nodes=4"])
+
+
+def test_a_helper_that_only_a_subclass_calls_overrides_nothing(load, tmp_path, monkeypatch):
+    base = load("pass").protocol
+    base._copy = lambda self, x: x
+    path, module = tmp_path / "child.py", ModuleType("child")
+    path.write_text("class Child(Base):\n    def count(self): return self._copy(1)")
+    module.__file__, module.Base = str(path), base
+    monkeypatch.setitem(sys.modules, "child", module)
+    exec(path.read_text(), vars(module))
+    assert connect_old_names(module) and module.Child._make_answer is Pull._make_answer
