@@ -73,7 +73,8 @@ def interval(metric: str, values: Sequence[float], cell: Cell) -> tuple[float, f
     mean, half, runs = fmean(values), half_width(values), len(values)
     if metric not in SHARES.split():
         ceiling = cell.nodes if metric.startswith("hosts_") else math.inf
-        return max(0, mean - half), min(ceiling, mean + half)
+        offsets = [-half, half, *_convert_residue_interval(metric, cell)]
+        return max(0, mean + min(offsets)), min(ceiling, mean + max(offsets))
     low, high, deliveries = max(0, mean - half), min(1, mean + half), 0
     if metric in ("residue", "reach", "delivery_ratio"):
         hosts = fmean(len(run.hosts["reached"] | run.hosts["missed"]) for run in cell.sending)
@@ -92,6 +93,18 @@ def interval(metric: str, values: Sequence[float], cell: Cell) -> tuple[float, f
             unseen = 1 - 0.025 ** (1 / runs)
             return (low, max(high, unseen)) if mean < 0.5 else (min(low, 1 - unseen), high)
     return low, high
+
+
+def _convert_residue_interval(metric: str, cell: Cell) -> list[float]:
+    """How far a binomial interval of the residue extends from the mean of a count of hosts."""
+    sign = {"hosts_missed": 1, "hosts_reached": -1}.get(metric)
+    if not sign or len(values := cell.values("residue")) < 2:
+        return []
+    mean, half, ends = fmean(values), half_width(values), interval("residue", values, cell)
+    if ends == (max(0, mean - half), min(1, mean + half)):
+        return []
+    hosts = fmean(cell.values("hosts_missed")) + fmean(cell.values("hosts_reached"))
+    return [sign * hosts * (end - mean) for end in ends]
 
 
 def _binomial(share: float, trials: int) -> tuple[float, float]:

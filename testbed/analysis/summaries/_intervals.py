@@ -76,6 +76,23 @@ def fit_interval(
     }
 
 
+def widen_host_counts(row: dict[str, Any]) -> None:
+    """Widens the intervals of `hosts_missed` and `hosts_reached` to the binomial interval of
+    `residue`, if it has one. All three metrics count the same misses."""
+    residue, missed, reached = (
+        row.get(name, {}) for name in ("residue", "hosts_missed", "hosts_reached")
+    )
+    if not residue.get("binomial_trials") or None in (missed.get("low"), reached.get("low")):
+        return
+    hosts = missed["mean"] + reached["mean"]
+    for entry, sign in (missed, 1), (reached, -1):
+        offsets = (sign * hosts * (residue[end] - residue["mean"]) for end in ("low", "high"))
+        ends = [entry["low"], entry["high"], *(entry["mean"] + each for each in offsets)]
+        entry.setdefault("student_half_width", (entry["high"] - entry["low"]) / 2)
+        entry["low"], entry["high"] = max(0.0, min(ends)), min(float(row["nodes"]), max(ends))
+        entry["binomial_trials"] = residue["binomial_trials"]
+
+
 def _find_range(metric: str, row: Mapping[str, Any], samples: Floats) -> tuple[float, float]:
     """Returns the lowest and highest possible value of a metric. A limit that a sample has passed
     is dropped: a user's metric may be negative, or a ratio above 1, without declaring that."""

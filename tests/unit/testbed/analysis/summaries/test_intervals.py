@@ -46,6 +46,17 @@ def test_hosts_that_may_fail_together_are_no_independent_trials(fields):
     assert row["residue"]["high"] == pytest.approx(1 - 0.025 ** (1 / 25))
 
 
+def test_counts_of_hosts_are_as_uncertain_as_the_residue():
+    row = summarise("residue", [0] * 25, protocol="tree")
+    row |= summarise("hosts_missed", [0] * 25) | summarise("hosts_reached", [64] * 25)
+    _intervals.widen_host_counts(row)
+    missed, reached = (figures.figure(name).mean(row) for name in ("hosts_missed", "hosts_reached"))
+    most = 64 * (1 - 0.025 ** (1 / 25))
+    assert (missed.low, missed.high) == pytest.approx((0, most))
+    assert (reached.low, reached.high) == pytest.approx((64 - most, 64))
+    assert missed.binomial_trials == 25 and not missed.scatters
+
+
 def test_a_cut_interval_does_not_make_a_test_bolder():
     row = summarise("seconds_to_all", [0.1, 0.2, 3])
     mean = figures.figure("seconds_to_all").mean(row)

@@ -239,10 +239,21 @@ def judge_mean(claim: str, values: list[float]):
         # The binomial interval of 10 in 10 begins at 0.025^0.1 = 0.692.
         ("mean reached_all >= 69%", [1.0] * 10, "holds"),
         ("mean reached_all >= 70%", [1.0] * 10, "open"),
+        ("mean false_convictions <= 0.31", [0.0] * 10, "holds"),
+        ("mean false_convictions <= 0.3", [0.0] * 10, "open"),
+        ("mean false_convictions >= 0.3", [0.0] * 10, "open"),
+        ("mean false_convictions <= 0", [0.0] * 10, "open"),
     ],
 )
 def test_a_bound_on_a_mean_is_decided_by_the_interval_in_the_table(claim, values, word) -> None:
     assert wording.word(judge_mean(claim, values)) == word
+
+
+@pytest.mark.long
+def test_the_advised_runs_suit_a_binomial_interval() -> None:
+    change = judge_mean("mean reached_all >= 99%", [1.0] * 10).details[0]["change"]
+    needed = 368  # the first n with 0.025^(1/n) >= 0.99
+    assert needed <= change["settings"]["repeats"] <= 2 * needed
 
 
 @pytest.mark.long
