@@ -98,7 +98,7 @@ def interval(metric: str, values: Sequence[float], cell: Cell) -> tuple[float, f
 def _convert_residue_interval(metric: str, cell: Cell) -> list[float]:
     """How far a binomial interval of the residue extends from the mean of a count of hosts."""
     sign = {"hosts_missed": 1, "hosts_reached": -1}.get(metric)
-    if not sign or cell.kind == "stream" or len(values := cell.values("residue")) < 2:
+    if not sign or cell.kind != "dissemination" or len(values := cell.values("residue")) < 2:
         return []
     mean, half, ends = fmean(values), half_width(values), interval("residue", values, cell)
     if ends == (max(0, mean - half), min(1, mean + half)):
