@@ -169,7 +169,7 @@ def test_a_refuted_claim_has_a_line_and_open_claims_share_one(capsys) -> None:
     assert of_experiment(capsys, [summary_row()], rows).endswith(
         'claims: C11 is refuted: uniform choice puts O(N) load on the core router C1 ("push '
         'reaches everyone in O(log N) rounds") and C12 ("topology-aware choice: core load O(1) '
-        'per round, time O(log N)") are open; --details says why results: results'
+        'per round, time O(log N)") are open; --details explains why results: results'
     )
 
 

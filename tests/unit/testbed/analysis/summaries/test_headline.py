@@ -71,7 +71,7 @@ def growth(tables: RunTables) -> str:
 def half_dead(tables: RunTables) -> str:
     assert set(tables.runs["survivors"]) == {32}
     reached = rf"Push reached 32 of 64 hosts \(all that were up\) in a mean of {rounds(tables):.2g}"
-    return rf"{reached} rounds {INTERVAL}, for .+\. Of the 64 hosts, 32 were dead at the end\."
+    return rf"{reached} rounds {INTERVAL}, using .+\. Of the 64 hosts, 32 were dead at the end\."
 
 
 def loss(tables: RunTables) -> str:
@@ -286,7 +286,7 @@ def test_two_runs_do_not_say_how_many_more_would_decide() -> None:
     said = headline.make_headline(
         [row(n, 2, 40, rounds_to_all=x) for n, x in (("push", 1), ("pull", 8))]
     )
-    assert said.endswith(f". 2 {FEW_RUNS}")
+    assert said.endswith(f". With 2 {FEW_RUNS}")
 
 
 def test_rivals_that_a_fault_missed_alike_are_compared() -> None:
@@ -365,7 +365,7 @@ def test_noise_within_one_of_several_series_names_its_protocol() -> None:
     ]
     assert entries(rows)["push from 8 to 64 hosts"] == ["2 to 9, 4.5 times"]
     assert entries(rows)["pull from 8 to 64 hosts"] == ["3 to 3.1, unclear"]
-    assert headline.make_headline(rows).endswith(f". 3 {FEW_RUNS}")
+    assert headline.make_headline(rows).endswith(f". With 3 {FEW_RUNS}")
 
 
 def test_a_protocol_wins_by_the_partition_of_its_rival_only_if_that_is_named() -> None:

@@ -107,7 +107,7 @@ def test_further_runs_of_an_experiment_are_named_apart(stored: Path) -> None:
     manifest = json.loads(path.read_text())
     path.write_text(json.dumps({**manifest, "runs": [*manifest["runs"], manifest["runs"][0]]}))
     text = Page(html.write(path.parent).read_text()).text
-    assert " (further runs), on hosts" in text and "The plots include these" in text
+    assert " (further runs), emulated" in text and "The plots include these" in text
 
 
 def test_the_page_of_a_sweep_has_a_row_and_an_epidemic_of_each_point(
@@ -142,7 +142,7 @@ def test_text_of_users_stays_text(stored: Path) -> None:
 
 def test_the_page_begins_with_the_answer(stored: Path) -> None:
     text = html.write(stored / SIMULATED).read_text()
-    assert "<h1>The effects of the size</h1>" in text
+    assert "<h1>The effects of network size</h1>" in text
     table = text.partition("<table>")[2].partition("</table>")[0]
     assert re.search(r"rounds to all.*>2\.1±.*>2\.8±.*>change</td><td>\(×1\.\d\)", table, re.DOTALL)
     assert "rounds to half" in text and "rounds to half" not in table

@@ -77,7 +77,7 @@ def test_an_answer_that_an_earlier_version_kept_is_worded_anew(home: ResultsServ
 
 
 def test_a_run_and_a_comparison_open_from_the_list(home: ResultsServer) -> None:
-    assert "<h1>The effects of the size" in get(home, f"/run/{RUN}")[1]
+    assert "<h1>The effects of network size" in get(home, f"/run/{RUN}")[1]
     status, text = get(home, f"/compare?run={RUN}&run={OTHER}")
     assert status == 200, text
     # Their rounds last 0.5 s and 0.2 s.
