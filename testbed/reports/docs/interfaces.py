@@ -10,7 +10,7 @@ import inspect
 import re
 import sys
 from collections.abc import Iterator, Sequence
-from itertools import chain, islice
+from itertools import islice
 from types import ModuleType
 from typing import Any
 
@@ -23,7 +23,10 @@ _WIDTH = 100
 def document_module(module: ModuleType, names: Sequence[str] = (), *, members: bool = True) -> str:
     """Returns the Markdown reference for these names of a module, by default its `__all__`.
     Without `members`, a class has only its docstring."""
-    return "\n".join(_document_name(module, name, members) for name in names or module.__all__)
+    owners: dict[type, str] = {}
+    return "\n".join(
+        _document_name(module, name, members, owners) for name in names or module.__all__
+    )
 
 
 def list_fields(kind: type) -> list[tuple[str, str, str, str]]:
@@ -32,12 +35,12 @@ def list_fields(kind: type) -> list[tuple[str, str, str, str]]:
     return list(_list_assignments(_find_definition(kind).body))
 
 
-def _document_name(module: ModuleType, name: str, members: bool) -> str:
+def _document_name(module: ModuleType, name: str, members: bool, owners: dict[type, str]) -> str:
     value = getattr(module, name)
     title = f"### `{module.__name__}.{name}`\n"
     ours = getattr(value, "__module__", "").startswith(("agents", "testbed", "topologies"))
     if ours and inspect.isclass(value):
-        return "\n".join([title, *islice(_document_class(value), None if members else 1)])
+        return "\n".join([title, *islice(_document_class(value, owners), None if members else 1)])
     if ours and callable(value):
         return "\n".join([title, *_document_function(_find_definition(value))])
     _, _, default, about = _find_constant(module, name)
@@ -65,7 +68,9 @@ def _find_definition(value: Any) -> ast.ClassDef | _Function:
     )
 
 
-def _document_class(kind: type) -> Iterator[str]:
+def _document_class(kind: type, owners: dict[type, str]) -> Iterator[str]:
+    """Yields the paragraphs about a class. The methods of a private base class appear only once,
+    and `owners` records under which class."""
     definition = _find_definition(kind)
     yield f"{ast.get_docstring(definition) or ''}\n"
     if declared := list_fields(kind):
@@ -73,10 +78,24 @@ def _document_class(kind: type) -> Iterator[str]:
         yield format_table(("Field", "Type", "Default", "Meaning"), rows)
     private = [base for base in kind.__mro__[1:] if base.__name__.startswith("_")]
     shared = [base for base in private if base.__module__ == kind.__module__]
-    for each in chain(definition.body, *(_find_definition(base).body for base in shared)):
-        documented = isinstance(each, _Function) and ast.get_docstring(each) and each.name
-        if documented and (documented == "__init__" or not documented.startswith("_")):
-            yield from _document_function(each, owner=kind.__name__)
+    repeated: dict[str, list[str]] = {}
+    for base in kind, *shared:
+        owner = owners.setdefault(base, kind.__name__)
+        for method in _list_public_methods(base):
+            if owner == kind.__name__:
+                yield from _document_function(method, owner)
+            else:
+                repeated.setdefault(owner, []).append(f"`{method.name}`")
+    for owner, names in repeated.items():
+        yield f"`{kind.__name__}` shares these members with `{owner}`: {', '.join(names)}.\n"
+
+
+def _list_public_methods(kind: type) -> Iterator[_Function]:
+    for each in _find_definition(kind).body:
+        if not isinstance(each, _Function) or not ast.get_docstring(each):
+            continue
+        if each.name == "__init__" or not each.name.startswith("_"):
+            yield each
 
 
 def _document_function(definition: ast.stmt, owner: str = "") -> Iterator[str]:
