@@ -80,7 +80,7 @@ class MessageId(NamedTuple):
 class Message:
     """The base class of all messages. Define one subclass per kind of message.
 
-    TYPE is the first byte of the datagram, and routers count packets by it. It is assigned
+    TYPE is the first byte of the datagram, and routers count each type separately. It is assigned
     automatically unless you set it, and must be unique within the protocol. The protocol encodes
     the body, and the driver encodes all other fields.
     """

@@ -148,8 +148,8 @@ class Graph(Tree):
         across_up: Impairment | None = None,
         lan: Lan = "routed",
     ) -> Graph:
-        """Makes a network from a tree of routers and, for each subnet, a pair (router, number of
-        hosts).
+        """Builds a network from a tree of routers. `sizes` contains one (router, number of hosts)
+        pair per subnet.
 
         `receive` impairs each host's incoming traffic, `send` its outgoing traffic, and `across`
         both directions of every link between routers. `across_up` overrides `across` towards the
@@ -183,12 +183,12 @@ class Graph(Tree):
     def routes(self, router: str) -> list[Route]:
         """Returns a router's static routes.
 
-        Its own subnets and links need none, because they are connected. See also `unreachable`.
+        Directly connected subnets and links need no static route. See also `unreachable`.
         """
         return routes(self, router)
 
     def unreachable(self, router: str) -> list[IPv4Network]:
-        """Returns the address blocks that a router must reject if it has no better route, see
+        """Returns the address blocks that a router must reject if it has no better route. See
         `topologies.parts.routes`."""
         return unreachable(self, router)
 
@@ -198,9 +198,9 @@ class Graph(Tree):
         return of_hosts | {each for link in self.links for each in (link.up, link.down)}
 
     def uniform_load(self, fan_out: float = 1) -> Load:
-        """Returns the packets per round at each router, and on each direction (from, to) of each
-        link between routers, if every host sends to `fan_out` uniformly chosen hosts and nothing is
-        lost."""
+        """Predicts the packets per round at each router, and in each direction (from, to) of the
+        links between routers. It assumes that every host sends to `fan_out` uniformly chosen hosts,
+        and that no packets are lost."""
         return compute_uniform_load(self, fan_out)
 
 

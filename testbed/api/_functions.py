@@ -58,21 +58,22 @@ def run(
 ) -> Result:
     """Runs an experiment on emulated hosts. `experiment` is a name or the path of a TOML file.
 
-    Other keyword arguments are settings, such as `nodes=[16, 64]`; each value of a list is run.
-    `settings` accepts them as a dict, which allows keys such as `"protocol.push.fan_out"`, or as
-    strings `key=value`. `protocols` are names, paths or classes, and replace those of the
-    experiment. `topology` is a name, a path, a Mininet `Topo` or a networkx graph. A `Path` always
-    means a file; a string is a name unless it looks like a path. `metrics` choose the columns of
-    the table, and the panels of the overview. `expect` takes claims such as
-    `"rounds_to_all = O(log N)"` or `"seconds_to_all <= 5"`; the result's `verdicts` lists them
-    under the claim "expect". `name` names the result for `load`, `compare` and `extend`, and in
-    plots.
+    Other keyword arguments are settings, such as `nodes=[16, 64]`. If you pass a list, the
+    experiment runs with each value. You can also pass `settings` as a dict or as `key=value`
+    strings, which allows keys such as `"protocol.push.fan_out"`. `protocols` replaces the
+    experiment's protocols, and accepts names, paths or classes. `topology` is a name, a path, a
+    Mininet `Topo` or a networkx graph. A `Path` always means a file; a string is a name unless it
+    looks like a path. `metrics` selects the columns of the table and the panels of the overview
+    plot. `expect` takes claims such as `"rounds_to_all = O(log N)"` or `"seconds_to_all <= 5"`; the
+    result's `verdicts` lists them under the claim "expect". `name` labels the result in plots, and
+    lets you refer to it in `load`, `compare` and `extend`.
 
-    `variant` is "quick", "default" or "full". An interrupt keeps the finished cells, and the same
-    call with `resume=True` continues. `extend` names a stored run, whose missing repeats or cells
-    are added in a new directory. `pcap` saves the packets that reach the core router, and `plots`
-    writes the plots as files. Raises `UsageError` for an invalid argument, before a network is
-    built, and `LabError` if the network cannot be created.
+    `variant` is "quick", "default" or "full". If you interrupt the experiment, its finished cells
+    (configurations) are saved; repeat the call with `resume=True` to continue. `extend` adds the
+    missing repeats or cells to a stored run, and saves the result in a new directory. `pcap` saves
+    the packets that reach the core router, and `plots` writes the plots as files. Raises
+    `UsageError` for an invalid argument, before a network is built, and `LabError` if the network
+    cannot be created.
     """
     machine.refuse_windows()
     from testbed.api._arguments import Arguments, check_flag, check_integer, reword_errors
@@ -119,7 +120,7 @@ def simulate(
 ) -> Result:
     """Runs an experiment in virtual time, without a network. The arguments are those of `run`.
 
-    The same seed gives the same result. The `engine` "event" runs the protocol's code; "rounds" and
+    The same seed gives the same result. The "event" engine runs the protocol's code; "rounds" and
     "counts" are simpler models for large groups.
     """
     machine.refuse_windows()
@@ -167,7 +168,7 @@ def validate(
     progress: bool = True,
     **keywords: Any,
 ) -> Validation:
-    """Tests claims, such as "C1" or `["C11", "C12"]`; by default all claims of the lecture.
+    """Tests claims, such as "C1" or `["C11", "C12"]`. The default is all of the lecture's claims.
 
     `replace={"push": Mine}` tests your protocol against the claims about push. `simulate=True` uses
     simulation, and `False` uses emulation; the default is emulation if this machine supports it.
@@ -310,10 +311,9 @@ def sweep(
 def load(run: str | Path = "latest", *, results: str | Path = "results") -> Any:
     """Reads a stored result: a `Result`, a `Validation` or a `Sweep`, whichever the folder holds.
 
-    `run` is the path of a folder, the name of a result, the name of an experiment for its newest
-    run in `results`, "validation" for the newest validation, or "latest" for the newest run of all.
-    If the run was interrupted, its finished cells are loaded. No code stored with the run is
-    executed.
+    `run` is the path or name of a result. An experiment's name selects its newest run in `results`,
+    "validation" selects the newest validation, and "latest" selects the newest run. If the run was
+    interrupted, its finished cells are loaded. No code stored with the run is executed.
     """
     machine.refuse_windows()
     from testbed.api._arguments import check_name_or_path, check_path, reword_errors
@@ -334,9 +334,10 @@ def compare(
 ) -> Comparison:
     """Compares two runs, giving a ratio, confidence intervals and a verdict for each metric.
 
-    `first` and `second` are results, or are named as for `load`. With `run`, they are two protocols
-    of that run, or two values of a setting, such as "fan_out=2". Only cells under the same
-    conditions are compared. By default the `metrics` are those of a result's table.
+    `first` and `second` are results, or names of runs as described for `load`. If you pass `run`,
+    they are instead two protocols from that run, or two values of a setting, such as "fan_out=2".
+    Only cells under the same conditions are compared. `metrics` defaults to the columns of the
+    results table.
     """
     machine.refuse_windows()
     from testbed.api._arguments import (

@@ -147,7 +147,7 @@ class _Stored:
         """Writes one HTML page with verdicts, plots and animations, and returns its path.
 
         The default is `report.html` in `run_dir`. Use `NAME.gif` to export an animation instead,
-        and `NAME.csv`, `.md`, `.tex` or `.txt` to export the table. `metrics` replace the table's
+        and `NAME.csv`, `.md`, `.tex` or `.txt` to export the table. `metrics` selects the table's
         columns.
         """
         from testbed.api import _arguments
@@ -168,7 +168,7 @@ class _Stored:
 
     @cached_property
     def plots(self) -> list[str]:
-        """The names of the plots that these runs have data for, the main one first."""
+        """The names of the plots that are available for these runs, starting with the main plot."""
         from testbed.reports import figures
 
         with _reword_errors():
@@ -190,8 +190,9 @@ class _Stored:
         title: str | None = None,
         output: str | Path | None = None,
     ) -> Figure:
-        """Draws the metrics `y` against the setting or metric `x`, or one of `plots` by its name,
-        and returns the matplotlib figure. Without arguments, it draws the first of `plots`.
+        """Draws a plot and returns the matplotlib figure. Pass a `name` from `plots`, or plot the
+        metrics `y` against a setting or metric `x`. Without arguments, it draws the first of
+        `plots`.
 
         The plot has one line per value of the setting `hue`, and one panel per value of `col`. If
         you omit any of `x`, `y`, `hue` and `col`, they are chosen automatically. `beside` adds the
@@ -201,7 +202,7 @@ class _Stored:
 
         `labels` renames protocols and values: `{"topology_aware": "Ours", "fan_out=2": "b = 2"}`.
         `where` selects runs: `{"protocol": "push", "nodes": [16, 64]}`. `title` replaces the title.
-        A file is written only if `output` names one, with the suffix .png, .svg or .pdf.
+        To save the plot, set `output` to a path that ends in .png, .svg or .pdf.
         """
         from testbed.api import _arguments
         from testbed.reports import _single_plot, plots
@@ -287,7 +288,7 @@ class _Judged(_Stored):
 class Result(_Judged):
     """The result of an experiment: its run directory, its tables and its verdicts.
 
-    A notebook shows its effects, its table and its main plot. The manual's page on run
+    In a notebook, it is displayed as a summary, a table and the main plot. The manual's page on run
     directories describes the columns of the DataFrames.
     """
 
@@ -332,8 +333,9 @@ class Result(_Judged):
 
     @property
     def cells(self) -> pd.DataFrame:
-        """A row for each point of the grid: its settings, and for each metric the columns `_mean`,
-        `_sd`, `_low` and `_high` (95% interval). A time is NaN if some run never reached a host."""
+        """One row per cell (configuration), with its settings. Each metric has columns ending in
+        `_mean`, `_sd`, `_low` and `_high` (the 95% confidence interval). A latency is NaN if any
+        run failed to reach every host."""
         from testbed.reports import frames
 
         cells = frames.make_cells_frame(self.summary)
@@ -344,9 +346,9 @@ class Result(_Judged):
 
     @property
     def runs(self) -> pd.DataFrame:
-        """A row for each run, including `voided` ones, with its varied settings, its metrics, and
-        its `core_packets` and `core_bytes`. Per-run loads are not available for external
-        programs."""
+        """One row per run, including void (invalid) runs, which are marked `voided`. The columns
+        are the varied settings, the metrics, `core_packets` and `core_bytes`. Per-run loads are not
+        available for external programs."""
         runs = _tabulate_runs_with_loads(self.tables)
         cells = self.tables.manifest.get("experiment", {}).get("cells", ())
         labels = {cell["index"]: cell["label"] for cell in cells if "label" in cell}
@@ -355,7 +357,7 @@ class Result(_Judged):
 
     @property
     def events(self) -> pd.DataFrame:
-        """A row for each send, receipt, delivery and other event of a host."""
+        """One row per event at a host, such as sending, receiving or delivering a message."""
         return self.tables.events
 
     @property
@@ -382,23 +384,23 @@ class Result(_Judged):
 
     @property
     def links(self) -> pd.DataFrame:
-        """A row for each cell and each direction, from `source` to `target`, of each link between
-        routers: its packets and bytes."""
+        """Packet and byte counts for the links between routers. There is one row per cell, link and
+        direction (from `source` to `target`)."""
         from testbed.analysis.queries import loads
 
         return loads.tabulate_links(self.tables)
 
     @property
     def access_links(self) -> pd.DataFrame:
-        """A row for each cell and each direction of a host's link: what the host sent, and what
-        reached it."""
+        """The traffic that each host sent and received, with one row per cell, host and
+        direction."""
         from testbed.analysis.queries import loads
 
         return loads.tabulate_access_links(self.tables)
 
     def expect(self, claims: str | Iterable[str], *more: str) -> Result:
         """Tests new claims, such as `"rounds_to_all <= 1.2 * push"`, on these runs. Returns a
-        result with their verdicts in place of those on your earlier claims. No file changes."""
+        result in which these claims replace your earlier ones. No files are modified."""
         with _reword_errors():
             return _test_later_claims(self.run_dir, [self], claims, more)[0]
 

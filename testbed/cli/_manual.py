@@ -128,7 +128,7 @@ def _render_python_page() -> str:
         import_module, ("testbed", "testbed.emulator", "topologies")
     )
     return f"""{format_header("Python interface", "the docstrings of the public names")}
-Later versions keep these names, and those of the [protocol interface](protocol-interface.md).
+This API and the [protocol interface](protocol-interface.md) remain available in later versions.
 
 ## Experiments and results
 

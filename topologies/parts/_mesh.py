@@ -33,7 +33,7 @@ The largest network of the Topology Zoo has 754."""
 
 @dataclass(frozen=True, slots=True)
 class Site:
-    """The place of one subnet. A router may have several, or none."""
+    """The location of one subnet. A router can have any number of sites."""
 
     router: str
     weight: float = 1.0

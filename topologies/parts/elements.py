@@ -34,9 +34,9 @@ __all__ = [
 
 @dataclass(frozen=True, slots=True)
 class Router:
-    """`level` and `parent` (the router above) are its place in the spanning tree, whose root has
-    level 0 and no parent. `link` impairs the link to the parent, in both directions. Fields that
-    `link` does not set are inherited from the network."""
+    """A router. `level` and `parent` give its position in the spanning tree, whose root has level 0
+    and no parent. `link` impairs the link to the parent, in both directions. Fields that `link`
+    does not set are inherited from the network."""
 
     name: str
     level: int = 0
@@ -67,7 +67,7 @@ class Edge:
     """From `b` to `a`. None: the same as `forward`."""
 
     def leaving(self, router: str) -> Impairment | None:
-        """Returns the impairment of the direction away from one of its routers."""
+        """Returns the impairment that applies to packets leaving `router` on this link."""
         return self.forward if router == self.a or self.backward is None else self.backward
 
 

@@ -133,8 +133,7 @@ class Impairment:
 
     @property
     def transition_probabilities(self) -> tuple[float, float]:
-        """The probabilities, for each packet, that a good link turns bad, and that a bad one turns
-        good.
+        """The per-packet probabilities of entering and of leaving the bad state (a loss burst).
 
         For example, a loss of 0.2 in bursts of 4 gives (0.0625, 0.25), so the link is in the bad
         state a fifth of the time.

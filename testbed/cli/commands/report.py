@@ -103,7 +103,7 @@ def plot(
     title: str = "",
     output: Path | None = None,
 ) -> int:
-    """Draws any metric against any setting, or all plots of a result.
+    """Redraws a result's plots, or plots a metric against a setting.
 
     RUN is the name or folder of a result, the name of an experiment (for its newest result), or
     `latest` (the newest result that is not a sweep). PLOT is a name from `testbed list plots`.

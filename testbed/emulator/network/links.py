@@ -62,8 +62,8 @@ def wait_until_up(channel: NetlinkSocket, name: str) -> None:
 
 
 class Intf(mininet.link.Intf):
-    """An interface. `setup` has the settings that the kernel forgets when the interface is set
-    down. `up` restores them."""
+    """A network interface. `setup` stores the settings that the kernel discards when the interface
+    goes down. `up` restores them."""
 
     setup: Sequence[Request] = ()
     _TC_OPTIONS = frozenset({"bw", "delay", "jitter", "loss", "max_queue_size"})
@@ -202,7 +202,7 @@ def _skip_move(*_args: Any, **_kwargs: Any) -> None:
 
 
 class Link(mininet.link.Link):
-    """A veth pair made in the two nodes' namespaces."""
+    """A veth pair with one end in each node's namespace."""
 
     intf1: Any
     intf2: Any

@@ -366,7 +366,7 @@ class CPULimitedHost(Host):
 
 
 class Router(Node):
-    """A node that forwards: IPv4 forwarding on, redirects and reverse-path checks off."""
+    """A node with IPv4 forwarding enabled. ICMP redirects and reverse-path filtering are off."""
 
     settings = sysctls.ROUTER
 

@@ -17,8 +17,8 @@ class Bridge(Node, mininet.node.Switch):
     """A Linux bridge. Like Mininet's LinuxBridge, it is in the network namespace of the caller.
 
     With `inNamespace=True` it has its own namespace. `stp` runs the kernel's spanning tree with
-    priority `prio` (0..65535, lowest wins). Switches in a loop need that; they pass frames after 30
-    s, see `connected`.
+    priority `prio` (0..65535, lowest wins). Switches that form a loop need STP, and start
+    forwarding after 30 s (see `connected`).
     """
 
     settings = sysctls.BRIDGE

@@ -190,7 +190,7 @@ class CabledLink(Link):
 
 
 class TCLink(CabledLink, mininet.link.TCLink):
-    """A link whose interfaces take a bandwidth, a loss and a delay."""
+    """A link with configurable bandwidth, packet loss and delay."""
 
     def __init__(self, *args: Any, **params: Any) -> None:
         super().__init__(*args, **{"cls1": TCIntf, "cls2": TCIntf, **params})

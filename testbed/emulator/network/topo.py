@@ -14,7 +14,7 @@ import mininet.topo
 
 
 class Topo(mininet.topo.Topo):
-    """A topology. `Network(topo=...)` gives its hosts and routers addresses and routes."""
+    """A topology. `Network(topo=...)` assigns addresses and routes to its hosts and routers."""
 
     def addRouter(self, name: str, **options: Any) -> str:
         """Adds a router; the options are those of `Network.addRouter`."""

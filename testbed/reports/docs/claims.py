@@ -142,8 +142,9 @@ def extract_verdicts_section(page: str) -> str:
 
 def _format_claim_section(claim: Claim) -> str:
     module = claims.load(claim.id).__name__
-    choices = ", ".join(
-        f"`{protocol}` ({choice.law}{'' if choice.steady else ', at most b per round'})"
+    choices = "; ".join(
+        f"`{protocol}` must use {choice.law} target selection"
+        + ("" if choice.steady else " (at most b targets per round)")
         for part in claim.parts.values()
         for protocol, choice in part.choices.items()
     )

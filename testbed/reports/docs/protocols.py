@@ -33,10 +33,10 @@ Select a protocol with `--protocol NAME`, and set its options with
 message formats, timers and implementation details. References to the *lecture* mean the slides from
 which the [built-in claims](claims.md) are taken.
 
-The first byte of a datagram is its message type, by which routers count packets. *Data* messages
-carry a payload, and *control* messages do not. A message type can declare how its receivers are
-chosen (`DRAWN`): *uniform* means at random from all other nodes, and *nested* means as in
-`topology_aware`. Both `testbed check` and the built-in claims verify this declaration.
+The first byte of a datagram is its message type. Routers keep a separate packet count for each
+type. *Data* messages carry a payload, and *control* messages do not. A message type can declare how
+its receivers are chosen (`DRAWN`): *uniform* means at random from all other nodes, and *nested*
+means as in `topology_aware`. Both `testbed check` and the built-in claims verify this declaration.
 
 Every protocol guarantees that a node delivers a multicast at most once, and only if the multicast
 was really sent and the node received its payload. Some protocols guarantee more with their default
