@@ -30,7 +30,8 @@ def test_the_page_has_every_claim_with_every_part() -> None:
         labels = ", ".join(re.findall(r"^\| (.*?) \|", section, re.MULTILINE)).replace("*", "")
         for label, part in claim.parts.items():
             assert part.choices or f", {label}," in f"{labels},".replace(" (check)", "")
-            assert all(f"`{key}` ({each.law}" in section for key, each in part.choices.items())
+            for protocol, choice in part.choices.items():
+                assert f"`{protocol}` must use {choice.law} target selection" in section
 
 
 def test_named_sets_expand_to_exactly_the_requirements_of_each_claim() -> None:
