@@ -33,7 +33,7 @@ from topologies.graph import GraphError
 
 NOTE = "These claims were stated after the runs; confirm them with a new seed."
 
-_CODE_OF_0_6_0 = "8f45ea60e28ed7f9"
+_CODE_OF_0_6_0 = "4546d6ba09aa8c5b"
 """The `testbed_code` of the one release that stored its dry runs' findings without saying so."""
 _UNKNOWN_TIMERS = Obstacle(
     "an older version stored these runs without checking for timers or early packets that this "

@@ -28,6 +28,8 @@ from testbed.runner._notes import list_notes
 if TYPE_CHECKING:
     from testbed.runner.sweep import Sweep
 
+_CORRECTED = "An older version stored different verdicts, which the HTML report still shows."
+
 
 def read_run(
     run_dir: Path, stored: RunTables, metrics: Sequence[str], expect: Sequence[str]
@@ -37,16 +39,21 @@ def read_run(
     tables = _chosen.with_chosen_metrics(tables, metrics) if metrics else tables
     with _spelling.in_python() if "script" in tables.manifest else nullcontext():  # for remedies
         outcome = _finish.summarize_runs(run_dir, tables, tables.manifest.get("engine", ""))
-    verdicts = read_verdicts(run_dir)
-    if expect or unfinished.is_unfinished(run_dir):
-        verdicts = [*(each for each in verdicts if each.claim != BOUND), *outcome.verdicts]
+    # The user's claims are always evaluated again, because an older version's verdict may be wrong.
+    earlier = read_verdicts(run_dir)
+    verdicts = [*(each for each in earlier if each.claim != BOUND), *outcome.verdicts]
     notes = list_notes(run_dir, stored, {each.claim for each in verdicts})
+    old, new = (sorted(each.verdict for each in own if each.runs) for own in (earlier, verdicts))
+    if expect:
+        notes = (_later_claims.NOTE, *notes)
+    elif old != new and not unfinished.is_unfinished(run_dir):
+        notes = (_CORRECTED, *notes)
     return replace(
         outcome,
         verdicts=verdicts,
         tables=claims.tables(verdicts),
         plots=_find_plots(run_dir),
-        notes=(_later_claims.NOTE, *notes) if expect else notes,
+        notes=notes,
     )
 
 

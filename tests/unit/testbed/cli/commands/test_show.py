@@ -167,6 +167,18 @@ def test_a_load_is_open_if_an_older_version_did_not_look_for_timers(released, co
     edit_cells(released / OLD_SIMULATION, lambda cell: cell.update(protocol_source="/a/push.py"))
     status, text, _ = command(line)
     assert status == 4 and "older version" in text
+    # Version 0.6.0 (commit d35cea9) did look for them, and wrote this hash into its manifests.
+    file = released / OLD_SIMULATION / "manifest.json"
+    file.write_text(json.dumps(json.loads(file.read_text()) | {"testbed_code": "4546d6ba09aa8c5b"}))
+    assert command(line)[0] == 0
+
+
+def test_a_wrong_stored_verdict_does_not_decide_the_exit_status(command) -> None:
+    command(f"simulate {SMALL} --expect 'rounds_to_all < 0.01'")
+    file = Path("results/latency/latest/verdicts.json")
+    file.write_text(file.read_text().replace('"refuted"', '"verified (model)"'))
+    status, text, _ = command("show")
+    assert status == 3 and "stored different verdicts" in text
 
 
 def test_the_claims_of_an_interrupted_run_stay_open(command, monkeypatch) -> None:
