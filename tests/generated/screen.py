@@ -10,7 +10,7 @@ COLUMNS = 80
 BAR = "│"
 """Marks the border between two columns. With a space there, heads of several words would be
 ambiguous."""
-LAST_HEAD = r"\b(mean( +(vs .+|factor))?|bound(: .+)?)$"
+LAST_HEAD = r"\b(mean( +(vs .+|ratio))?|bound(: .+)?)$"
 MARKS = "†‡§¶"
 RULE = "─"
 NUMBER = r"\d+(?:,\d{3})*(?:\.\d+)?"
