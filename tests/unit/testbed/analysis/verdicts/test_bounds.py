@@ -193,7 +193,7 @@ def test_an_experiment_carries_its_bounds(tmp_path) -> None:
         ({"residue": {"most": "0"}}, "most = '0': write a number"),
         ({"residue": {"most": 0, "leest": 0}}, "unknown key leest; did you mean least?"),
         ({"residue": {"most": 0, "least": 1}}, "`least` is greater than `most`"),
-        ({"residue": {"most": 0, "share": 1}}, "no number of runs can confirm"),
+        ({"residue": {"most": 0, "share": 1}}, "no number of runs can show"),
     ],
 )
 def test_a_slip_in_a_bound_is_named(table, said) -> None:
