@@ -15,7 +15,12 @@ from testbed.analysis.summaries import _comparability, _equal_terms, _loads, _se
 from testbed.analysis.summaries._expect import series_obstacles
 from testbed.analysis.summaries._expect.series_obstacles import Evidence
 from testbed.analysis.summaries._row import Row, has_partial_costs, is_program, is_stream
-from testbed.analysis.verdicts._expect.cell_obstacles import Change, Obstacle, change_metric
+from testbed.analysis.verdicts._expect.cell_obstacles import (
+    Change,
+    Obstacle,
+    change_metric,
+    find_total_for_rate,
+)
 from testbed.analysis.verdicts._expect.censoring import SENDS_TO_ALL
 from testbed.experiment._bound import Bound
 
@@ -117,6 +122,9 @@ def _suggest_equal_count(endless: Row, rows: Sequence[Row], bound: Bound) -> Cha
         return change_metric(_WEAKER, bound, _loads.CROSSINGS)
     if metric == "traffic" and not _comparability.find_lower_coverage(rows):
         return change_metric(_WEAKER, bound, "traffic_to_last")
+    total = find_total_for_rate(metric)
+    if traits(metric).kind == "rate" and all(total in row for row in rows):
+        return change_metric("Test a different claim, on the packets per multicast", bound, total)
     if traits(metric).kind in ("cost", "peak") and endless.get("ends_at_last_delivery"):
         rounds = max(figures.figure("run_rounds").mean(row).value for row in rows)
         return Change(

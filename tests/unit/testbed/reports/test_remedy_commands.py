@@ -78,6 +78,15 @@ CASES = {
         REFUTED,
         None,
     ),
+    # Push sends about 102 packets over a core link, and pull over 8 per round for 20 rounds.
+    "rate without a stopping rule": (
+        "latency --protocol push --protocol pull --set protocol.push.retention=rounds "
+        "--set topology=hierarchy --set linger_rounds=20",
+        "busiest_link_packets_per_round < pull",
+        "'busiest_link_packets_per_multicast < pull'",
+        HOLDS,
+        None,
+    ),
     "longer count": (PULL, "most_sends < 1.3 * pull", "linger_rounds", HOLDS, None),
     # Until the last delivery, pull sends about 7 messages per host, and push about 3.
     "endless baseline": (
