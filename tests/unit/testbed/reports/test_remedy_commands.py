@@ -10,7 +10,15 @@ from pathlib import Path
 import pytest
 
 import testbed
+from testbed.analysis.queries.cell_conditions import read_conditions
+from testbed.analysis.verdicts import bounds
+from testbed.analysis.verdicts._expect.cell_obstacles import change_to_per_multicast
+from testbed.analysis.verdicts.selection import arm_rows
 from testbed.cli import main
+from testbed.experiment import void_reasons
+from testbed.experiment._bound import Bound
+from testbed.experiment.batches import batches
+from testbed.runner.simulation import _events
 
 pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
 
@@ -48,6 +56,23 @@ class Star(Protocol):
 
     def is_gossiping(self):
         return bool(self.sends)
+'''
+RESYNC = '''"""Every 10 s, each host sends the multicast to a host in the other subnet."""
+from agents.api import Send, SetTimer
+from agents.protocols.push import Push
+
+class Resync(Push):
+    copies = ()
+
+    def on_start(self, now):
+        return [SetTimer("resync", now + 10)]
+
+    def on_message(self, message, sender, now):
+        self.copies = [Send(self.view.me ^ self.view.nodes // 2, message)]
+        return super().on_message(message, sender, now)
+
+    def on_timer(self, name, now):
+        return [*self.copies, SetTimer("resync", now + 10)]
 '''
 PUSH, PULL = (f"latency --protocol ./star.py --protocol {name}" for name in ("push", "pull"))
 # Of 16 hosts, star's source sends to 15, and to 8 of them through the core. Push with a stopping
@@ -133,6 +158,22 @@ CASES = {
         HOLDS,
         15 / 64,
     ),
+    # Of 4 hosts, each sends 2 * 2/3 packets per round through the core, and the timer adds 1/10.
+    "steady load": (
+        "latency --protocol ./resync.py --set nodes=4 --set round_s=1 --set retention=forever",
+        "core_packets_per_round <= 5.5",
+        "simulate core_load",
+        REFUTED,
+        4 * (4 / 3 + 1 / 10),
+    ),
+    # The hosts offer 4 * 2 * 2/3 packets per round, which is more than the core link carries.
+    "longer rounds": (
+        "core_load --protocol push --set nodes=4 --set rounds=30 --set core=rate_mbit=0.002",
+        "core_packets_per_round >= 4.5",
+        "round_s=",
+        HOLDS,
+        16 / 3,
+    ),
 }
 
 
@@ -140,6 +181,7 @@ CASES = {
 def folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("star.py").write_text(STAR)
+    Path("resync.py").write_text(RESYNC)
 
 
 @pytest.mark.parametrize(("line", "claim", "part", "status", "ratio"), CASES.values(), ids=CASES)
@@ -154,6 +196,31 @@ def test_the_suggested_command_gets_the_known_answer(line, claim, part, status, 
     code, verdict = run(verdict["remedy"].partition(": testbed ")[2])
     assert code == status, verdict
     assert ratio is None or verdict["measured"] == pytest.approx(ratio, rel=0.1)
+
+
+def test_sequential_runs_decide_a_claim_on_runs_that_shared_their_faults(monkeypatch, capfd):
+    monkeypatch.setattr(_events, "batches", lambda *arguments, simulated: batches(*arguments))
+    line = "latency --protocol ./star.py --set dead_ratio=0.25 --set concurrent=10"
+    case = line, "mean most_sends <= 20", "concurrent=1", HOLDS, 15
+    test_the_suggested_command_gets_the_known_answer(*case, capfd)
+
+
+def test_virtual_time_decides_a_claim_on_runs_that_were_late(monkeypatch, capfd):
+    def make_rows(runs, tables, index):
+        rows = arm_rows(runs, tables, index)
+        is_late = read_conditions(tables)[0].run.clock != "skip"
+        return rows.assign(voided=True, causes=void_reasons.LATE) if is_late else rows
+
+    monkeypatch.setattr(bounds, "arm_rows", make_rows)
+    case = "latency --protocol ./star.py", "mean most_sends <= 20", "clock=skip", HOLDS, 15
+    test_the_suggested_command_gets_the_known_answer(*case, capfd)
+
+
+def test_a_suggestion_says_if_it_replaces_bytes_with_packets():
+    for metric, differs in ("core_mbit_per_second", True), ("core_packets_per_round", False):
+        bound = Bound(metric, most=1, baseline="push")
+        action = change_to_per_multicast(bound, "added_core_packets").action
+        assert ("different claim" in action) == differs
 
 
 def test_python_gets_the_stopping_rule_as_a_keyword_and_the_verdict_names_it():
