@@ -51,10 +51,7 @@ def make_headings(rows: Sequence[Row], stated: Collection[str]) -> Iterator[Head
         if figure and metric not in stated and "limits" in bound:
             stated.add(metric)
             means = text_tables.make_metric_column(figure, rows, narrow=True)
-            limits = bound["limits"]
-            if figure.factor != 1:  # the means are in ms or kB
-                unit = metrics.load(metric).UNIT
-                limits += " s" if unit == "seconds" else f" {unit}"
+            limits = bound["limits"] + (_format_unit(metric) if figure.factor != 1 else "")
             columns = [replace(means, head="mean"), Column(f"bound: {limits}", texts, note=note)]
             yield Heading(means.head, columns, subjects=(metric,))
         else:
@@ -79,11 +76,20 @@ def describe_means(row: Row) -> Iterator[str]:
     yield from (f"{sign} {meaning}" for sign, meaning in legend.items())
 
 
+def _format_unit(metric: str) -> str:
+    """Returns the unit of a bound, for a metric whose column is in another unit, such as ms."""
+    unit = metrics.load(metric).UNIT
+    return " s" if unit == "seconds" else f" {unit}"
+
+
 def _format_verdict(bound: Mapping[str, Any]) -> str:
     word, measured, runs = name_verdict(bound), bound.get("measured"), bound.get("runs")
     is_open = bound["verdict"] not in _WORDS
     if measured is not None and not bound["share"]:
-        return f"{word} {'at' if is_open else 'by'} a mean of {figures.number(measured, 3)}"
+        mean = figures.number(measured, 3)
+        if bound.get("claim", {}).get("mean") and figures.figure(bound["metric"]).factor != 1:
+            mean += _format_unit(bound["metric"])
+        return f"{word} {'at' if is_open else 'by'} a mean of {mean}"
     if measured is None or not runs:
         return word
     kept = round(measured * runs)
