@@ -17,6 +17,7 @@ from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import chdir
 from dataclasses import asdict, replace
+from operator import attrgetter
 from pathlib import Path
 from typing import Any, NamedTuple, NoReturn
 
@@ -131,6 +132,7 @@ class Extension:
         self._check_addition(added, complete := replace(added, cells=tuple(grid)), typed)
         self._keep_both_experiment_files(added)
         self.stored.warn_of_edited_code()
+        self._warn_of_unmatched_protocols(grid)
         numbered = self._extends.get("type_numbers", ())
         order = [name for name, _ in numbered] or sorted(self._list_stored_protocols())
         numbers = _message_types.assign_numbers(complete, order)
@@ -146,6 +148,20 @@ class Extension:
 
     def _list_stored_protocols(self) -> set[str]:
         return {cell["protocol"] for cell in self._cells.values()}
+
+    def _warn_of_unmatched_protocols(self, grid: Sequence[Cell]) -> None:
+        """Warns if a new protocol runs only on networks on which no stored protocol runs."""
+        stored = self._list_stored_protocols()
+        network = attrgetter("nodes", "topology", "parameters", "loss_ratio", "faults")
+        networks = [network(cell) for cell in grid if cell.protocol in stored]
+        matched = {cell.protocol for cell in grid if network(cell) in networks}
+        for name in sorted({cell.protocol for cell in grid} - matched):
+            text = (
+                f"warning: {name} runs only with the new settings, so it cannot be compared with "
+                "the stored protocols; to run every combination, also list the stored protocols "
+                "and values"
+            )
+            warnings.warn(text, Notice, stacklevel=1)
 
     def _keep_auto_round(self, cell: Cell) -> Cell:
         """Returns the cell with its round set back to "auto" if the stored runs had that. A new

@@ -90,3 +90,12 @@ def test_a_new_value_of_an_option_may_read_another_file():
         Path(f"{name}.txt").write_text(name)
     simulate(protocols="./mine.py")
     assert [*extend(fan_out=3).tables.manifest["opened"]] == ["2.txt", "3.txt"]
+
+
+def test_a_new_protocol_that_shares_no_network_with_a_stored_one_is_reported(recwarn):
+    stored = simulate()
+    both = extend(protocols=["push", "pull"], loss_ratio=[0, 0.2])
+    assert len(both.cells) == 4 * len(stored.cells)
+    assert not any("runs only with" in str(each.message) for each in recwarn)
+    with pytest.warns(Notice, match="topology_aware runs only with the new settings"):
+        extend(protocols="topology_aware", loss_ratio=0.4)
