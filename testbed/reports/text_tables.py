@@ -284,7 +284,7 @@ def list_comparison_notes(found: Comparison, sample: str = "") -> list[str]:
         row_count = f" ({notes.count(row.note)} of {len(notes)} rows)" if len({*notes}) > 1 else ""
         labels_by_note.setdefault(note, {})[row.label + row_count] = None
     unmatched_note = (
-        [f"{found.alone} cells have no counterpart, and are omitted."] if found.alone else []
+        [f"Cells omitted for lack of a counterpart: {found.alone}."] if found.alone else []
     )
     unfinished_note = "not compared where a run ended before that time"
     single_count_note = (
