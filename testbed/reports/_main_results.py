@@ -165,7 +165,7 @@ def _describe_method(rows: Sequence[Verdict]) -> Iterator[str]:
     if emulated := wording.select_emulated(rows):
         clock, *others = {row.clock for row in emulated}
         time = f", in {CLOCKS[clock]}" if clock in CLOCKS and not others else ""
-        yield f"Emulated: N hosts send real packets through Linux routers{time}."
+        yield f"Emulated: N hosts send real gossip packets via Linux routers{time}."
     if len(emulated) < len(rows):
         yield "Simulated: the protocols' code runs on N hosts, without a real network."
     # Loss is the subject of C5, so its value there is not a setting of the validation.

@@ -133,8 +133,18 @@ def _count_claims(standings: Sequence[Standing]) -> str:
     if all(each.status != _standing.FAILED for each in standings):
         text += " and none is refuted"
     others = _group_by_status([each for each in standings if not each.holds])
-    lists = (f"{status.capitalize()}: {_join_ids(group)}." for status, group in others.items())
+    lists = (f"{status.capitalize()}: {_name_claims(group)}." for status, group in others.items())
     return " ".join([f"{text}.", *lists])
+
+
+def _name_claims(standings: Sequence[Standing]) -> str:
+    """Lists untested claims with their subjects, if all have one. Otherwise it lists their ids."""
+    subjects = {
+        each.id: not each.failed and each.claim and each.claim.subject for each in standings
+    }
+    if not all(subjects.values()):
+        return _join_ids(standings)
+    return ", ".join(f"{name} ({subject})" for name, subject in subjects.items())
 
 
 def _suggest_longer_validation(

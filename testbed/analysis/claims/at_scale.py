@@ -33,6 +33,7 @@ LEAST_RUNS, SIZES, SPAN = 3, 3, 8
 
 CLAIM = Claim(
     id="C23",
+    subject="scalability",
     title="gossip is attractive at scale",
     rests_on=(LOAD, ARRIVES),
     statement=(

@@ -70,6 +70,7 @@ _ONE_BOTTLENECK = assume.Assumption(
 
 CLAIM = Claim(
     id="C13",
+    subject="centralized multicast",
     title="a centralized multicast costs the sender O(N)",
     rests_on=(LOAD, ARRIVES),
     needs_sizes=True,

@@ -76,6 +76,7 @@ _CRASHES = (
 
 CLAIM = Claim(
     id="C7",
+    subject="dying out",
     title="epidemics can die out, but only rarely and early",
     rests_on=(SELDOM, ESTABLISHED),
     statement=(

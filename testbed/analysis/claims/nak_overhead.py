@@ -66,6 +66,7 @@ _STATUS = (
 
 CLAIM = Claim(
     id="C15",
+    subject="ACK/NAK cost",
     title="trees, SRM and RMTP cost O(N) ACKs or NAKs",
     rests_on=(TREE, SIZED, RMTP),
     statement=(

@@ -40,6 +40,7 @@ RUNS = 400
 
 CLAIM = Claim(
     id="C16",
+    subject="NAK storms",
     title="random delays and exponential backoff avoid NAK storms",
     rests_on=(RUN_SPREAD, RUN_BACKOFF),
     statement=(

@@ -39,6 +39,7 @@ RUNS = 400
 
 CLAIM = Claim(
     id="C17",
+    subject="missed hosts",
     title="rumor mongering misses a fraction e^(-(k+1)(1-s))",
     rests_on=(FREE_FORM, FREE_CONSTANT),
     statement=(

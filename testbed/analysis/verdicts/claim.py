@@ -150,6 +150,8 @@ class Claim:
     Of the parts in an inner tuple, the first one that has a finding counts."""
     needs_sizes: bool = False
     """Whether the title states a growth, although its parts are judged size by size."""
+    subject: str = ""
+    """Two or three words that identify the claim in a summary's list of untested claims."""
 
     @property
     def tests(self) -> int:

@@ -60,7 +60,7 @@ def test_a_quick_validation_states_the_result_the_method_and_what_was_not_tested
 
 QUICK = """\
 The latency, core load and fault tolerance claims below hold.
-Emulated: N hosts send real packets through Linux routers, in virtual time.
+Emulated: N hosts send real gossip packets via Linux routers, in virtual time.
 The figures are means, with topology two_subnets and fan-out 2.
 
                                         N = 8     64    256   claim     verdict
@@ -75,9 +75,9 @@ Rounds needed, compared with no failures
   C6   push, 50% of hosts down            2.0 times as many   about 2   holds
 
 The clocks agree.
-
 Of 23 claims, 18 hold (15 emulated, 2 simulated, 1 in a model) and none is
-refuted. Partly tested: C15 to C17. Skipped: C13, C23.
+refuted. Partly tested: C15 (ACK/NAK cost), C16 (NAK storms), C17 (missed
+hosts). Skipped: C13 (centralized multicast), C23 (scalability).
 A validation without --quick runs the missing experiments for them.
 
 Every claim:  testbed show validation --details
