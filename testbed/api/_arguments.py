@@ -47,7 +47,7 @@ _PHRASES = {
     "as `testbed run latency --protocol serf`": 'as testbed.run("latency", protocols="serf")',
     "`testbed run membership`": 'testbed.run("membership")',
     "`testbed run news_check`": 'testbed.run("news_check")',
-    "`testbed run` judges": "testbed.run judges",
+    "`testbed run` to test your": "testbed.run to test your",
     "`testbed validate`": "testbed.validate",
     "give true or false (": "give True or False (",
 }
