@@ -32,7 +32,7 @@ const node = await createLibp2p({
       emitSelf: true,
       heartbeatInterval: 4000,
       floodPublish: false, // in a small group, the source would serve all nodes itself
-      globalSignaturePolicy: 'StrictNoSign', // signatures and hashes would cost processor time
+      globalSignaturePolicy: 'StrictNoSign', // signatures and hashes would cost CPU time
       msgIdFn: message => message.data.slice(0, 24)
     })
   }

@@ -80,7 +80,8 @@ def draw(seed: int) -> dict[str, Any]:
 def check(headline: str, cells: Sequence[Cell]) -> int:
     """Returns the number of clear differences. Where faults or a horizon make cells incomparable,
     the headline need only say that."""
-    if re.search("not comparable|cut short|no multicast|no receiver|ran with", headline, re.I):
+    caveats = "not comparable|cut short|byte count is incomplete|no multicast|no receiver|ran with"
+    if re.search(caveats, headline, re.I):
         return 0
     sentences, count = re.split(r"\. (?=\w)", headline), 0
     for first, second, setting in _pairs(cells):

@@ -820,8 +820,8 @@ class Headline:
         "see linger_rounds and horizon_rounds": _reports_due,
         rf"{RUNS} ended during a temporary fault": _within_fault,
         rf"no host sent after the warm-up in {RUNS}; see retention and warmup_rounds": _silent,
-        rf"the byte count was cut short: (?:up to )?({NUMBER}) kB per host was still queued at the "
-        r"end; see (?:linger|horizon)_rounds": _backlog,
+        rf"the byte count is incomplete: (?:up to )?({NUMBER}) kB per host was still queued at the "
+        r"end; raise (?:linger|horizon)_rounds": _backlog,
         rf"a restart may have erased counted deliveries in {RUNS}": _erased,
         rf"restarted hosts had lost the multicast at the end of {RUNS}": _forgotten,
         rf"the time to reach all hosts includes a delivery after a "

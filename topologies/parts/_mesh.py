@@ -37,7 +37,7 @@ class Site:
 
     router: str
     weight: float = 1.0
-    """Its share of the hosts. A site whose share is rounded to 0 hosts gets no subnet."""
+    """Its relative number of hosts. If this rounds to 0 hosts, the site gets no subnet."""
     hosts: int | None = None
     """A fixed number of hosts instead. Then every site must have one."""
     receive: Impairment | None = None

@@ -74,9 +74,15 @@ def _check_tree(graph: Tree) -> None:
         # Each router is one level below its parent, so there can be no circle.
         above = -1 if router.parent is None else levels.get(router.parent)
         if above is None:
-            raise GraphError(f"router {router.name}: no parent {router.parent!r}; add that router")
+            raise GraphError(
+                f"router {router.name}: its parent {router.parent!r} does not exist; add that "
+                "router"
+            )
         if router.level != above + 1:
-            raise GraphError(f"router {router.name}: level {router.level}; make it {above + 1}")
+            raise GraphError(
+                f"router {router.name}: level {router.level} does not match its depth in the "
+                f"tree; set it to {above + 1}"
+            )
         if router.level > DEEPEST:
             raise GraphError(
                 f"router {router.name}: level {router.level}; the maximum TTL allows {DEEPEST} "
@@ -113,7 +119,10 @@ def _check_subnets(graph: Tree) -> None:
     sizes = Counter(host.subnet for host in graph.hosts)
     for subnet in graph.subnets:
         if subnet.router not in routers:
-            raise GraphError(f"subnet {subnet.name}: no router {subnet.router!r}; add that router")
+            raise GraphError(
+                f"subnet {subnet.name}: its router {subnet.router!r} does not exist; add that "
+                "router"
+            )
         size = sizes[subnet.name]
         if not 1 <= size <= SUBNET_HOSTS:
             raise GraphError(
@@ -147,7 +156,9 @@ def _check_hosts(graph: Tree) -> None:
                 "consecutively from 0"
             )
         if host.subnet not in subnets:
-            raise GraphError(f"host {host.name}: no subnet {host.subnet!r}; add that subnet")
+            raise GraphError(
+                f"host {host.name}: its subnet {host.subnet!r} does not exist; add that subnet"
+            )
         low, high = spans[host.subnet]
         if not low < int(host.address) < high or int(host.address) in gateways:
             raise GraphError(

@@ -72,7 +72,7 @@ CLAIM = Claim(
             requires=_LOSSY,
             margin=Interval(0.8, 1.2),
             reason="fraction of nodes that miss the update, divided by the loss ratio. Rationale: "
-            "each node gets one datagram, and is left out if that is lost",
+            "each node gets one datagram, and misses the update if it is lost",
             plot="missed_updates",
         ),
         BACKUP: Part(

@@ -68,7 +68,7 @@ CLAIM = Claim(
             requires=(assume.setting("fan_out", 1),),
             margin=Interval(0.9, 1.1),
             reason="rounds for the second half in protocol runs with at least 16 nodes, divided by "
-            "the exact theoretical mean. Rationale: `form` judges how that grows",
+            "the exact theoretical mean. Rationale: `form` tests how that grows",
         ),
         FASTER: Part(
             summary="for the second half, pull needs {value:.2f} times as many rounds as push",

@@ -76,8 +76,8 @@ CLAIM = Claim(
         LARGE: Part(
             margin=Interval(0.95, 1.05),
             reason="additional rounds per unit of ln N from 16 to 2^20 nodes, divided by 1/ln(1+b) "
-            "+ 1/b. Rationale: these sizes tell log N from all laws that are tried, such as "
-            "N^(1/4) and log^2 N",
+            "+ 1/b. Rationale: these sizes distinguish log N from the other candidate growth "
+            "rates, such as N^(1/4) and log^2 N",
         ),
         SENDS: Part(
             requires=assume.LOSS_RATIO_ONLY,

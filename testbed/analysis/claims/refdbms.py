@@ -72,8 +72,8 @@ CLAIM = Claim(
         GROWS: Part(
             margin=Interval(0.95, 1.2),
             reason="final log length, divided by the number of updates since the failure. "
-            "Rationale: logs also keep some updates from just before it, which the dead replica "
-            "did not confirm",
+            "Rationale: the logs also keep a few earlier updates that the replica had not "
+            "confirmed when it died",
             plot="dead_replica",
         ),
         PURGED: Part(

@@ -30,6 +30,8 @@ _REWRITES = (
     ("^members that hear one", "members that receive each request or repair"),
     ("^acknowledgements it hears", "acknowledgements the source receives"),
     (r"^fall of ln\(share", "change in ln(share"),
+    (r"ln\(missing\)", "ln(missing nodes)"),
+    ("^periods from (.+) ln 9 / b", r"rounds to spread from \1 (ln 9)/b"),
     ("^rounds less", "rounds minus"),
     (", less the loss", ", adjusted for loss"),
     ("in the missing", "in the number of missed nodes"),

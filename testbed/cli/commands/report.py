@@ -108,7 +108,7 @@ def plot(
     RUN is the name or folder of a result, the name of an experiment (for its newest result), or
     `latest` (the newest result that is not a sweep). PLOT is a name from `testbed list plots`.
 
-    With --x, --y, --hue or --col, the command draws one plot, and chooses any of these options that
+    With --x, --y, --hue or --col, the command draws one plot, and picks suitable values for those
     you omit. Without these options or a PLOT, it draws all plots that apply to the result. The data
     of each plot is saved next to it as CSV. The infection_curve plot also accepts --hue.
     """

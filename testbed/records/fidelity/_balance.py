@@ -90,8 +90,8 @@ def unplanned_loss_reason(balance: Balance, packets: int) -> str:
     ask for it."""
     kinds = {how for (how, _), most in balance.unasked.items() if most}
     return (
-        f"{balance.place}: {packets} datagrams were lost unexpectedly: at most "
-        f"{_format_sum(_label_losses(balance.unasked))}; the remedy is "
+        f"{balance.place}: {packets} datagrams were lost unexpectedly (at most "
+        f"{_format_sum(_label_losses(balance.unasked))}); the remedy is "
         + " and ".join(remedy for how, remedy in REMEDIES.items() if how in kinds)
     )
 

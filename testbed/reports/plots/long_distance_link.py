@@ -23,7 +23,7 @@ from testbed.reports.plots import _general, _selection, _style
 
 TITLE = "core load and latency as hosts prefer nearer peers"
 NEEDS = (
-    "it needs clearinghouse without mail and rumors at several values of distance_power, such as "
+    "it needs runs of clearinghouse with spread=none at several values of distance_power, as in "
     "the experiment long_distance_link"
 )
 CLAIMS = ("clearinghouse",)

@@ -146,7 +146,7 @@ def test_datagrams_refused_by_a_router_are_reported_as_unplanned_loss(tmp_path: 
         session.stop([3])
         (complaint,) = session.finish().complaints
     assert re.match(
-        r"s1 to r1: (\d+) datagrams were lost unexpectedly: at most \1 rejected by r1",
+        r"s1 to r1: (\d+) datagrams were lost unexpectedly \(at most \1 rejected by r1\)",
         complaint,
     )
 

@@ -66,9 +66,15 @@ BAD: list[tuple[Callable[[], dict[str, Any]], str]] = [
     (lambda: {"hosts": ()}, "two_subnets: 0 hosts; "),
     (lambda: router(0, parent="r1"), "0 core routers"),
     (lambda: router(1, parent=None, level=0), r"2 core routers \['r0', 'r1'\]"),
-    (lambda: router(1, parent="r7"), "router r1: no parent 'r7'; add"),
-    (lambda: router(1, level=2), "router r1: level 2; make it 1"),
-    (lambda: router(2, parent="r2"), "router r2: level 1; make it 2"),
+    (lambda: router(1, parent="r7"), "router r1: its parent 'r7' does not exist; add"),
+    (
+        lambda: router(1, level=2),
+        "router r1: level 2 does not match its depth in the tree; set it to 1",
+    ),
+    (
+        lambda: router(2, parent="r2"),
+        "router r2: level 1 does not match its depth in the tree; set it to 2",
+    ),
     (lambda: router(2, name="r1"), "router name r1: given 2 times"),
     (lambda: {"links": GOOD.links[:1]}, "router r2: not linked to its parent; add the link"),
     (
@@ -79,7 +85,7 @@ BAD: list[tuple[Callable[[], dict[str, Any]], str]] = [
     (lambda: link(0, lower="r9"), "link r0-r9: each router must have exactly one link"),
     (lambda: link(0, lower_address=IPv4Address("172.16.0.2")), "are not in the same /31; use"),
     (lambda: link(1, **_addresses(GOOD.links[0])), "r0-r1 .* and r0-r2 .* overlap; move one"),
-    (lambda: subnet(0, router="r9"), "subnet s1: no router 'r9'; add"),
+    (lambda: subnet(0, router="r9"), "subnet s1: its router 'r9' does not exist; add"),
     (lambda: subnet(0, gateway=IPv4Address("10.0.0.7")), "gateway 10.0.0.7 is not a host address"),
     (lambda: subnet(0, gateway=IPv4Address("10.0.9.1")), "gateway 10.0.9.1 is not a host address"),
     (lambda: subnet(0, prefix=IPv4Network("10.0.0.0/28")), "s1 .* and s2 .* overlap"),
@@ -92,7 +98,7 @@ BAD: list[tuple[Callable[[], dict[str, Any]], str]] = [
         lambda: host(1, node=2),
         "host h2: node 2 is at position 1; number the nodes consecutively from 0",
     ),
-    (lambda: host(5, subnet="s9"), "host h6: no subnet 's9'; add"),
+    (lambda: host(5, subnet="s9"), "host h6: its subnet 's9' does not exist; add"),
     (
         lambda: host(1, address=IPv4Address("10.0.0.9")),
         "host h2: 10.0.0.9 is not free in 10.0.0.0/",

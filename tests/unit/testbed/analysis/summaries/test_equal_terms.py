@@ -170,7 +170,7 @@ def test_bytes_that_still_wait_for_a_link_forbid_a_ranking(linger: int, tmp_path
     slow = 'topology.default.access = "rate_mbit=25,delay_ms=10"'
     settings = {"payload_bytes": 60_000, "linger_rounds": linger}
     result = simulate(tmp_path, slow, protocols=["gossipsub", "hyparview"], **settings)
-    assert ("The byte count was cut short" in result.headline) == (not linger)
+    assert ("The byte count is incomplete" in result.headline) == (not linger)
     assert compared(result.tables, "sent_bytes").rows[0].tested == bool(linger)
 
 

@@ -15,7 +15,7 @@ from testbed.analysis.verdicts.verdict import BOUND, SUPPORTED, Verdict
         (
             "C2",
             "fall of ln(missing) a round, over b",
-            "Decrease in ln(missing) per round, divided by b",
+            "Decrease in ln(missing nodes) per round, divided by b",
         ),
         ("C7", "share of runs that die out", "Fraction of runs that die out"),
         (

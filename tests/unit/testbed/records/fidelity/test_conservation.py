@@ -128,12 +128,12 @@ def test_unplanned_losses_balance_but_are_reported() -> None:
     assert found(got, {0: AgentCounts(110, 5), 1: AgentCounts(0, 60)}) == []
     refused, dropped = unplanned_losses(GRAPH, got, {})
     assert refused == (
-        "s1 to r1: 5 datagrams were lost unexpectedly: at most 5 rejected by r1; the remedy is to "
+        "s1 to r1: 5 datagrams were lost unexpectedly (at most 5 rejected by r1); the remedy is to "
         "restore the topology's routes on the router"
     )
     assert dropped.startswith(
-        "h2, arriving: 6 datagrams were lost unexpectedly: at most 7 dropped by the interfaces of "
-        "h2; the remedy is a longer round"
+        "h2, arriving: 6 datagrams were lost unexpectedly (at most 7 dropped by the interfaces of "
+        "h2); the remedy is a longer round"
     )
     # A fault took h2's link down, and one the link above r1.
     assert unplanned_losses(GRAPH, got, {}, {"h2"}) == [refused]
