@@ -154,4 +154,4 @@ def test_mistakes_stand_beside_the_cost_of_avoiding_them() -> None:
         for helpers, mistakes, cost in ((0, 98, 188), (3, 16, 419))
     ]
     said = headline.make_headline(rows, swept=["helpers"])
-    assert "mistakes fell from 98 to 16 " in said and "cost rose from 188 to 419 " in said
+    assert "false positives fell from 98 to 16 " in said and "cost rose from 188 to 419 " in said

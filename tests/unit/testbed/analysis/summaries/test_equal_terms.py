@@ -210,7 +210,7 @@ def test_a_users_protocol_has_total_costs_only_if_it_stops_sending(
 def test_rounds_that_we_chose_decide_no_comparison(tmp_path: Path) -> None:
     text = "[run]\nround_s = { push = 0.1, topology_aware = 0.3 }"
     given = simulate(tmp_path, text, protocols=["push", "topology_aware"])
-    warning = "ounds differ (0.1 s for push, 0.3 s for topology_aware)"
+    warning = "ound lengths differ (0.1 s for push, 0.3 s for topology_aware)"
     assert given.headline.startswith("topology_aware against push: the time to reach all hosts ")
     assert re.search(r" ms \(4.4 times\), the core load [^(]+\(not comparable\)", given.headline)
     assert "Not comparable: the figures depend on round lengths, which differ." in given.headline
