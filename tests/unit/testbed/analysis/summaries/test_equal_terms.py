@@ -160,7 +160,7 @@ def test_the_csv_files_of_plots_mark_partial_costs(tmp_path: Path) -> None:
     series = {*pd.read_csv(folder / "choice.csv")["series"]}
     assert series == {
         "push",
-        f"pull, counted {UNTIL}",
+        f"pull, counted {STORED_UNTIL}",
         "centralized",
     }
 
