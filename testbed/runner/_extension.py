@@ -15,9 +15,9 @@ import shlex
 import warnings
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
-from contextlib import chdir
+from contextlib import chdir, suppress
 from dataclasses import asdict, replace
-from operator import attrgetter
+from itertools import chain, combinations, product, zip_longest
 from pathlib import Path
 from typing import Any, NamedTuple, NoReturn
 
@@ -70,6 +70,7 @@ class Extension:
         self.stored = StoredResult(self._run_dir, self._manifest, self._option)
         self.stored.choose_files(results)
         self._extends: Mapping[str, Any] = self._manifest.get("extends", {})
+        self._omissions: list[list[list[str]]] = self._extends.get("omissions", [])
         cells = self._manifest["experiment"]["cells"]
         self._cells: dict[str, StoredCell] = {_make_cell_key(cell): cell for cell in cells}
         if len(self._cells) < len(cells):
@@ -87,9 +88,8 @@ class Extension:
 
     def plan_missing_runs(self, typed: Arguments) -> Experiment:
         """Returns an experiment with only the runs that the stored one lacks."""
-        *history, combined = _combine_commands(
-            [*map(self.stored.locate, self._manifest["arguments"]), typed]
-        )
+        steps = [*map(self.stored.locate, self._manifest["arguments"]), typed]
+        *history, combined = _combine_commands(steps, self._omissions)
         *others, wanted = _load_commands(combined, typed["settings"])
         with chdir(self.stored.working_directory or "."), warnings.catch_warnings(action="ignore"):
             earlier = _load_commands([each for commands in history for each in commands])
@@ -97,6 +97,12 @@ class Extension:
             self.stored.check_loaded(each.sources, each.cells)
         self._check_protocols(earlier, wanted)
         grid, has_new_series = self._arrange_cells(earlier, [wanted], typed)
+        omitted = self._find_omissions(steps, earlier, wanted) if has_new_series else []
+        omissions = [*self._omissions, omitted]
+        if omitted:
+            others = _load_commands(_combine_commands(steps, omissions)[-1][:-1])
+            for each in others:
+                self.stored.check_loaded(each.sources, each.cells)
         # If only sizes were ever added, a command extends the protocols that were named last.
         if has_new_series := has_new_series or self._extends.get("has_new_series", False):
             grid, _ = self._arrange_cells(earlier, [*others, wanted], typed)
@@ -132,7 +138,6 @@ class Extension:
         self._check_addition(added, complete := replace(added, cells=tuple(grid)), typed)
         self._keep_both_experiment_files(added)
         self.stored.warn_of_edited_code()
-        self._warn_of_unmatched_protocols(grid)
         numbered = self._extends.get("type_numbers", ())
         order = [name for name, _ in numbered] or sorted(self._list_stored_protocols())
         numbers = _message_types.assign_numbers(complete, order)
@@ -140,6 +145,7 @@ class Extension:
             "run": str(self._run_dir),
             "renumberings": renumberings,
             "has_new_series": has_new_series,
+            "omissions": omissions,
             "type_numbers": [[name, [*own.items()]] for name, own in numbers.items()],
             "cells": whole,
             "indices": indices,
@@ -149,19 +155,38 @@ class Extension:
     def _list_stored_protocols(self) -> set[str]:
         return {cell["protocol"] for cell in self._cells.values()}
 
-    def _warn_of_unmatched_protocols(self, grid: Sequence[Cell]) -> None:
-        """Warns if a new protocol runs only on networks on which no stored protocol runs."""
-        stored = self._list_stored_protocols()
-        network = attrgetter("nodes", "topology", "parameters", "loss_ratio", "faults")
-        networks = [network(cell) for cell in grid if cell.protocol in stored]
-        matched = {cell.protocol for cell in grid if network(cell) in networks}
-        for name in sorted({cell.protocol for cell in grid} - matched):
-            text = (
-                f"warning: {name} runs only with the new settings, so it cannot be compared with "
-                "the stored protocols; to run every combination, also list the stored protocols "
-                "and values"
-            )
-            warnings.warn(text, Notice, stacklevel=1)
+    def _find_omissions(
+        self, steps: Sequence[Arguments], earlier: Sequence[Experiment], wanted: Experiment
+    ) -> list[list[str]]:
+        """Returns the sets of keys to omit from the last command, in turn, so that each of its new
+        values is also combined with the stored values of the other keys. A key that adds no cell by
+        itself, such as an option of a new protocol, is never omitted."""
+        *stored, typed = steps
+
+        def adds_cells(omitted: Collection[str]) -> bool:
+            partial = _omit_keys(typed, omitted)
+            with warnings.catch_warnings(action="ignore"):
+                loaded = _load_commands(_combine_commands([*stored, partial], self._omissions)[-1])
+                return len(self._arrange_cells(earlier, loaded, partial)[0]) > len(self._cells)
+
+        keys = {*map(_parse_key, typed["settings"])} - {*RUN, "protocol"}
+        is_new = {cell.protocol for cell in wanted.cells} - self._list_stored_protocols()
+        varied = ["protocol"] if is_new and _names_protocols(typed) else []
+        if len(keys) + len(varied) < 2:
+            return []
+        for key in sorted(keys):
+            with suppress(UsageError):
+                varied += [key] if adds_cells({*keys, "protocol"} - {key}) else []
+        omissions = []
+        for count in reversed(range(1, len(varied))):
+            for omitted in combinations(varied, count):
+                try:
+                    omissions += [[*omitted]] if adds_cells(omitted) else []
+                except UsageError as error:
+                    names = _spelling.join_words(omitted)
+                    text = f"warning: skipping the combinations with the stored {names}: {error}"
+                    warnings.warn(text, Notice, stacklevel=1)
+        return omissions
 
     def _keep_auto_round(self, cell: Cell) -> Cell:
         """Returns the cell with its round set back to "auto" if the stored runs had that. A new
@@ -343,25 +368,37 @@ def _plan_runs(cell: Cell, stored: StoredCell | None) -> _Addition:
     return _Addition(done, {"repeats": asked - done}, {"repeats": asked})
 
 
-def _combine_commands(steps: Sequence[Arguments]) -> list[list[dict[str, Any]]]:
+def _combine_commands(
+    steps: Sequence[Arguments], omissions: Sequence[Sequence[Collection[str]]]
+) -> list[list[dict[str, Any]]]:
     """Returns, for each command of a result, its arguments merged with each distinct combination of
     the earlier commands. So a new protocol also gets the sizes that earlier commands added. The
-    combination of all commands is last. A single number of repeats or rounds applies to all."""
+    combination of all commands is last. A single number of repeats or rounds applies to all.
+
+    `omissions` lists, for each extension, the sets of keys without which it is also applied.
+    """
     by_step = [[_merge_arguments(steps[:1])]]
-    for step in steps[1:]:
+    for step, omitted in zip_longest(steps[1:], omissions):
+        variants = [*(_omit_keys(step, keys) for keys in omitted or ()), step]
         lengths = [each for each in step["settings"] if _sets_any_of(each, "repeats", "rounds")]
         numbers = [each for each in lengths if each.rpartition("=")[2].isdecimal()]
         longer = {"settings": numbers, "repeats": step["repeats"]}
         by_step = [[_merge_arguments([each, longer]) for each in own] for own in by_step]
         analysis = {key: by_step[-1][-1].get(key, ()) for key in ("expect", "metrics")}
         distinct: dict[str, dict[str, Any]] = {}
-        for earlier in (each for own in by_step for each in own):
-            merged = _merge_arguments([earlier | analysis, step])
+        for variant, earlier in product(variants, chain(*by_step)):
+            merged = _merge_arguments([earlier | analysis, variant])
             values = dict(setting.partition("=")[::2] for setting in merged["settings"])
             distinct.pop(key := json.dumps(merged | {"settings": values}, sort_keys=True), None)
             distinct[key] = merged
         by_step.append([*distinct.values()])
     return by_step
+
+
+def _omit_keys(step: Arguments, keys: Collection[str]) -> Arguments:
+    settings = [each for each in step["settings"] if not _sets_any_of(each, *keys)]
+    protocols = () if "protocol" in keys else step.get("protocols", ())
+    return {**step, "settings": settings, "protocols": protocols}
 
 
 def _load_commands(commands: Sequence[Arguments], typed: Sequence[str] = ()) -> list[Experiment]:
@@ -450,8 +487,11 @@ def _merge_arguments(steps: Sequence[Arguments]) -> dict[str, Any]:
 
 
 def _sets_any_of(setting: str, *names: str) -> bool:
-    key = setting.partition("=")[0].strip()
-    return key.removeprefix("run.").removeprefix("grid.") in names
+    return _parse_key(setting) in names
+
+
+def _parse_key(setting: str) -> str:
+    return setting.partition("=")[0].strip().removeprefix("run.").removeprefix("grid.")
 
 
 def _list_length_settings(kind: str) -> tuple[str, ...]:

@@ -92,10 +92,24 @@ def test_a_new_value_of_an_option_may_read_another_file():
     assert [*extend(fan_out=3).tables.manifest["opened"]] == ["2.txt", "3.txt"]
 
 
-def test_a_new_protocol_that_shares_no_network_with_a_stored_one_is_reported(recwarn):
-    stored = simulate()
-    both = extend(protocols=["push", "pull"], loss_ratio=[0, 0.2])
-    assert len(both.cells) == 4 * len(stored.cells)
-    assert not any("runs only with" in str(each.message) for each in recwarn)
-    with pytest.warns(Notice, match="topology_aware runs only with the new settings"):
-        extend(protocols="topology_aware", loss_ratio=0.4)
+def count_runs(result, *columns):
+    assert result.runs["seed"].is_unique
+    return dict(result.runs[[*columns]].value_counts())
+
+
+def test_values_that_are_added_together_complete_the_table():
+    Path("mine.py").write_text(PUSH)
+    simulate(nodes=4, repeats=1, protocols="./mine.py")
+    grid = {"protocol": ["mine", "pull"], "loss_ratio": [0, 0.2]}
+    whole = extend(protocols="pull", loss_ratio=0.2, repeats=2)
+    assert count_runs(whole, *grid) == dict.fromkeys(product(*grid.values()), 2)
+    grid |= {"loss_ratio": [0, 0.2, 0.1], "nodes": [4, 6]}
+    whole = extend(nodes=6, loss_ratio=0.1)
+    assert count_runs(whole, *grid) == dict.fromkeys(product(*grid.values()), 2)
+
+
+def test_a_stored_value_restricts_an_extension_and_a_new_protocol_keeps_its_option():
+    simulate(nodes=[4, 6], repeats=1)
+    whole = extend(protocols="pull", nodes=4, settings={"protocol.pull.fan_out": 3})
+    cells = [("push", 4, 2), ("push", 6, 2), ("pull", 4, 3)]
+    assert count_runs(whole, "protocol", "nodes", "fan_out") == dict.fromkeys(cells, 1)
