@@ -43,13 +43,10 @@ def draw_plot(
 
 
 def check_output(file: Path) -> str:
-    """Returns the format that a file's suffix selects. Raises `UsageError` if there is none, or if
-    the file's directory is missing."""
+    """Returns the format that a file's suffix selects. Raises `UsageError` if there is none."""
     option = spell_option("output", file)
     if (file_format := file.suffix[1:].lower()) not in ALL_FORMATS:
         raise UsageError(f"{option}: give a file name that ends in .png, .svg or .pdf")
-    if not file.parent.is_dir():
-        raise UsageError(f"{option}: there is no directory {file.parent}; create it first")
     return file_format
 
 
@@ -60,6 +57,8 @@ def save_plot(figure: Figure, file: Path, size: str) -> None:
         [content] = _style.render(figure, [check_output(file)])
     figure.set(layout_engine=engine, dpi=dpi)  # the caller may go on to edit the figure
     try:
+        with atomic_files.catch_write_errors(file):
+            atomic_files.make_folder(file.parent)
         atomic_files.write_atomically_by(file, partial(Path.write_bytes, data=content))
     except atomic_files.ResultsError as error:
         raise error.keeping(f"choose another file with {spell_option('output')}") from error

@@ -152,6 +152,8 @@ def _write_file(file: Path, page: str | bytes) -> Path:
 
     try:
         data = page if isinstance(page, bytes) else page.encode()
+        with atomic_files.catch_write_errors(file):
+            atomic_files.make_folder(file.parent)
         atomic_files.write_atomically_by(file, lambda partial: partial.write_bytes(data))
     except atomic_files.ResultsError as error:
         option = _spelling.choose_spelling("--output FILE", "file=...")

@@ -80,8 +80,8 @@ def invoke(result, *words):
 
 
 def test_the_output_is_the_only_file_that_is_written(versions, tmp_path):
-    invoke(versions[0], "--output", str(tmp_path / "main.pdf"))
-    assert [file.read_bytes()[:4] for file in tmp_path.iterdir()] == [b"%PDF"]
+    invoke(versions[0], "--output", str(tmp_path / "new/main.pdf"))
+    assert [file.read_bytes()[:4] for file in tmp_path.rglob("*.*")] == [b"%PDF"]
     assert not (versions[0].run_dir / "plots").exists()
 
 
@@ -89,7 +89,6 @@ def test_the_output_is_the_only_file_that_is_written(versions, tmp_path):
     ("words", "message"),
     [
         ("--output -", "ends in .png"),
-        ("--output missing/a.png", "no directory missing"),
         ("--output a.png --format pdf", "leave out --format"),
         ("--output a.png overview choice", "one plot"),
         ("--where nodes>=4", "write SETTING=VALUE"),
