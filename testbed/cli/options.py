@@ -104,7 +104,8 @@ junit_option = click.option(
     is_eager=True,
     type=UserPathType(path_type=Path),
     metavar="FILE",
-    help="Write the verdicts to this file as JUnit XML, for CI systems.",
+    help="Write the verdicts to this file as JUnit XML, for CI systems. It includes the built-in "
+    "claims, which can fail only in a validation.",
 )
 set_option = click.option(
     "--set",
@@ -217,8 +218,8 @@ def experiment_options(command: Callable[..., Any]) -> Callable[..., Any]:
                 "--expect",
                 multiple=True,
                 metavar="CLAIM",
-                help='Test a claim, such as "rounds_to_all = O(log N)", "seconds_to_all <= 5" '
-                'or "traffic <= 0.7 * push"; repeatable.',
+                help='Test a claim, such as "rounds_to_all = O(log N)", "traffic <= 0.7 * push" '
+                'or "seconds_to_all(loss_ratio=0.4) <= 5"; repeatable.',
             ),
             variant_option("quick", "Use the experiment's [quick] settings."),
             variant_option("full", "Use the experiment's [full] settings: more sizes and runs."),

@@ -23,9 +23,9 @@ from testbed.analysis.queries.cell_conditions import Conditions, read_conditions
 from testbed.analysis.verdicts._expect.cell_obstacles import Change, Obstacle
 from testbed.errors import UsageError
 from testbed.experiment import Cell, Experiment, _protocol_traits
-from testbed.experiment._bound import Bound, read_bounds, to_fields
+from testbed.experiment._bound import Bound, format_expect_argument, read_bounds, to_fields
 from testbed.experiment._expect import claim_parser, fitted_defaults
-from testbed.records import provenance, run_directory, unfinished
+from testbed.records import _result_names, provenance, run_directory, unfinished
 from testbed.records.tables import RunTables
 from testbed.runner._claim_checks import check_claims
 from topologies.formats import manifest_json
@@ -74,6 +74,7 @@ def _check_cells_exist(folder: Path, experiments: Sequence[Experiment], tables: 
     try:
         check_claims(experiments, warn=False)
     except UsageError as error:
+        _reject_result_as_baseline(folder, experiments)
         place = "a new experiment"
         if _can_extend(tables):
             verb = "run" if tables.evidence == "emulated" else "simulate"
@@ -82,6 +83,37 @@ def _check_cells_exist(folder: Path, experiments: Sequence[Experiment], tables: 
                 f"testbed.{verb} with extend=",
             )
         raise UsageError(f"{error}; to add these runs, use {place}") from None
+
+
+def _reject_result_as_baseline(folder: Path, experiments: Sequence[Experiment]) -> None:
+    """Raises `UsageError` if a claim's baseline is the name of a result, and not of a protocol."""
+    named = _result_names.find_named_results(folder.resolve().parent.parent)
+    protocols = {*registry.names(), *(c.protocol for each in experiments for c in each.cells)}
+    for bound in experiments[0].expect:
+        if bound.baseline not in named.keys() - protocols:
+            continue
+        names = {
+            path: name
+            for name, path in _result_names.find_named_results(Path("results").resolve()).items()
+        }
+        old, new = (
+            names.get(each.resolve(), str(each)) for each in (named[bound.baseline], folder)
+        )
+        compare = _spelling.choose_spelling(
+            shlex.join(["testbed", "compare", old, new]), f"testbed.compare({old!r}, {new!r})"
+        )
+        on_mean = format_expect_argument(replace(bound, baseline="", mean=True))
+        claim = f"{on_mean.rpartition(' ')[0]} NUMBER"
+        test = _spelling.choose_spelling(
+            shlex.join(["testbed", "show", new, "--expect", claim]), f"result.expect({claim!r})"
+        )
+        raise UsageError(
+            f"{format_expect_argument(bound)}: {bound.baseline} is a stored result, but a claim "
+            f"compares configurations within one result. To see the differences, use `{compare}`. "
+            f"To fail on a regression, use `{test}` with a limit based on the earlier mean. "
+            "Alternatively, save the earlier code as old.py, run it as a second protocol, "
+            f'and claim "{format_expect_argument(replace(bound, baseline="old"))}".'
+        ) from None
 
 
 def _can_extend(tables: RunTables) -> bool:

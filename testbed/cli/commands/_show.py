@@ -21,8 +21,9 @@ from testbed.errors import UsageError
     "--expect",
     multiple=True,
     metavar="CLAIM",
-    help='Test a claim, such as "rounds_to_all <= 1.2 * push", instead of the stored claims; '
-    "repeatable.",
+    help='Test a claim, such as "rounds_to_all <= 1.2 * push" or, for selected configurations, '
+    '"mean rounds_to_all(push, loss_ratio=0.4) <= 9"; repeatable. It replaces your stored claims, '
+    "but not the built-in ones.",
 )
 @details_option
 @junit_option
@@ -41,6 +42,11 @@ def show(
 
     RUN is a name given with --name, the folder of a run or sweep, an experiment's name (for its
     newest result), `validation` or `latest`. The default is the newest result of any kind.
+
+    The table shows means. To find the worst runs, test a bound with --details, as in --expect
+    "rounds_to_all <= 5" --details. This prints how many runs broke it, and the range of their
+    values. With three or more sizes, `testbed plot RUN dissemination_time` draws single runs as
+    dots. In Python, `testbed.load(RUN).runs` has one row per run.
 
     Nothing is run again, and no stored file changes. The exit status is 3 if a claim is refuted or
     a bound is broken, and 4 if one is open (inconclusive).

@@ -249,3 +249,25 @@ def test_a_dash_is_a_file_name_if_json_uses_standard_output(line: str, released,
     assert status == 0 and json.loads(text)
     assert Path("-").read_text().strip().endswith("</html>")
     assert "writes a file named ./-" in notices
+
+
+def test_a_result_as_baseline_is_rejected_with_commands_that_work(command):
+    for name in ("before", "after"):
+        command(f"simulate {SMALL} --protocol push --name {name}")
+    status, _, error = command("show after --expect 'rounds_to_all <= 1.1 * before'")
+    assert status == 2 and "within one result" in error and "--extend" not in error
+    compare, test = (part.partition("`")[0] for part in error.split("`testbed ")[1:])
+    assert compare == "compare before after" and command(compare)[0] == 0
+    assert [command(test.replace("NUMBER", limit))[0] for limit in ("20", "0.01")] == [0, 3]
+
+
+def test_junit_lists_the_same_tests_as_the_run_and_outputs_create_directories(command):
+    claim = "--expect 'mean rounds_to_all <= 20'"
+    command(f"simulate {SMALL} {claim} --junit a/junit.xml")
+    command(f"show {claim} --junit b/junit.xml")
+    ran, shown = (
+        sorted((case.get("name"), case[0].tag) for case in ElementTree.parse(file).getroot())
+        for file in ("a/junit.xml", "b/junit.xml")
+    )
+    assert ran == shown
+    assert command("report --output c/table.csv")[0] == 0 and Path("c/table.csv").exists()
