@@ -67,6 +67,8 @@ def find_baselines(
     fixed = {name for name in fixed if name.replace(" ", ".") not in keys}
     partners = []
     for other in candidates:
+        if not keys & {"label", "payload_bytes"} and _has_unequal_payloads(cell, other):
+            continue
         unequal = conditions & {*_settings.list_differing([cell.settings, other.settings])}
         further = {
             name
@@ -76,6 +78,13 @@ def find_baselines(
         if not unequal & fixed and len(further) <= len(compound):
             partners.append(other)
     return partners
+
+
+def _has_unequal_payloads(*cells: TableCell) -> bool:
+    """Returns whether a script sent payloads of different sizes. An experiment file may give each
+    protocol its own size on purpose, and the table then states that as a protocol's setting."""
+    rows = (cell.row for cell in cells if cell.row.get("live"))
+    return len({row.get("settings", {}).get("payload_bytes") for row in rows}) > 1
 
 
 def _is_claimed_baseline(cell: TableCell) -> bool:
