@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 
 import pandas as pd
 
+from testbed._spelling import join_words
 from testbed.analysis.queries import _costs, cell_conditions, notes
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.summaries import _long_values, figures
@@ -13,6 +14,7 @@ from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _general, _style
 from testbed.reports.plots._general import labels
+from testbed.reports.plots._renaming import rename
 
 
 def list_protocols(tables: Sequence[RunTables]) -> list[str]:
@@ -93,7 +95,18 @@ def describe_omitted_cells(tables: Sequence[RunTables], drawn: Iterable[Conditio
     settings = dict(zip(cells, _long_values.list_settings(cells), strict=True))
     omitted = [settings[cell] for cell in every if cell not in shown]
     which = labels.describe_subset(omitted, [settings[cell] for cell in shown])
-    return f" Not drawn: the runs with {which}." if which else _style.left_out(len(omitted))
+    text = f" Not drawn: the runs with {which}." if which else _style.left_out(len(omitted))
+    results = name_drawn_results(tables, shown)
+    return f" Only runs from {results} are drawn.{text}" if results else text
+
+
+def name_drawn_results(tables: Sequence[RunTables], drawn: Iterable[Conditions]) -> str:
+    """Returns the names of the results that have a `drawn` cell; "" if all results have one."""
+    shown = {cell.result for cell in drawn}
+    cells = (cell for each in tables for cell in cell_conditions.read_conditions(each).values())
+    if not shown or all(cell.result in shown for cell in cells):
+        return ""
+    return join_words(map(rename, sorted(shown)))
 
 
 def count_largest_cells(tables: Sequence[RunTables]) -> int:

@@ -100,7 +100,7 @@ def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None
     claims = _captions.name_claims(calm, {"push": "C1", "topology_aware": "C12"})
     if _MODEL in entries:
         claims += ", C21"
-    _style.set_title(figure, claims, TITLE if hue == "nodes" else f"{TITLE}, N = {largest}")
+    _style.set_title(figure, claims, _make_title(tables, series, hue))
     footnote = _make_footnote(tables, series, hue, has_prediction=_PREDICTED in entries)
     _style.set_footnote(figure, footnote)
     _captions.add_legend(figure, panels, [(artist, label) for label, artist in entries.items()])
@@ -153,6 +153,12 @@ def _draw_panels(
 def _has_absent_hosts(series: Sequence[_Series]) -> bool:
     """Returns whether some run ended with hosts that were dead or cut off."""
     return any(np.isnan(each.curves).any() for each in series)
+
+
+def _make_title(tables: Sequence[RunTables], series: Sequence[_Series], hue: str) -> str:
+    title = TITLE if hue == "nodes" else f"{TITLE}, N = {series[0].cell.nodes}"
+    results = _selection.name_drawn_results(tables, (each.cell for each in series))
+    return f"{title}: {results} only" if results else title
 
 
 def _make_footnote(

@@ -10,6 +10,7 @@ import testbed
 from testbed.cli.commands.report import plot
 from testbed.errors import Notice, UsageError
 from testbed.records._code_changes import describe_code_changes
+from testbed.reports.plots import _style
 
 pytestmark = pytest.mark.long
 
@@ -73,6 +74,13 @@ def test_a_plot_shows_the_results_of_two_different_experiments(versions, name, t
     own = testbed.simulate(tmp_path / "own.toml", repeats=3, seed=1, results=tmp_path, plots=False)
     texts = [text.get_text() for text in own.plot(name, beside=versions[0]).findobj(Text)]
     assert all(any(text.startswith(each) for text in texts) for each in ("pull", "mine"))
+
+
+def test_a_plot_of_the_largest_size_names_the_only_result_that_has_it(versions):
+    with pytest.warns(Notice, match="The code of mine differs"):
+        figure = versions[0].plot("infection_curve", beside=versions[2], where={"protocol": "mine"})
+    assert "N = 10: _$v_2$ only" in figure.get_suptitle()
+    assert "Only runs from _$v_2$ are drawn." in _style.captions[figure]
 
 
 def invoke(result, *words):
