@@ -162,7 +162,7 @@ def test_a_push_that_encodes_or_sends_only_ids_runs_but_gets_no_verdict(
     )
     said = capfd.readouterr()
     rows = json.loads(said.out)["verdicts"]
-    reasons = [row["reasons"][0] for row in rows if "several sizes" not in row["assumption"]]
+    reasons = [row["reasons"][0] for row in rows if "enough sizes" not in row["assumption"]]
     assert (status == 0) == ("deliveries are not checked" in said.err) == runs
     assert rows and ({"never sends" in reason for reason in reasons} == {True}) == runs
     assert cli.main(["check", file, "--schedules", "5"]) == (0 if runs else 3)
