@@ -61,6 +61,14 @@ def test_a_comparison_has_the_names_and_reports_the_changed_code(versions):
     assert all(text in page for text in ("vs old", "_$v_2$", "The code of mine differs"))
 
 
+def test_a_comparison_accepts_a_column_heading_as_its_metric(versions):
+    by_heading, by_name = (
+        testbed.compare("mine", "push", run=versions[0], metrics=[metric])._repr_html_()
+        for metric in ("messages a host", "traffic")
+    )
+    assert by_heading == by_name
+
+
 def test_names_and_titles_are_literal_and_a_hidden_baseline_keeps_its_verdict(versions, tmp_path):
     file, title = tmp_path / "v1.2.SVG", r"cost in $\bad$"
     where = {"protocol": "mine", "nodes": [8, 10]}
