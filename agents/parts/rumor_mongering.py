@@ -58,7 +58,7 @@ class MongeringOptions:
         help="redundant rounds before a node stops (k); an average if interest is coin",
     )
     connection_limit: int = option(
-        0, unit="calls", low=0, help="maximum calls accepted per round; 0: no limit"
+        0, unit="calls", low=0, help="maximum calls accepted per round; 0 means no limit"
     )
     hunt_limit: int = option(
         0, unit="partners", low=0, help="other partners to try when one is busy"

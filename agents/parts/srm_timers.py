@@ -167,7 +167,7 @@ class SrmOptions:
         unit="s",
         low=0,
         high=1e6,
-        help="time after which a missing multicast is reported lost; 0: never",
+        help="time after which a missing multicast is reported lost; 0 means never",
     )
     session_s: float = option(
         1.0, unit="s", low=0.01, high=3600, help="mean period of session messages, +- 10%"
@@ -177,7 +177,7 @@ class SrmOptions:
         unit="kbit/s",
         low=0,
         high=1e6,
-        help="cap on total session traffic, enforced by longer periods; 0: no limit",
+        help="cap on total session traffic, enforced by longer periods; 0 means no limit",
     )
     first_distance_s: float = option(
         1.0, unit="s", low=0.001, high=60, help="distance assumed until it is measured"

@@ -78,7 +78,7 @@ class BayouOptions:
 
     primary: int = option(0, unit="node", low=0, help="the server that commits writes")
     founders: int = option(
-        0, unit="nodes", low=0, help="number of nodes that start as servers; 0: all"
+        0, unit="nodes", low=0, help="number of nodes that start as servers; 0 means all"
     )
     log_limit: int = option(
         100, unit="writes", low=0, help="committed writes that a server keeps in its log"

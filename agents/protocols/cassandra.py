@@ -82,7 +82,8 @@ class CassandraOptions:
         unit="s",
         low=0,
         high=1e6,
-        help="longest heartbeat interval that is sampled, and the initial estimate; 0: two rounds",
+        help="the failure detector's initial estimate of the heartbeat interval, above which it "
+        "ignores samples; 0 means two rounds",
     )
     forget_s: float = option(
         259_200.0, unit="s", low=0, high=1e9, help="how long a node remembers a dead endpoint"

@@ -65,7 +65,7 @@ class CentralizedOptions(RetryOptions):
         help="order in which the origin sends to the receivers",
     )
     rate_mbit: float = option(
-        0.0, unit="Mbit/s", low=0, high=1e6, help="pacing rate; 0: send all copies at once"
+        0.0, unit="Mbit/s", low=0, high=1e6, help="pacing rate; 0 sends all copies at once"
     )
 
 

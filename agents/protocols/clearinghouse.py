@@ -98,7 +98,7 @@ class ClearinghouseOptions(MongeringOptions):
         4, unit="nodes", low=1, high=100, help="number of nodes that store a dormant certificate"
     )
     distance_power: float = option(
-        0.0, low=0, high=10, help="strength of the preference for nearby peers (a); 0: none"
+        0.0, low=0, high=10, help="strength of the preference for nearby peers (a); 0 means none"
     )
 
 

@@ -64,7 +64,7 @@ class FloodGossipOptions:
         0,
         unit="copies",
         low=0,
-        help="a silent node rebroadcasts if it hears fewer copies than this; 0: never",
+        help="a silent node rebroadcasts if it hears fewer copies than this; 0 means never",
     )
     timeout_s: float = option(
         0.5, unit="s", low=0.001, high=1e6, help="how long a silent node counts copies"

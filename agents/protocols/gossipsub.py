@@ -60,7 +60,9 @@ class GossipsubOptions:
     degree: int = option(6, unit="nodes", low=1, high=100, help="target mesh size (D)")
     low: int = option(4, unit="nodes", low=1, high=100, help="minimum mesh size (D_low)")
     high: int = option(12, unit="nodes", low=1, high=100, help="maximum mesh size (D_high)")
-    peers: int = option(0, unit="nodes", low=0, high=200, help="peers per node; 0: all other nodes")
+    peers: int = option(
+        0, unit="nodes", low=0, high=200, help="peers per node; 0 means all other nodes"
+    )
     flood_publish: bool = option(False, help="a source sends to all its peers, not just its mesh")
     idontwant: bool = option(
         False, help="a node tells its mesh not to send multicasts that it already has"

@@ -76,7 +76,7 @@ class PbcastOptions:
         10_000,
         unit="bytes",
         low=0,
-        help="maximum data that a node retransmits per round; 0: no limit",
+        help="maximum data that a node retransmits per round; 0 means no limit",
     )
     cyclic: bool = option(
         True, help="never retransmit a copy to the same member in two consecutive rounds"
@@ -90,13 +90,13 @@ class PbcastOptions:
         0,
         unit="members",
         low=0,
-        help="gossip only with this many neighbours in a random graph; 0: all members",
+        help="gossip only with this many neighbours in a random graph; 0 means all members",
     )
     multicast_after: int = option(
         0,
         unit="members",
         low=0,
-        help="retransmit by multicast if this many members ask in one round; 0: never",
+        help="retransmit by multicast if this many members ask in one round; 0 means never",
     )
 
 

@@ -64,7 +64,7 @@ class PushPullOptions(RumourOptions):
         "none", choices=("none", "median_counter"), help="rule that ends the pushes and replies"
     )
     counter_limit: int = option(
-        0, low=0, high=1000, help="limit of the median counter; 0: 1 + ceil(log2 ln N)"
+        0, low=0, high=1000, help="limit of the median counter; 0 means 1 + ceil(log2 ln N)"
     )
 
 

@@ -76,7 +76,7 @@ class StateGossipOptions:
         20,
         unit="datagrams",
         low=0,
-        help="maximum new states that a server sends per round; 0: no limit",
+        help="maximum new states that a server sends per round; 0 means no limit",
     )
     checksum: str = option(
         "off",

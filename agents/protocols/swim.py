@@ -86,7 +86,7 @@ class SwimOptions:
         unit="s",
         low=0,
         high=1e6,
-        help="ping timeout, which must be shorter than a round; 0: a fifth of a round",
+        help="ping timeout, which must be shorter than a round; 0 means a fifth of a round",
     )
     helpers: int = option(
         3, unit="members", low=0, help="members that are asked to ping an unresponsive target"
@@ -95,7 +95,7 @@ class SwimOptions:
         4,
         low=0,
         high=1000,
-        help="suspicion timeout, in multiples of log10 N rounds; 0: declare dead immediately",
+        help="suspicion timeout, in multiples of log10 N rounds; 0 skips the suspicion",
     )
 
 

@@ -52,7 +52,7 @@ def describe_omitted_limits(health: Iterable[Mapping[str, Any]]) -> list[str]:
     line = f"clock = skip ignored {names}: {scope}{', '.join(findings)}"
     if any(cell["neglected_ms"] > 1000 * NEGLIGIBLE * cell["round_s"] for cell in cells):
         line += (
-            f". That time is over {NEGLIGIBLE:.0%} of a round, so measure times with "
+            f". The ignored delay can exceed {NEGLIGIBLE:.0%} of a round, so measure times with "
             f"{_spelling.spell_setting('clock', 'real')}"
         )
     return [line]

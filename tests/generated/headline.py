@@ -31,7 +31,7 @@ from tests.generated.screen import NUMBER, Untrue, number, require, shows
 RANGE = rf"{NUMBER}(?: (?:and|to) {NUMBER})?"
 SHARES = rf"{NUMBER}%(?: (?:and|to) {NUMBER}%)?"
 COVERAGE = rf"\(({SHARES})(?: of the (?:(?:live|remaining) hosts|replicas))?\)"
-COMPLETE = r"\(all in \d+ of \d+ runs\)"
+COMPLETE = r"\(all hosts in \d+ of \d+ runs\)"
 UP = "up(?:(?:,| and) forwarding)?(?: and connected)?"
 DOWN = "(?:dead|paused|dropping packets)(?: or (?:paused|dropping packets))*"
 SOME = rf"{RANGE} of {NUMBER} hosts(?: on average(?: {COMPLETE})?)?"
@@ -299,7 +299,7 @@ class Headline:
             require(drops or "dropping" not in complete, "no host drops packets")
         elif complete:
             runs = [count(run) == nodes for cell in cells for run in cell.runs]
-            require(complete == f"all in {sum(runs)} of {len(runs)} runs)", f"it was {runs}")
+            require(complete == f"all hosts in {sum(runs)} of {len(runs)} runs)", f"it was {runs}")
         require(all(cell.nodes == nodes for cell in cells), "the size is another one")
         counts = [[count(run) for run in cell.runs if run.sent] for cell in cells]
         check_range(text.partition(" of ")[0], [*map(fmean, counts)], "the hosts", nodes)

@@ -170,8 +170,8 @@ def describe_crossings(rows: Sequence[Row]) -> str:
         return f"the core load {spell_out(UNTIL_LAST)}"
     if not all(map(_has_all_crossings, rows)):
         return (
-            f"the traffic that hosts sent {spell_out(UNTIL_LAST)}, only in the runs that reached "
-            "all hosts"
+            "the traffic sent until the last host received the message, excluding runs that "
+            "missed a host"
         )
     return (
         f"the traffic that hosts sent {spell_out(UNTIL_LAST)}; the core's counters do not confirm "

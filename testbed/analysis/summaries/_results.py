@@ -241,7 +241,7 @@ def describe_achievement(row: Row, shown: Figures) -> str:
             parts = (f"{part_of(each, nodes)} {word}" for word, each in counts.items() if each)
             hosts += f" ({', '.join(parts)})"
         elif varies and (complete := row.get("runs_reaching_all")):
-            hosts += f" (all in {complete:,} of {healthy(row):,} runs)"
+            hosts += f" (all hosts in {complete:,} of {healthy(row):,} runs)"
         return topic.whole.format(f"all {nodes:,} hosts" if count == nodes else hosts)
     share = shown.share(row)
     if topic.best is None:

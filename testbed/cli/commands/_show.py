@@ -44,8 +44,10 @@ def show(
     newest result), `validation` or `latest`. The default is the newest result of any kind.
 
     The table shows means. To find the worst runs, test a bound with --details, as in --expect
-    "rounds_to_all <= 5" --details. This prints how many runs broke it, and the range of their
-    values. With three or more sizes, `testbed plot RUN dissemination_time` draws single runs as
+    "rounds_to_all <= 5" --details. Where the bound is broken, this prints the range of the values
+    beyond it.
+
+    With three or more sizes, `testbed plot RUN dissemination_time` draws single runs as
     dots. In Python, `testbed.load(RUN).runs` has one row per run.
 
     Nothing is run again, and no stored file changes. The exit status is 3 if a claim is refuted or

@@ -78,7 +78,7 @@ def start_if_needed(script: Path, arguments: Sequence[str]) -> dict[str, Any]:
     _start_daemons()
     _monitor.start()
     scripts.at_end.callback(_monitor.check)
-    warn(f"Open vSwitch runs in userspace, for {uses or f'{CHOICE}=1'}")
+    warn(f"Open vSwitch runs in userspace, as required by {uses or f'{CHOICE}=1'}")
     by_name: dict[str, Any] = dict.fromkeys(
         ("OVSSwitch", "OVSKernelSwitch", "UserSwitch"), OVSSwitch
     )

@@ -106,8 +106,8 @@ def _parse_edges(source: str, notes: set[str]) -> Iterator[tuple[str, str]]:
         is_edge = header or (width <= _MOST_VALUES and all(map(_NUMBER.fullmatch, words[2:])))
         if not (is_edge and 2 <= len(words) == width and all(words[end] for end in ends)):
             raise ValueError(
-                f"line {number}, {' '.join(words)[:40]!r}: write one edge per line: two nodes, "
-                "and a weight in all lines or in none"
+                f"line {number}, {' '.join(words)[:40]!r}: write one edge per line, as NODE "
+                "NODE [WEIGHT], with the same number of columns on every line"
             )
         if width > 2:
             notes.add(_WEIGHTS)

@@ -171,10 +171,10 @@ def _check_model(name: str, model: str, like: str, options: Mapping[str, Any]) -
     """Raises `UsageError` if `like` or an option has another value in the `model` assignment. No
     solution could match both."""
     shipped = toml.loads(text.read(FOLDER / f"{model}.toml"))
-    problem = f"is incompatible with model = {model!r}; remove the key model, or"
+    problem = f"this is incompatible with model = {model!r}; remove the `model` key, or"
     if like != shipped.get("like"):
         remedy = (
-            f"write like = {shipped['like']!r}" if "like" in shipped else ("remove the key like")
+            f"write like = {shipped['like']!r}" if "like" in shipped else ("remove the `like` key")
         )
         raise UsageError(f"{name}: like = {like!r}: {problem} {remedy}")
     kind, its_options = registry.load(like).protocol.Options, shipped.get("options", {})

@@ -83,5 +83,5 @@ def test_runs_that_come_near_a_limit_are_void_and_need_real_time(tmp_path, limit
     tables = run(emulation.emulate, tmp_path, "latency", *BURST, f"access_up={limit}")
     (reason,) = tables.health["reasons"]
     assert tables.runs["voided"].all() and len(_clock_lines.describe_runs([tables])) == 1
-    assert f"left out {limit.partition('=')[0]}, but" in reason and words in reason
+    assert f"ignored {limit.partition('=')[0]}, but" in reason and words in reason
     assert reason.endswith("the remedy is real time (--set clock=real)")

@@ -134,7 +134,7 @@ def test_the_runs_that_reached_all_hosts_are_counted(simulate: Simulate) -> None
     result = simulate(retention="infect_and_die", fan_out=3, repeats=20)
     complete = (result.tables.deliveries.groupby("run").size() == 8).sum()
     assert column(result, "rounds to all") == [f"{complete} of 20 runs"]
-    assert f"(all in {complete} of 20 runs)" in result.headline
+    assert f"(all hosts in {complete} of 20 runs)" in result.headline
 
 
 def test_stopped_runs_do_not_hide_the_largest_size(simulate: Simulate) -> None:
