@@ -379,7 +379,7 @@ def test_a_claim_is_stored_but_printed_only_if_a_save_names_it(start_network, ca
     assert "C11" in {row.claim for row in result.verdicts}
     printed = capsys.readouterr().out
     assert ("C11" in printed) == ("C5" in printed) == bool(claims)
-    unjudged = [note.split()[0] for note in result.notes if "is excluded from the analysis" in note]
+    unjudged = [note.split()[0] for note in result.notes if "was not tested" in note]
     assert unjudged == (["C5"] if claims else [])
 
 
