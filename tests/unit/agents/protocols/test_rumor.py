@@ -185,7 +185,7 @@ def test_a_node_takes_so_many_calls_a_round() -> None:
     ],
 )
 def test_options_that_do_not_go_together_are_refused(options: dict[str, Any]) -> None:
-    with pytest.raises(OptionError, match="choose"):
+    with pytest.raises(OptionError, match=r"; (choose|set) "):
         node(**options)
 
 

@@ -86,7 +86,7 @@ def test_the_assignment_is_the_one_that_most_files_name(tmp_path: Path) -> None:
     with pytest.warns(Notice, match="declares the assignment repair, but is graded as pull"):
         assert grade_class.choose_assignment(tmp_path, "pull").name == "pull"
     (tmp_path / "b.py").write_text('ASSIGNMENT = "rumor"')
-    with pytest.raises(UsageError, match="repair and rumor; choose one with --assignment"):
+    with pytest.raises(UsageError, match=r"repair and rumor .*; choose one with --assignment"):
         grade_class.choose_assignment(tmp_path)
     (tmp_path / "c.py").write_text('ASSIGNMENT = "rumor"')
     with pytest.warns(Notice, match="declares the assignment repair, but is graded as rumor"):
