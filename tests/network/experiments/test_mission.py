@@ -16,6 +16,7 @@ from testbed.emulator import abilities
 pytestmark = pytest.mark.network
 
 SIZES = [8, 16, 32, 64, 128]
+NETWORK = {"topology": "hierarchy", "loss_ratio": 0.2, "nodes": SIZES}
 
 
 def validate(claims: list[str], folder: Path, **settings):
@@ -34,29 +35,47 @@ def test_the_testbed_finds_no_obstacle_where_the_machine_has_namespaces() -> Non
     assert abilities.obstacle() is None
 
 
-@pytest.mark.parametrize("clock", ["skip", pytest.param("real", marks=pytest.mark.long)])
-def test_latency_and_load_hold_on_a_hierarchy_with_loss(tmp_path: Path, clock: str) -> None:
-    network = {"topology": "hierarchy", "loss_ratio": 0.2, "nodes": SIZES}
-    validation = validate(["C1", "C11", "C12"], tmp_path, clock=clock, **network)
-    assert ("Real time agrees" in " ".join(validation.notes)) == (clock == "skip")
-    rows = {(row.claim, row.part): row for row in validation.verdicts if row.evidence == "emulated"}
+def assert_claims_hold(verdicts) -> None:
+    rows = {(row.claim, row.part): row for row in verdicts if row.evidence == "emulated"}
     assert {("C1", "form"), ("C1", "check: time"), ("C1", "check: sends")} <= {*rows}
     assert {("C11", "form"), ("C11", "constant"), ("C12", "load: constant")} <= {*rows}
-    # The kernel's losses take no seed, and so few runs leave these two open now and then.
+    # So few runs sometimes leave these two parts open.
     for part in ("time: form", "time: constant"):
         row = rows.pop(("C12", part))
         assert row.verdict != REFUTED
         assert row.measured == pytest.approx(row.predicted, abs=1.5 * (row.high - row.low))
     assert {key: row.reasons for key, row in rows.items() if row.verdict != SUPPORTED} == {}
 
-    # By hand: N hosts send 2 packets a round. A uniform target is in the other half with the chance
-    # N/2 in N - 1, and a topology-aware one with 1 in N/2. Packets are lost behind the core.
-    cells = testbed.load(tmp_path / "core_load" / "latest").summary
+
+def assert_core_loads(cells) -> None:
+    # By hand: N hosts send 2 packets per round. A uniform target is in the other half with a chance
+    # of N/2 in N - 1, and a topology-aware one with 1 in N/2. Packets are lost behind the core.
     assert len(cells) == 2 * len(SIZES)
     for cell in cells:
         expected = cell["nodes"] ** 2 / (cell["nodes"] - 1) if cell["protocol"] == "push" else 4
         measured = cell["core_packets_per_round"]["mean"]
         assert measured == pytest.approx(expected, rel=0.2)  # five standard errors, or more
+
+
+def test_latency_and_load_hold_on_a_lossy_hierarchy_in_virtual_time(tmp_path: Path) -> None:
+    options = {"variant": "quick", "clock": "skip", "seed": 1, "plots": False, "progress": False}
+    latency, load = (
+        testbed.run(name, results=tmp_path, **options, **NETWORK)
+        for name in ("latency", "core_load")
+    )
+    assert latency.tables.health["reasons"] == load.tables.health["reasons"] == []
+    assert_claims_hold([*latency.verdicts, *load.verdicts])
+    assert_core_loads(load.summary)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("clock", ["real", pytest.param("skip", marks=pytest.mark.seeds)])
+def test_latency_and_load_hold_on_a_hierarchy_with_loss(tmp_path: Path, clock: str) -> None:
+    validation = validate(["C1", "C11", "C12"], tmp_path, clock=clock, **NETWORK)
+    assert ("Real time agrees" in " ".join(validation.notes)) == (clock == "skip")
+    assert_claims_hold(validation.verdicts)
+    cells = testbed.load(tmp_path / "core_load" / "latest").summary
+    assert_core_loads(cells)
 
     for name in ("core_load", "dissemination_time"):
         assert imread(validation.run_dir / "plots" / f"{name}.png")[..., :3].std() > 0
