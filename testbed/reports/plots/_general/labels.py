@@ -147,7 +147,9 @@ def describe_axis(name: str, cells: Sequence[PlotCell]) -> tuple[str, str]:
         return f"{label} with unequal round lengths", unit_text
     if _equal_terms.mixes_costs(name, rows):  # then the words name protocols
         rows = [_row.merge(row, {"protocol": rename(row["protocol"])}) for row in rows]
-    return f"{label} {spell_out(_equal_terms.qualify_costs(name, rows))}".rstrip(), unit_text
+    label = f"{label} {spell_out(_equal_terms.qualify_costs(name, rows))}".rstrip()
+    # The longer phrase does not fit the height of a panel.
+    return label.replace("the last host received it", "the last delivery"), unit_text
 
 
 def format_number(value: float) -> str:
