@@ -41,7 +41,9 @@ def test_a_setting_names_its_engines(info):
 def test_a_simulator_refuses_a_new_setting_of_hosts(engine, tmp_path):
     plan = with_new_setting(loaded("timing=sync"), "hosts")
     _engines.check_engine(plan.cells, "hosts")
-    with pytest.raises(UsageError, match=f"{engine}: nap_ms = 5 cannot .* on hosts; remove it"):
+    with pytest.raises(
+        UsageError, match=f"{engine}: nap_ms = 5 cannot .* emulated protocols; remove it"
+    ):
         simulation.run(plan, folder=tmp_path, progress=Progress(), engine=engine)
 
 

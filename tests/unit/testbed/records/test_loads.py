@@ -183,7 +183,7 @@ def test_a_packet_loads_the_links_before_the_fault_that_drops_it(simulate, fault
     [
         (f'{DOWN}link = "A-C"', "no link 'A-C'"),
         (f'{DOWN}router = "E"', 'as in link = "C-E"'),
-        (f'{DOWN}link = "A-B"\nnodes = 2', "has link and nodes"),
+        (f'{DOWN}link = "A-B"\nnodes = 2', "has both link and nodes"),
         (f"{DOWN}nodes = 2\nreroute_s = 1", "needs a link between routers"),
         (f'{DOWN}link = "C-E"\nreroute_s = 1', "no alternative path around"),
         (f'{DOWN}link = "A-B"\nreroute_s = 2\nfor_s = 1', "up again"),

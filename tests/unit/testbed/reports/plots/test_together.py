@@ -130,7 +130,7 @@ def test_a_panel_is_of_one_tree_and_one_time_of_the_kill(runs: Runs) -> None:
     numbers = table("interior_node_dies", one)
     assert len(numbers) == 2 * 2 * 2 + 2 and (numbers["runs"] == 1).all()
     titles = " ".join(labels(drawn("interior_node_dies", one))).replace("\n", " ")
-    assert "tree, not mended (k = 3, kill at_s = 0.55)" in titles
+    assert "tree without repair (k = 3, kill at_s = 0.55)" in titles
     assert "push (kill at_s = 0.35)" in titles
 
 
