@@ -9,6 +9,7 @@ from random import Random
 from typing import Any, cast
 
 import numpy as np
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -165,6 +166,7 @@ delays = st.sampled_from([0.0, 15.0, 700.0])
 losses = st.sampled_from([0.0, 0.4])
 
 
+@pytest.mark.long
 @settings(max_examples=60, deadline=None)
 @given(name=st.sampled_from(registry.names()), chosen=conditions(), delay=delays, loss=losses)
 def test_an_agent_acts_like_its_simulated_twin_on_the_same_input(
@@ -194,6 +196,7 @@ actions = st.lists(
 """A pair is a timer so many seconds from now, None a delivery of something new."""
 
 
+@pytest.mark.long
 @settings(max_examples=60, deadline=None)
 @given(
     answers=st.lists(actions, max_size=20),
@@ -232,6 +235,7 @@ def test_both_drivers_carry_out_any_actions_alike(
         assert times == sorted(times)
 
 
+@pytest.mark.long
 @settings(max_examples=40, deadline=None)
 @given(name=st.sampled_from(registry.names()), chosen=conditions(), delay=delays, loss=losses)
 def test_a_run_repeats_bit_for_bit_and_loses_nothing_by_itself(

@@ -60,6 +60,7 @@ def test_every_kind_of_message_of_every_protocol_comes_back_the_same(
     assert type(kind.DATA) is bool
 
 
+@pytest.mark.long
 @given(datagrams(), st.data())
 def test_any_flipped_bit_is_caught(
     case: tuple[bytes, dict[int, MessageTypes], Packet], data: st.DataObject

@@ -13,6 +13,7 @@ from tests.agreement import comparison
 from tests.agreement.rows import ROWS
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("name", "wrong"),
     [
@@ -29,6 +30,7 @@ def test_a_wrong_impairment_disagrees(name: str, wrong: str, tmp_path: Path) -> 
     assert comparison.against_simulator(name, run_directory.load(path), "local")
 
 
+@pytest.mark.long
 def test_nfqueue_has_all_rows_and_netem_all_but_four() -> None:
     assert all("nfqueue" in comparison.backends(name) for name in ROWS)
     without = {name for name in ROWS if "netem" not in comparison.backends(name)}

@@ -65,6 +65,7 @@ def sabotage(net: Any, node: str, hook: str, match: str) -> None:
     nft.close()
 
 
+@pytest.mark.long
 def test_every_datagram_of_a_lossy_network_is_accounted_for() -> None:
     with Network(LOSSY) as net:
         bench = Bench(net, LOSSY)
@@ -77,6 +78,7 @@ def test_every_datagram_of_a_lossy_network_is_accounted_for() -> None:
         assert found.routers["r0"].ports["d-r2"].lost.packets > 0
 
 
+@pytest.mark.long
 def test_copies_damage_and_full_queues_are_accounted_for_on_every_link() -> None:
     weather = Impairment(
         loss_ratio=0.05, delay_ms=3, jitter_ms=2, duplicate_ratio=0.1, corrupt_ratio=0.05
@@ -133,6 +135,7 @@ SABOTAGES = [
 ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("node", "hook", "match", "place"), SABOTAGES)
 def test_datagrams_that_vanish_are_noticed_where_they_do(
     node: str, hook: str, match: str, place: str

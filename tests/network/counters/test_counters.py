@@ -52,6 +52,7 @@ def test_counts_at_the_core_equal_a_capture_to_the_packet() -> None:
     assert sum(row.packets for row in rows) == 8 * 3000
 
 
+@pytest.mark.long
 @pytest.mark.skipif(
     os.geteuid() != 0 or Path("/proc/self/uid_map").read_text().split() != ["0", "0", "4294967295"],
     reason="tcpdump cannot change to its user inside a plain user's lab",
@@ -171,6 +172,7 @@ def test_a_set_that_is_gone_is_an_error() -> None:
         nft.close()
 
 
+@pytest.mark.long
 def test_a_set_may_be_longer_than_a_message_to_the_kernel() -> None:
     """A plain user's message holds some 3,000 ports."""
     ports = [f"p{number}" for number in range(5000)]

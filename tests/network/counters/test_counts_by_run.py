@@ -31,6 +31,7 @@ def captured(file: Path) -> Iterator[tuple[int, int]]:
             yield int.from_bytes(packet[32:36]), len(packet)
 
 
+@pytest.mark.long
 def test_twenty_concurrent_runs_with_loss_equal_a_capture_run_by_run(tmp_path: Path) -> None:
     settings = ["nodes=16", "loss_ratio=0.3", "core=loss_ratio=0.2", "concurrent=20", "round_s=0.3"]
     result = testbed.run(

@@ -69,10 +69,12 @@ def run(wrong: Wrong, trace: Path) -> str:
         return "; ".join(session.finish().complaints)
 
 
+@pytest.mark.long
 def test_counters_balance_on_a_faultless_network(tmp_path: Path) -> None:
     assert run(nothing, tmp_path) == ""
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("wrong", "words"),
     [
@@ -89,6 +91,7 @@ def test_counters_report_the_defect_of_a_mutant_network(
     assert words in run(wrong, tmp_path)
 
 
+@pytest.mark.long
 def test_one_receipt_missing_from_a_trace_is_detected(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

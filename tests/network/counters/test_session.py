@@ -42,6 +42,7 @@ def spread(session: Session, seconds: float) -> None:
     session.stop([1, 2])
 
 
+@pytest.mark.long
 def test_core_counts_equal_an_independent_capture_to_the_packet(tmp_path: Path) -> None:
     graph = two_subnets.build(hosts=16, loss_ratio=0.2)
     with Session(graph, ["push"], tmp_path) as session:
@@ -85,6 +86,7 @@ def test_core_counts_equal_tcpdump_to_the_packet(tmp_path: Path, graph: Graph, l
     assert seen == Counter({PUSH: sum(count.packets for count in counts)})
 
 
+@pytest.mark.long
 def test_agents_that_keep_sending_cause_a_complaint_and_no_crash(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -99,6 +101,7 @@ def test_agents_that_keep_sending_cause_a_complaint_and_no_crash(
     assert "agents were still sending" in complaint
 
 
+@pytest.mark.long
 def test_counters_balance_under_loss(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=8, loss_ratio=0.5), ["push"], tmp_path) as session:
         assert session.net["h1"].cmd("ip -6 addr") == "", "IPv6 would add packets of its own"
@@ -111,6 +114,7 @@ def test_counters_balance_under_loss(tmp_path: Path) -> None:
     assert 0 < lost["dropped"] < lost["offered"]
 
 
+@pytest.mark.long
 def test_a_loss_ratio_other_than_the_requested_one_causes_a_complaint(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=8, loss_ratio=0.5), ["push"], tmp_path) as session:
         spread(session, 0.8)
@@ -123,6 +127,7 @@ def test_a_loss_ratio_other_than_the_requested_one_causes_a_complaint(tmp_path: 
     assert complaint.startswith("configured loss 0.2, measured 0.")
 
 
+@pytest.mark.long
 def test_counters_balance_when_every_link_has_a_delay(tmp_path: Path) -> None:
     graph = two_subnets.build(hosts=6, access_delay_ms=40, core_delay_ms=60, access="jitter_ms=9")
     with Session(graph, ["push"], tmp_path, seed=3) as session:
@@ -136,6 +141,7 @@ def test_counters_balance_when_every_link_has_a_delay(tmp_path: Path) -> None:
     assert report.facts["datagrams"] > 20
 
 
+@pytest.mark.long
 def test_datagrams_refused_by_a_router_are_reported_as_unplanned_loss(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         spread(session, 0.3)
@@ -167,6 +173,7 @@ def refused(session: Session) -> int:
     return session._accounting.read_kernel_counts().routers["r1"].refused
 
 
+@pytest.mark.long
 def test_losses_before_a_trial_count_and_losses_during_it_do_not(
     tmp_path: Path,
 ) -> None:
@@ -180,6 +187,7 @@ def test_losses_before_a_trial_count_and_losses_during_it_do_not(
     assert complaint.startswith(f"s1 to r1: {before} datagrams were lost")
 
 
+@pytest.mark.long
 def test_losses_count_again_once_a_downed_link_is_back_up(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         session.reckoning.unplugged.add("r1")
@@ -194,6 +202,7 @@ def test_losses_count_again_once_a_downed_link_is_back_up(tmp_path: Path) -> Non
     assert complaint.startswith(f"s1 to r1: {after - before} datagrams were lost")
 
 
+@pytest.mark.long
 def test_a_queue_process_that_dies_voids_the_run(tmp_path: Path) -> None:
     graph = two_subnets.build(hosts=4, access_delay_ms=5)
     if kernel_features.has_backend("netem"):
@@ -214,6 +223,7 @@ def test_a_queue_process_that_dies_voids_the_run(tmp_path: Path) -> None:
     assert any("queue process" in each for each in complaints)
 
 
+@pytest.mark.long
 def test_each_core_gets_the_requested_agent_processes_in_separate_sessions(
     tmp_path: Path,
 ) -> None:
@@ -226,6 +236,7 @@ def test_each_core_gets_the_requested_agent_processes_in_separate_sessions(
         assert session.finish().complaints == []
 
 
+@pytest.mark.long
 def test_an_agent_that_is_killed_is_reported_and_replaced(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         session.start([order(1)])
@@ -246,6 +257,7 @@ def test_an_agent_that_is_killed_is_reported_and_replaced(tmp_path: Path) -> Non
         assert session.finish().complaints == []
 
 
+@pytest.mark.long
 def test_counters_detect_datagrams_of_another_program(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         h1, h2 = session.net.get("h1", "h2")
@@ -254,6 +266,7 @@ def test_counters_detect_datagrams_of_another_program(tmp_path: Path) -> None:
     assert "another program" in "\n".join(complaints), complaints
 
 
+@pytest.mark.long
 def test_runs_of_an_agent_that_somebody_stopped_are_void_and_the_others_go_on(
     tmp_path: Path,
 ) -> None:
@@ -286,6 +299,7 @@ def test_runs_of_an_agent_that_somebody_stopped_are_void_and_the_others_go_on(
     assert report.spoilt[2] == deaths[0]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("agents", ["crew", "process"])
 def test_a_crew_that_dies_while_its_queue_is_full_is_reported_and_replaced(
     tmp_path: Path, agents: str
@@ -309,6 +323,7 @@ def test_a_crew_that_dies_while_its_queue_is_full_is_reported_and_replaced(
         assert session.ready == {0, 1, 2, 3}
 
 
+@pytest.mark.long
 def test_an_error_that_is_read_late_voids_its_own_run_and_not_the_next(tmp_path: Path) -> None:
     file = tmp_path / "broken.py"
     source = re.sub(r" +TYPE = .*\n", "", registry.load("push").path.read_text())

@@ -221,6 +221,7 @@ def test_hosts_and_simulator_give_the_same_table(case: Case) -> None:
     run_both_ways(case, seed=1)
 
 
+@pytest.mark.long
 @pytest.mark.network
 @pytest.mark.parametrize(
     "case",
@@ -278,6 +279,7 @@ def test_a_script_saves_the_result_that_is_loaded(case: Case) -> None:
     assert testbed.load().cells.equals(saved.cells)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("pair", REFUSED, ids="-".join)
 def test_a_pair_that_is_left_out_is_refused(pair: tuple[str, str]) -> None:
     with pytest.raises(UsageError, match=REFUSED[pair]):

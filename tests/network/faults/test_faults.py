@@ -196,6 +196,7 @@ def test_a_partition_holds_until_it_is_healed(tmp_path: Path) -> None:
     assert (tables.runs["survivors"] == 8).all()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("where", [{"router": "r0"}, {"nodes": "s2"}], ids=["router", "subnet"])
 def test_a_loss_fault_achieves_its_loss_ratio(tmp_path: Path, where: dict[str, str]) -> None:
     lossy = fault(kind="loss", at_round=0, loss_ratio=0.5, **where)

@@ -13,6 +13,7 @@ from testbed.emulator.kernel.nft import Nft, NftError
 pytestmark = pytest.mark.network
 
 
+@pytest.mark.long
 def test_the_doctor_prints_one_document_and_its_exit_code_agrees(
     capfd: pytest.CaptureFixture[str],
 ) -> None:
@@ -24,6 +25,7 @@ def test_the_doctor_prints_one_document_and_its_exit_code_agrees(
     assert {"loss", "nft counters", "sch_netem", "IP multicast"} <= set(found)
 
 
+@pytest.mark.long
 def test_exactly_the_failed_checks_have_a_remedy() -> None:
     for check in doctor.run_checks():
         assert bool(check.remedy) != check.ok, check

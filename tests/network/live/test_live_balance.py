@@ -63,6 +63,7 @@ class Line(Topo):
                 self.addLink(self.addHost(f"h{number}"), f"s{side}")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("node", "hook", "match", "place"),
     [

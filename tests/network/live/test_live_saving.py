@@ -68,6 +68,7 @@ class MySender(Centralized):
     pass
 
 
+@pytest.mark.long
 def test_saves_join_and_have_the_live_counts(start_network) -> None:
     net = start_network("two_subnets", nodes=6)
     gossip = net.start_gossip("push", round_s=ROUND_S)
@@ -426,6 +427,7 @@ def test_show_tests_a_later_claim_on_a_saved_result(start_network) -> None:
     assert main(["show", run_dir, "--expect", "most_sends < 3"]) == 3
 
 
+@pytest.mark.long
 def test_a_label_names_the_runs_since_the_last_save(start_network) -> None:
     gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=ROUND_S)
     for label in None, "idle", "busy", "idle":

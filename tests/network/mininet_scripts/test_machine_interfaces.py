@@ -28,6 +28,7 @@ net.stop()
 """
 
 
+@pytest.mark.long
 def test_shell_and_experiment_go_on_without_them(tmp_path: Path) -> None:
     file = tmp_path / "mine.py"
     file.write_text(SCRIPT)

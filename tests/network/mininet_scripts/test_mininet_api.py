@@ -31,6 +31,7 @@ pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 # Topologies, as in test_nets.py
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "shape",
     [topo.SingleSwitchTopo(k=5), topo.LinearTopo(k=5), topolib.TreeTopo(depth=2, fanout=2)],
@@ -117,6 +118,7 @@ def test_the_shell_starts_on_first_use() -> None:
         assert running_shells(net) == 1
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("attribute", ["pid", "shell", "stdin", "stdout", "pollOut"])
 def test_attributes_of_the_shell_are_there(attribute: str) -> None:
     with Network(two_subnets.build(hosts=2)) as net:
@@ -415,6 +417,7 @@ def loop() -> Network:
     return net
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("next_program", [loop, single, partial(single, link=TCLink)])
 def test_a_program_replaces_the_interfaces_left_by_a_killed_one(
     next_program: Callable[[], Network],

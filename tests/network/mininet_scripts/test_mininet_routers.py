@@ -61,6 +61,7 @@ class LinuxRouter(stock.Node):
         self.cmd("sysctl -w net.ipv4.ip_forward=1")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("cls", [None, Router, LinuxRouter])
 def test_a_router_may_have_any_class_and_addresses_of_its_own(cls: Any) -> None:
     net = Network(ipBase="172.16.0.0/16")

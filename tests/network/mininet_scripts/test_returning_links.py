@@ -39,6 +39,7 @@ def test_the_same_address_keeps_routes_and_further_addresses(said) -> None:
     assert ROUTE in routes and "172.16.0.0/24" in routes and not said
 
 
+@pytest.mark.long
 @pytest.mark.in_lab
 @pytest.mark.parametrize("how", FLAPS)
 def test_static_arp_returns_and_lost_routes_are_named(said, how: str) -> None:
@@ -67,6 +68,7 @@ def test_a_host_of_a_graph_gets_all_its_entries_back(said) -> None:
         assert not said
 
 
+@pytest.mark.long
 def test_in_a_script_the_other_end_loses_its_carrier(tmp_path: Path) -> None:
     (tmp_path / "mine.py").write_text("""
 from mininet.net import Mininet

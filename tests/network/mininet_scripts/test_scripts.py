@@ -105,6 +105,7 @@ def pings(said):
     return re.findall("arrives|lost", said)
 
 
+@pytest.mark.long
 def test_tc_cuts_a_link_however_it_is_called(shell):
     ways = """
 CUT = "tc qdisc add dev %s root netem loss 100%%"
@@ -180,6 +181,7 @@ def test_tc_that_an_experiment_cannot_have_is_refused(write):
         catalog.build(write(LAN % "" + command))
 
 
+@pytest.mark.long
 def test_nodes_and_links_are_found_however_they_are_made(read):
     graph, said = read("""
 net = Mininet(link=partial(TCLink, loss=50))

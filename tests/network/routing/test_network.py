@@ -89,6 +89,7 @@ def test_hosts_of_a_switched_subnet_talk_directly() -> None:
         assert received(net, "h1", "h3") == 3
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("lan", ["routed", "switched"])
 def test_a_subnet_may_need_several_bridges(lan: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """With five ports a bridge: h1 to h3 on the first, h4 to h7 and h8 to h10 on others."""

@@ -32,6 +32,7 @@ UNEVEN: list[tuple[str, dict[str, Any]]] = [
 ]
 
 
+@pytest.mark.long
 @pytest.mark.in_lab
 @pytest.mark.parametrize("name", catalog.names())
 def test_every_topology_comes_up_and_all_hosts_reach_each_other(name: str) -> None:
@@ -49,6 +50,7 @@ def test_uneven_networks_come_up_and_all_hosts_reach_each_other(
         assert net.pingAll() == 0
 
 
+@pytest.mark.long
 @pytest.mark.in_lab
 @pytest.mark.parametrize(("name", "parameters"), UNEVEN)
 def test_a_datagram_crosses_as_many_routers_as_the_path_says(
@@ -129,6 +131,7 @@ def test_a_topology_runs_as_a_script_of_a_plain_user() -> None:
     assert "0% dropped (12/12 received)" in done.stderr
 
 
+@pytest.mark.long
 def test_a_script_without_commands_asks_for_them_until_the_input_ends() -> None:
     done = _run([SYSTEM_PYTHON, script("two_subnets")], text="h1 ping -c1 h8\nnodes\n")
     assert done.returncode == 0, done.stderr
@@ -138,6 +141,7 @@ def test_a_script_without_commands_asks_for_them_until_the_input_ends() -> None:
     assert "Traceback" not in done.stderr  # of a command history, for want of a home
 
 
+@pytest.mark.long
 def test_a_dead_link_asked_of_a_script_is_dead() -> None:
     command = [SYSTEM_PYTHON, script("two_subnets"), "--hosts=4", "--link-loss-ratio=1"]
     done = _run([*command, "-c", "h1 ping -c1 -W1 h2", "-c", "h1 ping -c1 -W1 h4"])
@@ -196,6 +200,7 @@ def test_stock_mininet_brings_a_topology_up_and_all_reach_all(topo: str, pings: 
     assert f"*** Results: 0% dropped ({pings}/{pings} received)" in done.stderr
 
 
+@pytest.mark.long
 @needs_stock
 @pytest.mark.in_lab
 def test_stock_mininet_uses_the_names_and_addresses_of_the_graph() -> None:

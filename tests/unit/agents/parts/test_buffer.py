@@ -127,6 +127,7 @@ def test_equal_priorities_are_ordered_by_recency() -> None:
     assert carried(node.begin_round(1)) == [4, 2]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("policy", POLICIES)
 def test_ties_are_broken_uniformly_at_random(policy: str) -> None:
     """Of four rumors that came in one bundle each is in half of the packets of two."""

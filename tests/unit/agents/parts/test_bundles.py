@@ -30,6 +30,7 @@ def entry(number: int, size: int) -> Entry:
     return Entry(MessageId(1, number), 2, 3, 4, bytes(size))
 
 
+@pytest.mark.long
 @given(ENTRIES)
 def test_packing_keeps_the_order_and_the_body_size_limit(entries: list[Entry]) -> None:
     bodies = pack(entries)

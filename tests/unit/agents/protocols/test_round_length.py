@@ -21,6 +21,7 @@ def summary(folder, protocol: str, round_s: float, timing: str = "free", fault: 
     return testbed.simulate(file, seed=1, results=folder, plots=False, progress=False).summary[0]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("timing", "tolerance"), [("free", 0.001), ("poisson", 0.1)])
 def test_swim_sends_a_ping_and_an_answer_in_each_short_round(tmp_path, timing, tolerance) -> None:
     traffic = summary(tmp_path, "swim", 0.1, timing)["traffic"]["mean"]

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import pytest
+
 from testbed._compat import answer_sentences
 from testbed.analysis.summaries import cell_summary
 from tests import synthetic
 
 
+@pytest.mark.long
 def test_there_is_a_sentence_for_each_protocol_under_each_loss() -> None:
     rows = [
         row

@@ -17,6 +17,7 @@ def means(row: dict, *metrics: str) -> list[float]:
     return [row[name]["mean"] for name in metrics]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("protocol", "victims", "missed"),
     [("centralized", 2, 2), ("pull", '"all"', 8), ("bayou", '"all"', 0)],
@@ -31,6 +32,7 @@ def test_restarted_hosts_forget_a_multicast_unless_they_stored_it(
     assert ("had lost the multicast at the end of 3 of 3" in with_remarks([row])) == bool(missed)
 
 
+@pytest.mark.long
 def test_a_run_waits_until_a_restarted_host_has_the_multicast_again(tmp_path) -> None:
     (row,) = simulated(tmp_path, GRID.format("pull", "") + OUTAGE.format(2))
     reached, rounds = means(row, "hosts_reached", "rounds_to_all")
@@ -50,6 +52,7 @@ def test_late_restarts_do_not_delay_the_time_to_half(tmp_path) -> None:
     assert median_s == pytest.approx(half * row["round_s"])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("protocol", ["bayou", "clearinghouse"])
 def test_a_restart_with_the_stored_data_does_not_delay_agreement(tmp_path, protocol) -> None:
     """The replicas agree long before two of them are killed in round 15."""
@@ -71,6 +74,7 @@ def test_endless_churn_says_that_the_time_follows_the_horizon(tmp_path) -> None:
     assert "this time and the costs grow with horizon_rounds" in with_remarks([row])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("length", "died_out"), [("", 1), ("for_rounds = 99", 0)])
 def test_a_multicast_dies_with_its_only_host_if_a_pause_never_ends(tmp_path, length, died_out):
     pause = f'[[faults]]\nkind = "pause"\nnodes = "source"\nat_round = 1e-6\n{length}'

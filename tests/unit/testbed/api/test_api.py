@@ -47,6 +47,7 @@ def result(tmp_path_factory: pytest.TempPathFactory) -> testbed.Result:
     )
 
 
+@pytest.mark.long
 def test_keywords_and_dicts_are_settings_and_lists_are_axes(result: testbed.Result) -> None:
     cells = result.cells[["protocol", "fan_out", "nodes", "loss_ratio", "runs"]]
     assert cells.to_numpy().tolist() == [
@@ -65,6 +66,7 @@ def test_cells_have_the_means_of_their_runs_and_no_nested_values(result: testbed
         assert not table.map(lambda value: isinstance(value, dict | list | tuple)).any(axis=None)
 
 
+@pytest.mark.long
 def test_a_stored_run_is_loaded_by_path_name_or_latest(result: testbed.Result) -> None:
     results = result.run_dir.parents[1]
     for name in (result.run_dir, "latency", "latest"):
@@ -83,6 +85,7 @@ def test_a_result_shows_itself_briefly_and_escapes_users_text(result: testbed.Re
     assert 'src="data:image/png;base64,iVBOR' in page
 
 
+@pytest.mark.long
 def test_a_plot_goes_into_the_users_axes_and_changes_nothing_else(result: testbed.Result) -> None:
     before = dict(dict.items(matplotlib.rcParams))
     figure = Figure(figsize=(3, 2))
@@ -98,6 +101,7 @@ def test_a_plot_goes_into_the_users_axes_and_changes_nothing_else(result: testbe
         result.plot("disemination_time")
 
 
+@pytest.mark.long
 def test_two_protocols_of_a_result_are_compared(result: testbed.Result, tmp_path: Path) -> None:
     found = testbed.compare(result, result, metrics="rounds_to_all")
     assert found.differences["difference"].tolist() == [0] * 9
@@ -289,6 +293,7 @@ def test_the_version_is_that_of_the_package() -> None:
     assert testbed.__version__ == metadata.version("gossip-testbed")
 
 
+@pytest.mark.long
 def test_the_same_seed_gives_the_same_deliveries(tmp_path: Path) -> None:
     first, again = (
         testbed.simulate(

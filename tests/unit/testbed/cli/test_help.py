@@ -21,6 +21,7 @@ def test_commands_are_grouped_and_described_in_full(capsys: pytest.CaptureFixtur
     assert [line.split()[0] for line in text.splitlines()[-5:]] == ["Examples:", *["testbed"] * 4]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("columns", range(60, 81, 4))
 def test_no_line_ends_inside_a_word(columns: int, capsys, monkeypatch) -> None:
     monkeypatch.setenv("COLUMNS", str(columns))

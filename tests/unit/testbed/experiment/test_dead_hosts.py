@@ -181,6 +181,7 @@ def test_a_wrong_use_names_the_setting(name: str, value: str, words: str) -> Non
         cells(name, f"dead_ratio={value}")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("kind", "text"), [("topology", OWN_TOPOLOGY), ("protocol", OWN_PROTOCOL)])
 def test_a_users_own_dead_ratio_wins_in_any_order(tmp_path: Path, kind: str, text: str) -> None:
     (tmp_path / "mine.py").write_text(text)

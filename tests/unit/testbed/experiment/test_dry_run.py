@@ -14,6 +14,7 @@ TO_ONE = "[Send(self.rng.choice(self.others), replace(message, hop=message.next_
 PROMISE = "\n    stops_by_itself = classmethod(lambda cls, options: True)"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("forward", "stops"),
     [

@@ -181,6 +181,7 @@ def drawn(table):
     return sampling.FaultSampler(made, graph, **run).draw(1, source=0)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", KINDS)
 def test_each_field_of_a_fault_changes_its_timeline(kind, day):
     record = KINDS[kind]

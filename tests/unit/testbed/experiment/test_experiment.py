@@ -66,6 +66,7 @@ def refusal(name: str | Path, *settings: str) -> str:
     return line
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("variant", ["quick", "full"])
 @pytest.mark.parametrize("name", experiment.names())
 def test_every_experiment_shipped_loads(name: str, variant: str) -> None:
@@ -290,6 +291,7 @@ def bad_values(info: OptionInfo) -> list[str]:
     return ['"nobody"', "[]", *outside, *(["inf"] if info.kind in (int, float) else [])]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("protocol", registry.names())
 def test_a_bad_option_of_any_protocol_is_refused_with_its_domain_and_default(
     protocol: str, tmp_path: Path

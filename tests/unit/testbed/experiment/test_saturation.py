@@ -49,6 +49,7 @@ def test_the_estimate_of_the_duration_has_the_long_runs(tmp_path: Path) -> None:
     assert playing_s(load(tmp_path, QUEUE)) == 3 * 101 * 0.5
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("settings", "rounds"), [("", 40), ("retention=coin", 100), ("retention=coin rounds=40", 40)]
 )

@@ -106,6 +106,7 @@ SCHEDULES = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("code", "periods_s"), SCHEDULES.values(), ids=SCHEDULES)
 def test_only_recurring_timers_count(tmp_path: Path, code, periods_s) -> None:
     assert [timer.period_s for timer in load(tmp_path, code).timers] == periods_s
@@ -173,6 +174,7 @@ def test_runs_last_whole_periods_of_the_sends(tmp_path: Path, code, rounds) -> N
     assert _saturation.plan_runs(load_sends(tmp_path, *code), 1)[1] == rounds
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("far", "rounds"), [("self.k % 60 == 0", 120), ("self.is_due(self.now, self.now + 30)", 600)]
 )
@@ -195,16 +197,19 @@ def test_a_cycle_repeats_until_the_end(values, cycle) -> None:
     assert find_cycle(values) == cycle
 
 
+@pytest.mark.long
 def test_a_fast_random_timer_hides_no_slow_one_of_its_name(tmp_path: Path) -> None:
     code = every("(1 if self.view.me else 70) * self.rng.uniform(0.9, 1.1)")
     assert [timer.period_s for timer in load(tmp_path, code).timers] == [pytest.approx(70, rel=0.1)]
 
 
+@pytest.mark.long
 def test_a_period_may_grow_with_the_group(tmp_path: Path) -> None:
     (timer,) = load(tmp_path, every("len(self.view.everyone) / 2"), "nodes=128").timers
     assert timer.period_s == 64
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("start", [{}, {"start": after(0)}])
 def test_random_intervals_are_counted_from_midway_between_two_firings(tmp_path, start) -> None:
     cell = load(tmp_path, every("self.rng.uniform(27, 33)") | start)
@@ -212,12 +217,14 @@ def test_random_intervals_are_counted_from_midway_between_two_firings(tmp_path, 
     assert _saturation.plan_runs(cell, 1)[1] == pytest.approx(120, abs=3)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("period", "rounds"), [(30, 600), ("60 * self.view.round_s", 120)])
 def test_runs_follow_the_round_that_hosts_choose(tmp_path: Path, period, rounds) -> None:
     cell = load(tmp_path, every(period), "round_s=auto")
     assert _saturation.plan_runs(cell, 1, in_real_time=True, round_s=0.1) == (3, rounds)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("period_s", "settings", "virtual", "real"),
     [
@@ -252,6 +259,7 @@ def test_several_timers_get_a_common_multiple_if_it_is_allowed() -> None:
     assert [fit_periods(100, timers, 1, most) for most in (1000, 150, 110)] == [180, 120, 100]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("first_s", [30, "30 + 30 * self.rng.random()", 100])
 def test_the_load_is_that_of_the_long_run(tmp_path: Path, first_s) -> None:
     result = simulate(tmp_path, {"start": after(first_s)}, core_delay_ms=20)

@@ -123,6 +123,7 @@ def write_text_option(folder: Path, owner: str, name: str) -> Path:
     return file
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("owner", ["protocol", "topology"])
 @pytest.mark.parametrize(("function", "name"), NEWER_KEYWORDS)
 def test_a_keyword_means_the_option_of_the_user(function, name, owner, plan, tmp_path) -> None:
@@ -172,6 +173,7 @@ def test_a_keyword_means_the_option_although_only_the_swept_values_load(plan, tm
         assert "expect" not in plan("sweep", protocols=file, expect="acks", **stream)
 
 
+@pytest.mark.long
 def test_a_bare_name_of_both_an_option_and_a_parameter_keeps_its_released_meaning(
     tmp_path: Path,
 ) -> None:

@@ -48,6 +48,7 @@ def test_every_run_directory_stored_is_opened_here() -> None:
     assert named == {*RUNS, "validation/20261217T211924.529438Z-7"}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", RUNS)
 def test_a_run_directory_opens_with_all_its_rows(name: str) -> None:
     evidence, runs, deliveries = RUNS[name]
@@ -70,6 +71,7 @@ def test_a_run_is_found_by_name_and_plotted(stored: Path) -> None:
     assert drawn["infection_curve"].is_file()
 
 
+@pytest.mark.long
 def test_a_validation_is_plotted_and_judged_from_any_folder(
     stored: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -88,6 +90,7 @@ def test_a_validation_is_plotted_and_judged_from_any_folder(
     assert {row.runs for row in opened if row.claim == "C11"} == {len(tables[1].runs)}
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("no_plots")
 def test_an_unfinished_validation_goes_on_with_its_own_code_only(
     stored: Path, monkeypatch: pytest.MonkeyPatch
@@ -135,6 +138,7 @@ def planned() -> Plan:
     )
 
 
+@pytest.mark.long
 def test_a_stored_sweep_opens_but_resumes_only_with_its_own_code(stored: Path) -> None:
     (folder,) = stored.glob("sweeps/*")
     table = pd.read_parquet(folder / sweeps.TABLE)

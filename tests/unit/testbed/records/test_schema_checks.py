@@ -142,6 +142,7 @@ def test_a_damaged_run_is_one_line_and_an_error_of_usage(
     assert said.startswith("testbed: ") and words in said
 
 
+@pytest.mark.long
 def test_a_whole_run_is_drawn(whole: Path, tmp_path: Path) -> None:
     run = tmp_path / "run"
     shutil.copytree(whole, run)

@@ -57,6 +57,7 @@ def measured(folder: Path, types: dict[str, tuple[int, int]]) -> dict[str, tuple
     }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("second", [(0x82, 0x83), (0x81, 0x80)])
 def test_the_source_sends_seven_copies_regardless_of_message_types(
     second: tuple[int, int], tmp_path: Path

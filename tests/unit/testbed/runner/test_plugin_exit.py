@@ -39,6 +39,7 @@ def simulate(file: str, folder: Path) -> int:
     return main(["simulate", "latency", "--protocol", file, *small])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("method", ["__init__", "check", "on_round", "on_message"])
 def test_the_command_fails_and_names_the_line(method, tmp_path, capfd) -> None:
     assert simulate(protocol(tmp_path, method), tmp_path) == 1

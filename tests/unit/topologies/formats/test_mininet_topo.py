@@ -173,6 +173,7 @@ def test_routes_around_a_link_are_kept_or_named() -> None:
     assert convert(twice, "ring").left_out[0].startswith("its routes (h1 to h2")
 
 
+@pytest.mark.long
 def test_no_host_of_a_random_network_vanishes_unnamed() -> None:
     rng = random.Random(1)
     for _ in range(300):

@@ -82,6 +82,7 @@ class TestNetworksOfMininet:
         assert cores_of(chain(tmp_path), "core=r1", name=str(file)) == [{"r1"}]
 
 
+@pytest.mark.long
 def test_a_users_own_parameter_called_core_is_an_axis(tmp_path: Path) -> None:
     (file := tmp_path / "mine.py").write_text(
         "from topologies import star\n"

@@ -59,6 +59,7 @@ def check_outlier(seed: int, write: Callable[..., Any], folder: Path) -> None:
     assert network_load(graph, "uniform", 2).core == pytest.approx(made.core_load("push", 2))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(20))
 def test_a_distant_subnet_does_not_move_the_core(seed: int, tmp_path: Path) -> None:
     check_outlier(seed, hierarchies.as_csv, tmp_path)

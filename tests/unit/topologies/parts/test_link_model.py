@@ -63,6 +63,7 @@ def test_a_link_begins_in_a_bad_spell_as_often_as_it_is_in_one() -> None:
     assert stats.binomtest(sum(first), 2000, 0.3).pvalue > LEAST_P
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("distribution", ["uniform", "normal", "pareto"])
 @pytest.mark.parametrize("correlation", [0.0, 0.6])
 def test_jitter_has_its_distribution_correlated_or_not(

@@ -69,6 +69,7 @@ def test_a_small_network_of_one_size_gets_the_verdicts_that_it_can_show(tmp_path
     assert (judged.word, judged.status) == ("was judged in part", 0)
 
 
+@pytest.mark.long
 def test_sizes_that_cannot_be_compared_are_named(tmp_path):
     lossy = simulated(tmp_path, "half_the_packets_die", "nodes=4,6", "fan_out=2", repeats=5)
     dead = simulated(tmp_path, "half_the_nodes_die", "nodes=4,6", repeats=5)
@@ -92,6 +93,7 @@ def test_a_cut_network_gets_the_name_of_its_dead_link(tmp_path):
     assert row.verdict == NOT_RUN and "100% loss on the link top-west" in row.reasons[0]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("access", "remedy"),
     [

@@ -32,6 +32,7 @@ def true() -> dict[str, Verdict]:
     return judged(protocols={"push": synthetic.push})
 
 
+@pytest.mark.long
 def test_push_is_supported_with_both_oracles_beside_it(true: dict[str, Verdict]) -> None:
     assert {part: v.verdict for part, v in true.items()} == {
         "form": "supported",

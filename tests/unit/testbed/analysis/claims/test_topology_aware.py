@@ -36,6 +36,7 @@ def true(spread: RunTables) -> dict[str, Verdict]:
     return judged(synthetic.core_load(), spread, synthetic.latency((256,), 30))
 
 
+@pytest.mark.long
 def test_topology_aware_choice_is_supported(true: dict[str, Verdict]) -> None:
     assert {part: v.verdict for part, v in true.items()} == {
         "load: form": "supported",
@@ -69,6 +70,7 @@ def test_choosing_uniformly_refutes_the_load_and_the_slowdown() -> None:
     assert found["time: constant"].verdict == "refuted"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "chance",
     [
@@ -83,6 +85,7 @@ def test_a_load_that_is_not_two_b_at_every_size_is_refuted(chance: Callable[[int
     assert found["load: constant"].verdict == "refuted"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("load", "verdict", "words"),
     [
@@ -122,6 +125,7 @@ def test_one_size_outside_the_interval_is_enough_to_withhold_support() -> None:
     assert judged(synthetic.core_load(chances=chances))["load: constant"].verdict != "supported"
 
 
+@pytest.mark.long
 def test_a_topology_aware_push_that_stops_is_refuted() -> None:
     wrong = {"push": synthetic.push, "topology_aware": synthetic.push_for_one_round}
     found = judged(synthetic.latency(SIZES, 60, protocols=wrong))
@@ -173,6 +177,7 @@ def test_the_whole_family_is_judged_together(spread: RunTables) -> None:
     assert alone.level >= together.level
 
 
+@pytest.mark.long
 def test_a_report_of_each_first_copy_to_one_node_is_refuted(tmp_path: Path) -> None:
     """Saturated rounds have no first copies, so they cannot show this load."""
     source = registry.load("topology_aware").path.read_text(encoding="utf-8")

@@ -111,6 +111,7 @@ def test_the_g_test_errs_as_seldom_as_it_says() -> None:
     assert np.mean(np.array(p) < 0.05) <= 0.05
 
 
+@pytest.mark.long
 def test_the_table_has_a_row_for_each_size_and_loss() -> None:
     (title, rows), *_ = claims.tables(judged(spread(HOSTS, 1), spread(TWINS, 2))).items()
     assert "distributions" in title

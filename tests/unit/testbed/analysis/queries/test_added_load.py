@@ -58,6 +58,7 @@ def test_idle_traffic_leaves_its_interval_as_rarely_as_the_level_says() -> None:
     assert 25 < outside < 75
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("idle", "tails", "columns", "remedy"),
     [
@@ -99,6 +100,7 @@ def test_each_network_has_its_own_idle_rate() -> None:
     assert metrics.added_core_packets.compute(tables).dropna().tolist() == [60] * 3 + [48] * 3
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_whole", [True, False])
 def test_only_whole_counts_show_how_the_load_grows(is_whole: bool) -> None:
     tables = counted([0] * 5, [0] * 5, (4, 8, 16, 32, 64), quiet_ns=10**9 if is_whole else -1)

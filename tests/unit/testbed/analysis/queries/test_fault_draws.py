@@ -69,6 +69,7 @@ def test_clusters_with_equal_runs_are_single_trials(successes: int) -> None:
         assert getattr(clustered, method)(0.95) == pytest.approx(getattr(plain, method)(0.95))
 
 
+@pytest.mark.long
 def test_table_and_compare_have_the_scatter_of_draws(four_draws: RunTables) -> None:
     (row,) = cell_summary.summarize_cells(four_draws)
     for name, table in (("rounds_to_all", metrics.per_run), (LOAD, metrics.per_batch)):

@@ -33,6 +33,7 @@ def test_looks_that_spend_err_no_more_than_one_test_would() -> None:
     assert rate > ALPHA / 2, "Bonferroni's bound gives away less than half of the error rate"
 
 
+@pytest.mark.long
 def test_looks_at_the_full_level_err_twice_as_often() -> None:
     """What the spending is for: the same test fails without it."""
     assert errs([ALPHA] * 3) > 1.7 * ALPHA

@@ -92,6 +92,7 @@ def test_more_sizes_rule_out_more_laws() -> None:
     assert "N^(1/4)" not in growth_of(math.log, 0.02, (*SIZES, 1024, 4096)).not_ruled_out
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("error", [0.01, 0.05, 0.2])
 @pytest.mark.parametrize(
     ("law", "name"), [(lambda n: 4, CONSTANT), (math.log, LOG), (math.sqrt, POWER), (float, LINEAR)]

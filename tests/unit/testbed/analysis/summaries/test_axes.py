@@ -178,6 +178,7 @@ def test_a_setting_that_is_no_number_is_compared_for_each_protocol() -> None:
     assert said["pull from timing = sync to free"] == ["2 to 3, 1.5 times"]
 
 
+@pytest.mark.long
 def test_a_fault_goes_from_the_fewest_to_the_most_dead_hosts(tmp_path) -> None:
     fault = FAULT.format("kill", "at_s = 0\nnodes = [0.5, 0.125, 0.25]")
     said = headline.make_headline(

@@ -84,7 +84,6 @@ def compared(tables: RunTables, *metrics: str) -> Any:
     return text_tables.compare_groups(one, other, metrics)
 
 
-@pytest.mark.short
 def test_push_costs_its_fan_out_times_its_rounds(tmp_path: Path) -> None:
     result = simulate(tmp_path, BOUND, fan_out=[2, 8])
     assert result.headline.startswith("1 of 2 bounds is kept, 1 is broken. ")

@@ -500,6 +500,7 @@ def test_replicas_that_agree_on_outdated_data_do_not_seem_to_disagree() -> None:
     assert "agreed" not in headline.make_headline([apart])
 
 
+@pytest.mark.long
 def test_protocols_behind_a_failed_core_do_not_seem_idle(tmp_path: Path) -> None:
     fault = FAULT.format("link_down", 'link = "r0-r1"\nat_s = 0')
     grid = 'protocol = ["push", "pull"]\ntopology = "hierarchy"'
@@ -654,6 +655,7 @@ def test_the_headline_says_all_that_were_up_if_some_hosts_are_down(
     assert table(rows)["hosts reached"] == [str(16 - count)]
 
 
+@pytest.mark.long
 def test_a_stopped_run_took_more_than_the_horizon(tmp_path: Path) -> None:
     rows = simulated(tmp_path, SMALL.format("loss_ratio = [0, 0.95]", FOR_TEN_ROUNDS))
     first = headline.make_headline(rows).split(". ")[0]
@@ -662,6 +664,7 @@ def test_a_stopped_run_took_more_than_the_horizon(tmp_path: Path) -> None:
     assert table(rows)["rounds to all"][1] == ">10"
 
 
+@pytest.mark.long
 def test_a_dead_source_sends_no_multicast(tmp_path: Path) -> None:
     fault = FAULT.format("kill", 'nodes = "source"\nat_s = 0')
     rows = simulated(tmp_path, SMALL.format("", f'kind = "stream"\nmessages = 3\n{fault}'))
@@ -702,6 +705,7 @@ def test_links_are_not_called_lossy_if_a_weather_may_clear_them() -> None:
     assert "lossy links" not in headline.make_headline([lossy | {"fault_kinds": ["weather"]}])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("horizon", [40, 80])
 @pytest.mark.parametrize("direction", ["push_pull", "pull"])
 def test_a_rumor_that_nobody_spreads_has_died_out_although_hosts_still_call(

@@ -35,6 +35,7 @@ def result(tmp_path_factory: pytest.TempPathFactory) -> testbed.Result:
     return simulate(tmp_path_factory.mktemp("runs"), "nodes=8", "repeats=30")
 
 
+@pytest.mark.long
 def test_a_run_has_the_packets_that_its_hosts_sent_to_the_other_subnet(
     result: testbed.Result,
 ) -> None:

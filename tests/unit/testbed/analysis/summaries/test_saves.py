@@ -45,6 +45,7 @@ def as_script(tables: RunTables, *cells: dict[str, Any], runs_before=(0, REPEATS
     return replace(tables, manifest=manifest, runs=runs, batches=batches)
 
 
+@pytest.mark.long
 def test_saves_that_differ_in_one_row_get_a_line(simulated: RunTables) -> None:
     (line,) = _saves.describe_saves(as_script(simulated, {}, runs_before=(0, REPEATS, REPEATS)))
     assert line.startswith(
@@ -64,6 +65,7 @@ def test_the_only_label_gets_a_line(simulated: RunTables) -> None:
     assert [*_saves.describe_saves(tables)] == ["label:   idle"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("names", [("idle", "congested"), ("[a],b", "#123456"), (0, 2.5)])
 def test_a_label_works_in_comparisons_claims_and_plot_axes(simulated: RunTables, names) -> None:
     tables = as_script(simulated, *({"label": name} for name in names))

@@ -123,6 +123,7 @@ SITUATIONS: list[dict[str, Any]] = [
 """Each setting counts in one of these."""
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "info",
     [each for each in describe(RunSettings) if each.name not in cell_conditions.EFFORT],

@@ -112,6 +112,7 @@ def build(
     return BUILDERS[protocol](nodes, fan_out, **keywords)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("protocol", "nodes", "fan_out", "replacement", "loss_ratio", "legs", "crashed"), CASES
 )

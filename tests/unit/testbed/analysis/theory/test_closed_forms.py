@@ -88,6 +88,7 @@ def test_slopes_are_approached_by_the_exact_chains(slope: float, times: object) 
     assert measured == pytest.approx(slope, rel=0.06)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("nodes", [16, 100, 512])
 def test_exact_mean_lies_within_the_published_bounds(nodes: int) -> None:
     low, high = asymptotics.push_rounds_bounds(nodes)

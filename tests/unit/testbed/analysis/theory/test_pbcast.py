@@ -107,6 +107,7 @@ def run(seed: int, nodes: int, rounds: int, loss_ratio: float, shared: float) ->
     return len(group.delivered)
 
 
+@pytest.mark.long
 def test_the_protocol_delivers_as_the_exact_distribution_says() -> None:
     nodes, rounds, loss_ratio, shared = 12, 3, 0.2, 0.5
     counts = np.bincount(

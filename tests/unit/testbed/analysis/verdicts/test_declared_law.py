@@ -14,6 +14,7 @@ from testbed.records import run_directory
 from testbed.runner import simulation
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("uniform", [True, False])
 def test_the_target_check_verifies_the_declared_law_of_a_protocol(tmp_path, monkeypatch, uniform):
     parts = {**uniform_core_load.CLAIM.parts, target_check.CHECK: target_check.PART}

@@ -73,6 +73,7 @@ def stored(tmp_path: Path) -> Path:
     return folder
 
 
+@pytest.mark.long
 def test_every_stored_run_makes_a_page_that_needs_nothing_else(stored: Path) -> None:
     shutil.rmtree(stored / SIMULATED / "plots")  # these are drawn for the page
     for manifest in run_directory.complete_runs(stored):
@@ -101,6 +102,7 @@ def test_a_validation_whose_runs_are_gone_still_shows_its_verdicts(stored: Path,
     assert re.search(r"Some runs are not shown: \S*core_load\S* missing", page.text)
 
 
+@pytest.mark.long
 def test_further_runs_of_an_experiment_are_named_apart(stored: Path) -> None:
     (path,) = (stored / "validation").glob("2*/manifest.json")
     assert "further runs" not in Page(html.write(path.parent).read_text()).text
@@ -110,6 +112,7 @@ def test_further_runs_of_an_experiment_are_named_apart(stored: Path) -> None:
     assert " (further runs), emulated" in text and "The plots include these" in text
 
 
+@pytest.mark.long
 def test_the_page_of_a_sweep_has_a_row_and_an_epidemic_of_each_point(
     stored: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -214,6 +217,7 @@ def test_a_strip_has_the_interval_where_it_lies_against_the_margin() -> None:
     assert charts.make_verdict_strip(Verdict.of_row({**row, "measured": None})) is None
 
 
+@pytest.mark.long
 def test_a_slide_gets_the_epidemic_as_a_moving_picture(stored: Path, monkeypatch) -> None:
     monkeypatch.setattr(gif, "FRAMES", 4)
     with Image.open(html.write(stored / SIMULATED, stored / "epidemic.gif")) as picture:

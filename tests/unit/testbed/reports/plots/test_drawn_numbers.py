@@ -9,6 +9,7 @@ import math
 
 import numpy as np
 import pandas as pd
+import pytest
 from matplotlib.colors import to_hex
 from pytest import approx
 
@@ -140,6 +141,7 @@ def test_half_the_packets_die_draws_means_and_twice_the_time_without_loss() -> N
     assert lines(axes) == [approx(np.array([(4, 6), (8, 8)]))]
 
 
+@pytest.mark.long
 def test_half_the_nodes_die_draws_means_and_half_the_group_with_loss(tmp_path) -> None:
     """Two hosts with 50% loss and the fan-out 2: a round fails with the chance 1/4, so the second
     host waits 1/2 + 1/3 rounds."""
@@ -158,6 +160,7 @@ def test_half_the_nodes_die_draws_means_and_half_the_group_with_loss(tmp_path) -
     assert halved == approx(np.array([(8 * 2**0.05, *small)]))
 
 
+@pytest.mark.long
 def test_interior_node_dies_draws_each_delivery_and_the_lost_subtree(tmp_path) -> None:
     """In a binary tree of 8 hosts, 3 are below the source's first child. It dies at 0.55 s, after
     three of ten multicasts, which are 0.2 s apart. A delivery takes 10 to 150 ms."""
@@ -178,6 +181,7 @@ def test_interior_node_dies_draws_each_delivery_and_the_lost_subtree(tmp_path) -
     assert "predicted: 3 hosts cut off" in " ".join(note.split())
 
 
+@pytest.mark.long
 def test_overview_draws_means_intervals_and_predictions(tmp_path) -> None:
     """Of two hosts, the source sends one packet a round, the first after 1/2 round. With 20% loss,
     1/4 of a round is lost on average. The core counts each packet."""
@@ -194,6 +198,7 @@ def test_overview_draws_means_intervals_and_predictions(tmp_path) -> None:
     assert lines(time)[1][:, 1] == approx([1 / 2 + 1 / 9, 1 / 2 + 1 / 4], abs=SAMPLED)
 
 
+@pytest.mark.long
 def test_overview_predicts_the_load_while_the_rumor_spreads(tmp_path) -> None:
     """Of two hosts, the source loses k packets with the chance (1 - p) p^k. It then has sent k + 1
     in k to k + 1 rounds, so (k + 1) ln(1 + 1/k) a round. For k = 0, the run counts as one round."""
@@ -207,6 +212,7 @@ def test_overview_predicts_the_load_while_the_rumor_spreads(tmp_path) -> None:
     assert topology_aware[:, 1] == approx(expected, abs=SAMPLED)
 
 
+@pytest.mark.long
 def test_topology_aware_gossip_is_drawn_with_its_own_prediction(tmp_path) -> None:
     """Its time has no formula, so the protocol's own runs give the expected values. Push would
     take 0.6 rounds less."""

@@ -34,6 +34,7 @@ def hierarchy(tmp_path_factory: pytest.TempPathFactory) -> testbed.Result:
     )
 
 
+@pytest.mark.long
 def test_each_router_has_a_line_with_its_count_and_its_prediction(hierarchy) -> None:
     points, label = drawn(hierarchy, View(hue="router"))
     assert label.endswith("while all hosts gossip")

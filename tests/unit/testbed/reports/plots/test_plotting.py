@@ -52,6 +52,7 @@ def test_a_plot_says_how_many_runs_its_means_have():
     assert _style.describe_run_counts([1, 1], 0.95) == "Single runs"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("ticks", [2, 10, 30])
 @pytest.mark.parametrize("along", ["x", "y"])
 def test_labels_of_an_axis_are_never_written_over_each_other(

@@ -35,6 +35,7 @@ DEAF_DROPPER = [
 SHORT_PAUSE = '{ kind = "pause", nodes = "source+2", at_s = 0.5, for_s = 4.5 }'
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("faults", "end_s"),
     [([PAUSE], 2), ([KILL], 2), (DEAF_DROPPER, 2), ([SHORT_PAUSE], 5), ([KILL, SHORT_PAUSE], 5)],

@@ -119,6 +119,7 @@ def runs(tmp_path_factory):
     return made
 
 
+@pytest.mark.long
 def test_screen_and_footnote_name_the_clock(runs):
     for tables, skips in zip(runs, (True, True, False), strict=True):
         assert bool(_clock_lines.describe_runs([tables])) == skips
@@ -128,6 +129,7 @@ def test_screen_and_footnote_name_the_clock(runs):
         ) == skips
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("slower", "heavier", "disagree"),
     [(1, 1, []), (1.03, 1.03, []), (1.1, 1, ["rounds"]), (1, 0.6, ["core load"])],

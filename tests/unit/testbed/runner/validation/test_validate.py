@@ -49,6 +49,7 @@ def judged(folder: Path, seed: int = 3) -> Outcome:
     )
 
 
+@pytest.mark.long
 def test_the_manifest_lists_the_engines_that_were_sampled(tmp_path: Path) -> None:
     outcome = judged(tmp_path)
     manifest = json.loads((outcome.run_dir / "manifest.json").read_text())
@@ -110,6 +111,7 @@ def test_a_claim_sees_the_runs_of_its_own_experiments_alone() -> None:
         assert {row.runs for row in rows if row.verdict != NOT_RUN} == {5 * 40}
 
 
+@pytest.mark.long
 def test_progress_completes_exactly_the_expected_work(tmp_path: Path) -> None:
     counted = Counted()
     validate(["C4", "C16"], folder=tmp_path, progress=counted, variant="quick", seed=1)
@@ -138,6 +140,7 @@ def protocols(names: list[str], variant: str, **stand_ins: str) -> dict[str, set
     return {step.name: {cell.protocol for cell in step.experiment.cells} for step in plan.steps}
 
 
+@pytest.mark.long
 def test_a_claim_alone_runs_only_the_protocols_that_it_needs() -> None:
     both = {"push", "topology_aware"}
     assert protocols(["C1"], "quick") == {"latency": {"push"}}

@@ -24,6 +24,7 @@ def many(
     return [draw(nodes, fan_out, rng=rng, **options) for _ in range(runs)]  # type: ignore[arg-type]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("fan_out", "loss"), [(1, 0.0), (2, 0.0), (3, 0.5)])
 def test_sends_to_the_last_infection_are_a_coupon_collectors(fan_out: int, loss: float) -> None:
     sends = np.array([len(e.sends) for e in many(1500, 32, fan_out, loss_ratio=loss)])

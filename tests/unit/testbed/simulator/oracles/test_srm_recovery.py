@@ -24,6 +24,7 @@ def test_without_further_losses_requests_and_repairs_follow_the_formula(losers: 
     assert sent.value == pytest.approx(exact, abs=4 * sent.se)
 
 
+@pytest.mark.long
 def test_a_single_receiver_asks_until_request_and_repair_both_arrive() -> None:
     """Half of the packets need 1/q^2 = 4 requests and 1/q = 2 repairs."""
     assert mean_messages(2, 0.5, PATIENT) == pytest.approx(3.0, rel=0.03)

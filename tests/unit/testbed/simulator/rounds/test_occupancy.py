@@ -34,6 +34,7 @@ def test_balls_placed_one_by_one_are_exact(balls: int, cells: int) -> None:
     assert g_test(seen(balls, cells), exact(balls, cells)) > 1e-3 / 5
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("balls", "cells"), [(40, 30), (50, 400), (300, 60), (500, 60), (100, 100), (2000, 90)]
 )

@@ -67,6 +67,7 @@ def check(tmp_path, capsys):
     return check
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("old", "new", "cause"),
     [

@@ -95,6 +95,7 @@ def test_every_chapter_has_a_guess_a_text_a_finding_and_steps() -> None:
         assert chapter.guess and chapter.text and chapter.found and chapter.steps, chapter.name
 
 
+@pytest.mark.long
 def test_the_readers_protocol_is_compared_and_checked(tmp_path: Path) -> None:
     html = tried(WHISPER, tmp_path, nodes=64)["html"]
     assert "yours" in html and "push" in html
