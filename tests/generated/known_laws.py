@@ -232,7 +232,7 @@ def check(case: Case, folder: Path) -> Report:
     """Runs a case in this folder, and lists the false statements of its output."""
     screen, status = _validate(case, folder)
     text = " ".join(screen.split())
-    holds = bool(HOLDS.search(re.sub(r"whether your \w+ satisfies", "", text)))
+    holds = bool(HOLDS.search(re.sub(r"whether your protocol \w+ satisfies", "", text)))
     findings = []
     if holds and not case.may_hold:
         findings.append("a title holds that is false, or that these runs cannot show")

@@ -104,7 +104,7 @@ def test_an_unfinished_validation_goes_on_with_its_own_code_only(
 
     (path,) = stored.glob("validation/unfinished-*")
     before = path.read_text()
-    with pytest.raises(UsageError, match="was started with different values for: code"):
+    with pytest.raises(UsageError, match=r"was started with a different configuration \(code"):
         resumed()
     assert path.read_text() == before
 

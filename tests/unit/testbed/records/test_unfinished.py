@@ -219,7 +219,7 @@ def test_a_new_run_leaves_an_unfinished_one_alone_and_clears_away_empty_ones(
 
 
 def test_a_run_that_lacks_memory_keeps_its_finished_cells(tmp_path: Path) -> None:
-    words = "latency: Cannot allocate memory; end programs .*, or ask for fewer nodes\n"
+    words = "latency: Cannot allocate memory; close programs .*, or ask for fewer nodes\n"
     with pytest.raises(TestbedError, match=words) as caught:
         simulation.run(loaded(), folder=tmp_path, progress=Stopped(16, MemoryError), seed=5)
     assert caught.value.__notes__[0].startswith("finished runs are kept in ")

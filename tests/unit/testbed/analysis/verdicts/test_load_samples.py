@@ -59,12 +59,14 @@ def judge(tables) -> tuple[str, str]:
     return bound.verdict, " ".join(bound.reasons)
 
 
-def test_a_timer_is_in_the_load_and_is_no_change(tmp_path: Path) -> None:
+def test_a_timer_is_in_the_load_and_is_no_change(tmp_path: Path, capsys) -> None:
     result = simulate(tmp_path, OWN.format(5), repeats=10)
     (row,) = result.summary
     assert row[LOAD]["low"] < 5.6 < row[LOAD]["high"]
     assert "interval_omits" not in row
-    assert "10 runs of 100 rounds" in str(result.remarks)
+    result.show()
+    screen = " ".join(capsys.readouterr().out.split())
+    assert "10 simulated runs of 100 rounds" in screen and screen.count("of 100 rounds") == 1
     assert judge(result.tables)[0] == "refuted"
 
 

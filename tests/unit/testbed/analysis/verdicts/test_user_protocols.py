@@ -64,7 +64,8 @@ def test_the_verdict_is_about_the_users_code(
     rows = [row for row in found if row.runs and not row.check]
     assert [(row.claim, row.own, wording.word(row)) for row in rows] == [("C1", name, word)]
     summary = wording.summarize_claims(rows)
-    assert f"your protocol {name} does" in summary and "refuted" not in summary
+    verb = "does not satisfy" if word == "broken" else "satisfies"
+    assert f"your protocol {name} {verb} C1" in summary and "refuted" not in summary
     assert ("does not choose its targets as C1" in wording.summarize_claims(found)) == (
         name == "twice"
     )

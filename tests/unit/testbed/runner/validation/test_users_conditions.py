@@ -25,7 +25,7 @@ def test_a_size_that_the_network_has_no_room_for_is_replaced() -> None:
 
 
 def test_too_few_sizes_are_named_before_the_runs_with_a_setting_that_works() -> None:
-    with pytest.warns(Notice, match="growth in C1: .*; give --set nodes=8,16,32,64,128$"):
+    with pytest.warns(Notice, match="growth rate in C1: .*; give --set nodes=8,16,32,64,128$"):
         assert planned_sizes("nodes=8,16") == [8, 16]
     assert planned_sizes("nodes=8,16,32,64,128") == [8, 16, 32, 64, 128]
 
