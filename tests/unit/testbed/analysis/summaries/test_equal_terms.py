@@ -110,9 +110,8 @@ def test_a_partial_cost_says_so_everywhere(linger: int, words: str, tmp_path: Pa
     assert f"counted {words}" in text_tables.explain_columns(
         text_tables.make_summary_columns(result.summary)
     )
-    assert (
-        labels.describe_axis("traffic", _general.cells_of([result.tables]))[0] == f"traffic {words}"
-    )
+    label = f"traffic {words}".replace("host received it", "delivery")
+    assert labels.describe_axis("traffic", _general.cells_of([result.tables]))[0] == label
 
 
 def test_messages_sent_while_a_run_is_stopped_count_until_the_runs_ended(tmp_path: Path) -> None:
