@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shlex
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from pathlib import Path
@@ -19,6 +20,7 @@ from testbed.records import run_directory
 from testbed.records._merging import describe_looks
 from testbed.records.tables import RunTables
 from testbed.reports import _clock_lines, text_tables
+from testbed.reports._expect.remedy_commands import shorten_path
 from testbed.runner import _repetition
 from testbed.simulator.sandbox import captured_output
 
@@ -71,8 +73,7 @@ def _describe_silent_protocols(tables: RunTables) -> Iterator[str]:
             rows_by_file.setdefault(conditions[row["cell"]].protocol_source, []).append(row)
     for file, rows in rows_by_file.items():
         if file.endswith(".py") and all(map(_reached_nobody, rows)):
-            path = Path(file)
-            shown = f"./{path.relative_to(Path.cwd())}" if path.is_relative_to(Path.cwd()) else file
+            shown = os.path.join(".", shorten_path(Path(file)))
             yield (
                 f"Run `testbed check {shlex.quote(shown)}` to find out why {rows[0]['protocol']} "
                 "reached no host except the source."

@@ -98,6 +98,7 @@ class ResultsServer(ThreadingHTTPServer):
         else:
             return None
         result = _listing.describe_result(run_dir)
+        # Programs may rely on the released value "on hosts". The page displays it as "emulated".
         evidence = result.evidence.replace("emulated", "on hosts") if result.protocols else ""
         headline = run_directory.read_current_headline(run_dir)
         return Entry(path, made, headline, evidence, result.given_name, result.describe_settings())
