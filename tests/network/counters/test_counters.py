@@ -55,7 +55,7 @@ def test_counts_at_the_core_equal_a_capture_to_the_packet() -> None:
 @pytest.mark.long
 @pytest.mark.skipif(
     os.geteuid() != 0 or Path("/proc/self/uid_map").read_text().split() != ["0", "0", "4294967295"],
-    reason="tcpdump cannot change to its user inside a plain user's lab",
+    reason="tcpdump cannot change to its user inside an unprivileged lab",
 )
 def test_core_counters_match_a_tcpdump_capture(tmp_path: Path) -> None:
     graph = two_subnets(4)

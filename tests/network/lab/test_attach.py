@@ -228,7 +228,7 @@ SCRIPT = [str(ROOT / "topologies" / "two_subnets.py"), "--hosts", "4"]
 @pytest.mark.parametrize("words", [SHELL, SCRIPT], ids=["shell", "script"])
 def test_hosts_and_routers_of_a_command_line_are_found(words: list[str], user: int | None) -> None:
     if user is not None and os.geteuid() != 0:
-        pytest.skip("the caller is a plain user")
+        pytest.skip("the caller is unprivileged")
     who: dict[str, Any] = {"user": user, "group": user, "extra_groups": [] if user else None}
     if subprocess.run(["test", "-x", sys.executable], **who).returncode:
         pytest.skip(f"{sys.executable} is closed to other users")

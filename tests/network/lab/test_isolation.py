@@ -79,7 +79,7 @@ def test_a_run_inside_another_world(above: tuple[str, ...], tmp_path: Path) -> N
     explained(json.loads(done.stdout))
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="bwrap leaves /proc whole for a plain user")
+@pytest.mark.skipif(os.geteuid() != 0, reason="bwrap hides parts of /proc only for root")
 def test_a_container_that_hides_parts_of_proc_gets_a_one_line_error(tmp_path: Path) -> None:
     """As Docker does by default: the kernel allows no other /proc below one with holes."""
     packages.need("bwrap", "bubblewrap")

@@ -96,7 +96,7 @@ def test_files_written_in_a_lab_belong_to_the_caller(tmp_path: Path) -> None:
     assert (result.stat().st_uid, result.stat().st_gid) == (os.geteuid(), os.getegid())
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="a plain user has no other user's ids")
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can use another user's IDs")
 def test_root_can_give_results_to_the_user_behind_sudo(tmp_path: Path) -> None:
     result = tmp_path / "result"
     result.touch()

@@ -121,7 +121,7 @@ def test_a_topology_runs_as_a_script_of_the_system_s_python(name: str) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.skipif(os.geteuid() != 0, reason="a plain user runs all of these as one")
+@pytest.mark.skipif(os.geteuid() != 0, reason="the other tests already run unprivileged")
 @pytest.mark.skipif(not (ROOT / ".venv").exists(), reason="no .venv; make setup")
 def test_a_topology_runs_as_a_script_of_a_plain_user() -> None:
     if _run(["test", "-x", str(ROOT / ".venv/bin/python")], NOBODY).returncode:
