@@ -6,7 +6,7 @@ for each.
 rounds.py runs this with a Python that has both packages, because the testbed does not want their
 dependencies. Both spread at the rate of push gossip with fan-out 2: each infected node reaches each
 other node with probability 2/(N-1) in a round (NDlib), or at that rate (EoN). The time to build the
-graph does not count.
+graph and to import the packages does not count.
 """
 
 from __future__ import annotations
@@ -60,6 +60,7 @@ def main() -> None:
             continue
         if graph is None:
             graph = importlib.import_module("networkx").complete_graph(nodes)
+        run(graph)  # a warm-up, which imports the package
         times = []
         for _ in range(repeats):
             begin, begin_cpu = time.perf_counter(), time.process_time()
