@@ -133,11 +133,12 @@ def main() -> int:
         found.append(fuzz(name, arguments.inputs, arguments.seed))
         if not arguments.json:
             row = found[-1]
-            state = f"FAULT {row['fault'][:80]}" if row["fault"] else f"{row['per_s']} a second"
-            print(f"{name:22} {row['inputs']:9} inputs  {state}", flush=True)
+            fault = row["fault"]  # empty if the decoder fails on the empty input
+            state = f"{row['per_s']} per second" if fault is None else f"FAULT {fault[:80]}"
+            print(f"{name:26} {row['inputs']:9} inputs  {state}", flush=True)
     if arguments.json:
         print(json.dumps({"schema": 1, "targets": found}))
-    return any(row["fault"] for row in found)
+    return any(row["fault"] is not None for row in found)
 
 
 if __name__ == "__main__":
