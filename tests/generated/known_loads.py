@@ -217,12 +217,14 @@ class Case:
             (folder / name).write_text(text)
 
     def _bounds(self) -> list[str]:
-        """An upper bound on one metric and a lower one on another, for either length of a run."""
-        short, long = map(self.values, (self.min_rounds, int(self.keys.get("rounds", ROUNDS))))
-        upper, lower = Random(self.seed).sample([*short], 2)
+        """An upper bound on one metric and a lower one on another, for any length of a run. The
+        testbed may lengthen a run to a whole period of the timer."""
+        lengths = self.min_rounds, int(self.keys.get("rounds", ROUNDS)), self.period or ROUNDS
+        values = [*map(self.values, lengths)]
+        upper, lower = Random(self.seed).sample([*values[0]], 2)
         return [
-            f"{upper} = {{ most = {min(short[upper], long[upper]) / BROKEN_BY} }}",
-            f"{lower} = {{ least = {max(short[lower], long[lower]) * BROKEN_BY} }}",
+            f"{upper} = {{ most = {min(each[upper] for each in values) / BROKEN_BY} }}",
+            f"{lower} = {{ least = {max(each[lower] for each in values) * BROKEN_BY} }}",
         ]
 
     def _code(self) -> str:
