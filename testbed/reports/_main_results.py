@@ -28,7 +28,9 @@ class Topic(NamedTuple):
 
 _LATENCY = Topic("latency", "Rounds to reach every host", True)
 _LOAD = Topic("core load", "Core router packets per round", True)
-_FAULTS = Topic("fault tolerance", "Rounds needed, compared with no failures", False)
+_FAULTS = Topic(
+    "fault tolerance", "Rounds for the same reliability, compared with no failures", False
+)
 
 
 class _Entry(NamedTuple):

@@ -754,7 +754,8 @@ class Headline:
         require("random_geometric" in topologies, "no network is random")
 
     FORMS: ClassVar[dict[str, Callable[..., None]]] = {
-        rf"({NAME}) ({DID})(?: ({TIME}))?(?: \(95% CI ({RANGE})\))?(?:, (?:using|and) ({COST}(?:, "
+        rf"({NAME}) ({DID})(?: ({TIME}))?(?: \(95% CI ({RANGE})\))?"
+        f"(?:, (?:using|with|and) ({COST}(?:, "
         f"(?:and )?{COST})*(?:, each counted{TERMS})?))?(?:: {CAUSE})?": _result,
         rf"(?:(\d+) more cells?|runs (.+)|(.+)) also had incomplete "
         rf"coverage {COVERAGE}": _short_too,

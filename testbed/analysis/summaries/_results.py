@@ -293,8 +293,8 @@ def format_with_interval(mean: figures.Mean) -> tuple[str, str]:
 
 
 def _describe_costs(row: Row, measures: Sequence[Measure]) -> str:
-    """Returns a clause on the row's costs, such as `, for 5 messages a host and 17 packets a round
-    through the core`. If all counts ended at the same point, that is said once."""
+    """Returns a clause on the row's costs, such as `, using 5 messages per host and 17 packets per
+    round through the core`. If all counts ended at the same point, that is said once."""
     costs = [each for kind in (MISTAKES, COST, LOAD) for each in measures if each.kind == kind]
     stated = [
         each
@@ -303,7 +303,9 @@ def _describe_costs(row: Row, measures: Sequence[Measure]) -> str:
         if not each.obstacle(row)
     ]
     ends = {each.figure.counted([row]) for each in stated}
-    joint = "and" if figures.is_saturated([row]) else "using"
+    joint = "with" if any(each.kind == MISTAKES for each in stated) else "using"
+    if figures.is_saturated([row]):
+        joint = "and"
     if len(stated) > 1 and len(ends) == 1 and (end := ends.pop()):
         amounts = [each.describe_amount(row) for each in stated]
         return f", {joint} {join_clauses(amounts)}, each counted {end}"

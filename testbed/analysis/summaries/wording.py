@@ -326,7 +326,7 @@ def summarize_validation(rows: Sequence[Verdict]) -> str:
         return answer
     if not select_emulated(rows):
         return f"{answer} No hosts were emulated."
-    return f"{answer} {simulated} {'were' if simulated > 1 else 'was'} tested only in simulation."
+    return f"{answer} {simulated} {'were' if simulated > 1 else 'was'} tested without emulation."
 
 
 def select_emulated(rows: Sequence[Verdict]) -> list[Verdict]:

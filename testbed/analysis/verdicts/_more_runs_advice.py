@@ -48,6 +48,7 @@ def scale_settings(settings: Mapping[str, int], factor: float) -> dict[str, int]
 
 
 def describe_needed_runs(settings: Mapping[str, int]) -> str:
-    """Returns advice such as "about 80 repeats at each size would decide"; "" without settings."""
+    """Returns advice such as "about 80 repeats per size may give a verdict"; "" without settings.
+    It makes no promise, because the settings may come from `UNKNOWN_FACTOR`."""
     amounts = " and ".join(f"{value:,} {name}" for name, value in settings.items())
-    return amounts and f"about {amounts} per size would give a verdict"
+    return amounts and f"about {amounts} per size may give a verdict"

@@ -94,8 +94,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
             )
             dot.set(color=style.colour, ms=_style.scale_mark(6), mew=0, zorder=3)
             notes.append(
-                " Filled dots: where the mean curve reaches 95%. This differs from the mean time "
-                "that a run takes to reach 95%."
+                " Filled markers: where the mean curve reaches 95%. This differs from the mean "
+                "time that a run takes to reach 95%."
             )
         entries.append((line, _make_legend_label(curve, unit, unit_ms)))
     axes.axhline(_MARKED_SHARE, color=_style.GREY, lw=0.8, ls=":")

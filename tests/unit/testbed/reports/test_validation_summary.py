@@ -70,7 +70,7 @@ Rounds to reach every host
 Core router packets per round
   C11  push                               2.2    4.5    5.9   O(N)      holds
   C12  topology-aware (theory: 2)         2.2    4.5    5.9   O(1)      holds
-Rounds needed, compared with no failures
+Rounds for the same reliability, compared with no failures
   C5   push, 50% packet loss              2.0 times as many   about 2   holds
   C6   push, 50% of hosts down            2.0 times as many   about 2   holds
 

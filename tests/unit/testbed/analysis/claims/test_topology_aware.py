@@ -117,7 +117,7 @@ def test_the_reason_names_the_size_whose_load_is_off() -> None:
 def test_a_hundred_rounds_are_too_few_to_show_a_constant_load() -> None:
     found = judged(synthetic.core_load(rounds=100))["load: constant"]
     assert found.verdict == "inconclusive"
-    assert "rounds per size would give a verdict" in found.reasons[0]
+    assert "rounds per size may give a verdict" in found.reasons[0]
 
 
 def test_one_size_outside_the_interval_is_enough_to_withhold_support() -> None:

@@ -283,7 +283,7 @@ def test_a_claim_that_is_open_under_one_condition_says_where_it_holds() -> None:
 @pytest.mark.parametrize(
     ("more", "remedy"),
     [
-        ({}, "about 110 rounds per size would give a verdict"),
+        ({}, "about 110 rounds per size may give a verdict"),
         ({"blocks": ("few sizes",), "conditions": {"sizes": [8, 32]}}, "8, 16, 32, 64, 128 hosts"),
     ],
 )
