@@ -87,7 +87,7 @@ CLAIM = Claim(
             says="with half of the hosts dead, the same reliability took {} times as many rounds",
             margin=Interval(1.5, 2.5),
             reason="factor by which the failures increase the number of rounds until, on average, "
-            "a fraction 1/N of the nodes is missing. Rationale: as for C5, the nearest whole "
+            "a fraction 1/N of the survivors is missing. Rationale: as for C5, the nearest whole "
             "number must be 2. Theory says 1.8 in synchronous rounds and 1.9 in free timing, and "
             "more if fewer nodes may be missing",
             plot="half_the_nodes_die",
@@ -98,8 +98,8 @@ CLAIM = Claim(
     "parts: the interval lies outside the margin",
     evidence=("emulated", "simulated"),
     estimator="share of the runs that reach all survivors; mean time over that of N/2 nodes with "
-    "50% loss; rounds until 1/N of the nodes is missing on average, over those without failures; "
-    "geometric means over the sizes",
+    "50% loss; rounds until 1/N of the survivors is missing on average, over those without "
+    "failures; geometric means over the sizes",
     expect=(
         "half the group: 1.00 for any b in synchronous rounds",
         "same reliability, in synchronous rounds with b = 1 and N = 64: 1.79 if 1/N of the nodes "

@@ -375,7 +375,7 @@ def _advise_on_more_runs(finding: Finding, more: int, needs: Mapping[str, int]) 
     if finding.check:  # it pools the runs of all cells, so a count would name no setting
         return "more repeats or rounds would narrow the interval"
     return (
-        f"about {more:,} more runs would give a verdict"
+        f"about {more:,} more runs may give a verdict"
         if more
         else "more repeats would narrow the interval"
     )

@@ -63,7 +63,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     _style.set_footnote(
         figure,
         "Each panel shows the first run in which a host was unreachable or declared dead. The "
-        "shade shows for how many other hosts this was true, from one (pale) to all (dark). "
+        "shade shows how many of the other hosts saw it that way, from one (pale) to all (dark). "
         f"{_captions.describe_conditions(shown, in_seconds=True)}"
         + _style.left_out(len(arms) - len(shown)),
     )

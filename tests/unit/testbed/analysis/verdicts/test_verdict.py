@@ -50,7 +50,7 @@ def test_an_open_claim_says_how_many_more_runs_would_decide_it() -> None:
 
     few = after(20)
     assert few.verdict == "inconclusive"
-    assert f"about {few.more_runs:,} more runs would give a verdict" in few.reasons[0]
+    assert f"about {few.more_runs:,} more runs may give a verdict" in few.reasons[0]
     assert after(20 + few.more_runs).verdict == "supported"
     assert after(20 + few.more_runs // 2).verdict == "inconclusive"
     assert one(p_support=0.3, doubts=("needs 5 sizes",)).more_runs == 0
