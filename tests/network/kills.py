@@ -283,7 +283,10 @@ def _world() -> set[tuple[str, str]]:
     """All that a command could leave in this lab: (kind, what)."""
     found = {("interface", name) for name in os.listdir("/sys/class/net")}
     found |= {("mount", line) for line in Path("/proc/self/mountinfo").read_text().splitlines()}
-    found |= {("lock", line) for line in Path("/proc/locks").read_text().splitlines()}
+    # Open file description locks have no pid, so the lab also sees those of outside programs, such
+    # as QEMU. The testbed uses only flock.
+    locks = Path("/proc/locks").read_text().splitlines()
+    found |= {("lock", line) for line in locks if "OFDLCK" not in line}
     for process in Path("/proc").iterdir():
         if process.name.isdigit():
             found.add(("process", f"{process.name} {_name(int(process.name))}"))
