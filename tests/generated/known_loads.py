@@ -218,7 +218,7 @@ class Case:
 
     def _bounds(self) -> list[str]:
         """An upper bound on one metric and a lower one on another, for any length of a run. The
-        testbed may lengthen a run to a whole period of the timer."""
+        testbed may lengthen a run to whole timer periods, which have the mean of one period."""
         lengths = self.min_rounds, int(self.keys.get("rounds", ROUNDS)), self.period or ROUNDS
         values = [*map(self.values, lengths)]
         upper, lower = Random(self.seed).sample([*values[0]], 2)
