@@ -16,6 +16,7 @@ import os
 import re
 import shutil
 import stat
+import sys
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -26,6 +27,9 @@ from testbed.errors import TestbedError
 from testbed.records import lab_boundary
 
 PARTIAL = ".partial-"
+
+_ACCESS_LIST = "system.posix_acl_access"
+"""The extended attribute in which Linux stores the permissions that `setfacl` grants."""
 
 _ROOM = "free up disk space"
 
@@ -195,7 +199,7 @@ def write_atomically(path: Path, text: str) -> None:
 
 def write_atomically_by(path: Path, write: Callable[[Path], object]) -> None:
     """Lets `write` fill a temporary file, and renames that to `path`. A symbolic link stays, and
-    its target is written. Raises `ResultsError`."""
+    its target is written. An existing file keeps its permissions. Raises `ResultsError`."""
     with catch_write_errors(path):
         with suppress(FileNotFoundError):  # `stat` raises for a link that the kernel protects
             if stat.S_IFMT(path.stat().st_mode) in (stat.S_IFCHR, stat.S_IFIFO):
@@ -205,15 +209,44 @@ def write_atomically_by(path: Path, write: Callable[[Path], object]) -> None:
         partial = path.with_name(f"{PARTIAL}{path.name}")
         lock = _create_and_lock(partial)
         try:
+            chown_to_sudo_user(partial)
+            mode = _copy_permissions(path, lock)
             write(partial)
             fsync(partial)
-            chown_to_sudo_user(partial)
             durable_rename(partial, path)
+            if mode is not None:
+                with suppress(OSError):
+                    os.fchmod(lock, mode)
         except BaseException:
             partial.unlink(missing_ok=True)
             raise
         finally:
             os.close(lock)
+
+
+def _copy_permissions(old: Path, descriptor: int) -> int | None:
+    """Gives an open file the owner, group and permissions of `old`, as far as the drive allows.
+
+    The owner can still read and write it, so the caller must finally set the returned mode.
+    Returns None if `old` does not exist.
+    """
+    try:
+        status = old.stat()
+    except FileNotFoundError:
+        return None
+    mode = status.st_mode & 0o777
+    if status.st_uid or status.st_gid:  # under sudo, the caller gets the files of root
+        for user, group in (-1, status.st_gid), (status.st_uid, -1):
+            with suppress(OSError):
+                os.fchown(descriptor, user, group)
+    if os.fstat(descriptor).st_gid != status.st_gid:
+        mode &= ~stat.S_IRWXG | (mode & stat.S_IRWXO) << 3  # another group gains no access
+    elif sys.platform == "linux":
+        with suppress(OSError):
+            os.setxattr(descriptor, _ACCESS_LIST, os.getxattr(old, _ACCESS_LIST))
+    with suppress(OSError):
+        os.fchmod(descriptor, mode | stat.S_IRUSR | stat.S_IWUSR)
+    return mode
 
 
 @contextmanager

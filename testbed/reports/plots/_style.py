@@ -9,9 +9,10 @@ from __future__ import annotations
 
 import math
 import re
+import shutil
 import textwrap
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from contextvars import ContextVar
 from functools import partial
 from io import BytesIO
@@ -545,12 +546,15 @@ def _hide_overlapping_labels(axis: Axis, along: str) -> None:
 
 def write_atomically(file: Path, write: Callable[[Path], object]) -> None:
     """Writes a file under another name until it is complete, so that a killed command leaves no
-    half plot."""
+    half plot. An existing file keeps its mode."""
     if file.is_file() or not file.exists():  # a symbolic link stays, unless it leads to a device
         file = file.resolve()
     beside = file.with_name(f".partial-{file.name}")
     try:
         write(beside)
+        with suppress(OSError):  # vfat has no modes
+            if file.is_file():
+                shutil.copymode(file, beside)
         beside.rename(file)
     finally:
         beside.unlink(missing_ok=True)

@@ -44,6 +44,43 @@ def test_the_target_of_a_symbolic_link_is_written(tmp_path: Path, exists: bool) 
     assert len([*tmp_path.rglob("*")]) == 3
 
 
+@pytest.mark.parametrize("mode", [0o600, 0o444, 0o664, 0o755])
+def test_a_replaced_file_keeps_its_mode_and_is_never_more_widely_readable(
+    tmp_path: Path, mode: int
+) -> None:
+    (path := tmp_path / "t.tex").touch()
+    path.chmod(mode)
+
+    def write(partial: Path) -> None:
+        assert partial.stat().st_mode & 0o077 == mode & 0o077
+        partial.write_text("new")
+
+    atomic_files.write_atomically_by(path, write)
+    assert (path.read_text(), path.stat().st_mode & 0o777) == ("new", mode)
+
+
+@pytest.mark.parametrize("may_chown", [True, False])
+def test_a_replaced_file_keeps_its_owner_or_grants_another_group_nothing(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, may_chown: bool
+) -> None:
+    (path := tmp_path / "t.tex").touch()
+    path.chmod(0o640)
+    try:
+        os.chown(path, 1234, 5678)
+    except OSError:
+        pytest.skip("only root can give a file away")
+
+    def refuse(*_: int) -> None:
+        raise refused(errno.EPERM)
+
+    if not may_chown:
+        monkeypatch.setattr(os, "fchown", refuse)
+    atomic_files.write_atomically(path, "new")
+    status = path.stat()
+    expected = (1234, 5678, 0o640) if may_chown else (os.geteuid(), os.getegid(), 0o600)
+    assert (status.st_uid, status.st_gid, status.st_mode & 0o777) == expected
+
+
 def test_a_pipe_is_written_and_not_replaced(tmp_path: Path) -> None:
     os.mkfifo(pipe := tmp_path / "t.txt")
     with open(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK)) as reader:
