@@ -18,7 +18,7 @@ from testbed import _spelling
 from testbed.analysis.summaries import _row
 from testbed.analysis.summaries._row import Row
 from testbed.errors import Notice
-from testbed.records.tables import RunTables, cached_frame
+from testbed.records.tables import RunTables
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -58,24 +58,6 @@ def _reword_for_python(lines: Iterable[str]) -> list[str]:
     from testbed.api import _arguments
 
     return [*map(_arguments.reword_for_python, lines)]
-
-
-@cached_frame
-def _tabulate_runs_with_loads(tables: RunTables) -> pd.DataFrame:
-    """Returns `metrics.per_run` with the core's packets and bytes, and the metrics of batches. They
-    are missing for a run that was counted together with others."""
-    import pandas as pd
-
-    from testbed.analysis import metrics
-    from testbed.analysis.queries import _single_runs
-
-    runs, totals = metrics.per_run(tables), ["core_packets", "core_bytes"]
-    names = [name for name in metrics.names() if metrics.load(name).OF == "batch"]
-    rows = metrics.per_batch(tables).reindex(columns=["first_run", *totals, *names])
-    by_run = rows[_single_runs.is_counted_alone(tables)].astype(float).groupby("first_run")
-    loads = by_run[totals].sum(min_count=1).join(by_run[names].mean())
-    loads = loads.reindex(runs["run"].astype(float)).set_axis(runs.index)
-    return pd.concat([runs, loads.drop(columns=runs.columns, errors="ignore")], axis=1)
 
 
 def _add_varied_settings(runs: pd.DataFrame, rows: Sequence[Row]) -> pd.DataFrame:
@@ -349,7 +331,9 @@ class Result(_Judged):
         """One row per run, including void (invalid) runs, which are marked `voided`. The columns
         are the varied settings, the metrics, `core_packets` and `core_bytes`. Per-run loads are not
         available for external programs."""
-        runs = _tabulate_runs_with_loads(self.tables)
+        from testbed.analysis.summaries import _run_values
+
+        runs = _run_values.tabulate_runs_with_loads(self.tables)
         cells = self.tables.manifest.get("experiment", {}).get("cells", ())
         labels = {cell["index"]: cell["label"] for cell in cells if "label" in cell}
         runs = runs.assign(label=runs["cell"].map(labels)) if labels else runs

@@ -186,10 +186,21 @@ def _write_one_plot(
     "exports the table, and NAME.gif an animation. [default: report.html in the run directory]",
 )
 @metric_option("Show this metric instead of the result's columns")
+@click.option(
+    "--runs",
+    "per_run",
+    is_flag=True,
+    help="Export one row per run instead of the means, to --output FILE.csv.",
+)
 @results_option
 @as_json
 def report(
-    run: str, output: Path | None, results: Path, as_json: bool, metrics: tuple[str, ...] = ()
+    run: str,
+    output: Path | None,
+    results: Path,
+    as_json: bool,
+    metrics: tuple[str, ...] = (),
+    per_run: bool = False,
 ) -> int:
     """Writes a result as an HTML page, or its table as CSV, Markdown, LaTeX or text.
 
@@ -201,15 +212,16 @@ def report(
     from testbed.experiment._metric_names import parse_names
     from testbed.progress import progress_bar
     from testbed.records._named_result import find_result
-    from testbed.reports import html
+    from testbed.reports import _runs_csv, html
 
     run_dir = find_result(run, results)
     if is_standard_output(output, as_json):
-        click.echo(html.text(run_dir, parse_names(metrics)).encode(), nl=False)
+        format_text = _runs_csv.format_stored_csv if per_run else html.text
+        click.echo(format_text(run_dir, parse_names(metrics)).encode(), nl=False)
         return 0
     with progress_bar() as progress:
         progress.note("writing the report")
-        file = html.write(run_dir, output, metrics)
+        file = html.write(run_dir, output, metrics, runs=per_run)
     if as_json:
         print_json({"schema": 1, "run_dir": str(run_dir), "report": str(file)})
     else:

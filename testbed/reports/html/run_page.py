@@ -26,10 +26,13 @@ _OTHER_FORMAT = re.compile(
 """A page gets none of these suffixes. Any other name is allowed, such as `lab` or `lab.v2`."""
 
 
-def write(run_dir: Path, file: Path | None = None, metrics: Sequence[str] = ()) -> Path:
+def write(
+    run_dir: Path, file: Path | None = None, metrics: Sequence[str] = (), *, runs: bool = False
+) -> Path:
     """Writes the report of a run directory to a file, by default into that directory. Returns its
     path. A file that ends in .gif gets the first epidemics as a moving picture, and one that ends
-    in .csv, .md, .tex or .txt the table. `metrics` replace the stored choice of columns.
+    in .csv, .md, .tex or .txt the table. `metrics` replace the stored choice of columns. With
+    `runs`, the file gets a row of CSV for each run.
 
     Raises `UsageError` for another format or an unknown metric, `RunError` for a run that cannot be
     read, and `ResultsError` if the disk is full.
@@ -37,6 +40,12 @@ def write(run_dir: Path, file: Path | None = None, metrics: Sequence[str] = ()) 
     from testbed.experiment import _metric_names
 
     file, metrics = file or run_dir / NAME, _metric_names.parse_names(metrics)
+    if runs:
+        from testbed.reports import _runs_csv
+
+        if file.suffix.lower() != ".csv":
+            raise UsageError("--runs writes a CSV file; name it with --output FILE.csv")
+        return _write_file(file, _runs_csv.format_stored_csv(run_dir, metrics))
     if file.suffix.lower() == ".csv":
         from testbed.reports import _table_csv
 

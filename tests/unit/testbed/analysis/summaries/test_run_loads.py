@@ -9,7 +9,7 @@ import pytest
 
 import testbed
 from testbed.analysis.summaries import cell_summary
-from testbed.api._results import _tabulate_runs_with_loads
+from testbed.analysis.summaries._run_values import tabulate_runs_with_loads
 from testbed.runner._run_tables import mark_void_batches
 
 LOAD = "core_packets_per_round"
@@ -55,7 +55,7 @@ def test_a_void_run_takes_only_itself_away(result: testbed.Result) -> None:
 
 
 def test_a_run_that_is_shorter_than_a_round_counts_as_one_round(result: testbed.Result) -> None:
-    runs = _tabulate_runs_with_loads(
+    runs = tabulate_runs_with_loads(
         replace(result.tables, batches=result.tables.batches.assign(rounds=0.001))
     )
     assert [*runs[LOAD]] == [*runs["core_packets"]]
@@ -66,7 +66,7 @@ def test_runs_that_were_counted_together_have_only_the_load_of_their_cell(
 ) -> None:
     shared = result.tables.batches[:1].assign(runs=30, rounds=2.0, core_packets=300)
     tables = replace(result.tables, batches=shared)
-    assert _tabulate_runs_with_loads(tables)[LOAD].isna().all()
+    assert tabulate_runs_with_loads(tables)[LOAD].isna().all()
     assert cell_summary.summarize_cells(tables)[0][LOAD]["mean"] == 5
 
 
