@@ -34,6 +34,9 @@ def lay_out_summary(summary: Summary, warnings: Sequence[str]) -> list[ScreenLin
     method, table = _make_paragraphs(summary.table.method), [*_format_table(summary.table)]
     notes = [*_make_paragraphs(warnings, "yellow"), *_make_paragraphs(summary.notes)]
     scope = _make_paragraphs(summary.scope)
+    if not summary.selected:
+        command = _format_command("validate", "limits")
+        scope.append(ScreenLine(f"To see where the claims stop holding, run: {command}", indent=0))
     selected = [*_validation_screen.describe_selected_claims(summary.selected)]
     failures = [*_format_failures(summary.failures, every_reason=bool(summary.selected))]
     opening = [headline, failures, method] if failures else [headline + method]
@@ -57,11 +60,14 @@ def lay_out_summary(summary: Summary, warnings: Sequence[str]) -> list[ScreenLin
 
 def format_details_line(run_dir: Path) -> str:
     """Returns the footer's line with the command that lists every claim of this validation."""
+    name = "validation" if _is_latest(run_dir) else str(run_dir)
+    return f"Every claim:  {_format_command('show', name, '--details')}"
+
+
+def _format_command(*arguments: str) -> str:
     # After `make validate`, the virtual environment is not activated.
     program, *words = ["testbed"] if shutil.which("testbed") else _sudo_command.spell_testbed()
-    name = "validation" if _is_latest(run_dir) else str(run_dir)
-    command = [program.removeprefix(f"{Path.cwd()}/"), *words, "show", name, "--details"]
-    return f"Every claim:  {shlex.join(command)}"
+    return shlex.join([program.removeprefix(f"{Path.cwd()}/"), *words, *arguments])
 
 
 def format_report_line(run_dir: Path) -> str:

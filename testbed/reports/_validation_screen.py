@@ -1,7 +1,8 @@
 """The list of a validation's claims, which `--details` prints: a line for each, with its figure.
 
-The words are the claims' own (`Part.summary`). Claims that hold are grouped by their strongest
-evidence: emulation, simulation or a model. Partly tested, refuted and open claims follow.
+The words are the claims' own (`Part.summary`). Claims that hold are grouped by their evidence:
+emulation, simulation or a model. Partly tested, refuted and open claims follow, and then the
+relation of each claim to the lecture.
 """
 
 from __future__ import annotations
@@ -12,10 +13,11 @@ from typing import NamedTuple
 from testbed.analysis import claims
 from testbed.analysis.claims import _registry
 from testbed.analysis.summaries import _claim_lines, wording
-from testbed.analysis.verdicts import _standing
+from testbed.analysis.verdicts import _relation, _standing
 from testbed.analysis.verdicts._standing import Standing
 from testbed.analysis.verdicts.claim import ALL
 from testbed.analysis.verdicts.verdict import REFUTED, Verdict
+from testbed.reports import _claim_evidence
 from testbed.reports._main_results import describe_evidence
 
 MARGIN = 7
@@ -32,10 +34,14 @@ class ScreenLine(NamedTuple):
 
 
 BLANK = ScreenLine("")
-_ON_HOSTS = "on N emulated hosts: real packets through Linux routers"
+_HEADINGS = {
+    _claim_evidence.EMULATED: "on N emulated hosts: real packets through Linux routers",
+    _claim_evidence.PARTLY_SIMULATED: "partly in simulation: a required part was not emulated",
+    _claim_evidence.SIMULATED: "in simulation: the protocols' code, without a real network",
+    _claim_evidence.PARTLY_IN_MODEL: "partly in a model: a required part was tested only there",
+    _claim_evidence.IN_MODEL: "in a model of the protocol: the figures are not from its code",
+}
 _SKIPPING = "on N emulated hosts: real packets, but virtual time (clock = skip)"
-_SIMULATED = "in simulation: the protocols' code, without a real network"
-_IN_MODEL = "in a model of the protocol: the figures are not from its code"
 _IN_PART = "These claims were only partly tested"
 _MODELLED = "These were tested only in a model of the protocol, without running its code"
 
@@ -47,22 +53,21 @@ def list_every_claim(verdicts: Sequence[Verdict]) -> list[ScreenLine]:
     passed = [each for each in standings if each.held and not each.failed]
     modelled = _select_modelled(passed)
     in_part = [each for each in passed if not each.holds]
-    in_model = [each for each in modelled if each.holds]
-    held = [each for each in passed if each.holds and each not in modelled]
-    on_hosts = [each for each in held if wording.select_emulated(each.held)]
-    where = _describe_hosts(on_hosts)
-    simulated = [each for each in held if each not in on_hosts]
     is_short = len(standings) <= wording.NAMED
+    lines: list[ScreenLine] = []
+    for evidence, where in _HEADINGS.items():
+        held = [s for s in passed if s.holds and _claim_evidence.name_evidence(s) == evidence]
+        if evidence == _claim_evidence.EMULATED and _list_clocks(held) == {"skip"}:
+            where = _SKIPPING
+        has_runs = evidence != _claim_evidence.IN_MODEL
+        lines += _make_group_heading(where, held, counted=not is_short)
+        lines += _describe_held_claims(held, details=is_short and has_runs)
     return [
-        *_make_group_heading(where, on_hosts, counted=not is_short),
-        *_describe_held_claims(on_hosts, details=is_short),
-        *_make_group_heading(_SIMULATED, simulated, counted=not is_short),
-        *_describe_held_claims(simulated, details=is_short),
-        *_make_group_heading(_IN_MODEL, in_model, counted=not is_short),
-        *_describe_held_claims(in_model, details=False),
+        *lines,
         *_describe_partly_judged_claims(in_part, modelled, counted=not is_short),
         *_describe_failed_claims(failed),
         *_describe_unjudged_findings(standings),
+        *_describe_relations([each for each in standings if each.deciding]),
     ]
 
 
@@ -78,7 +83,8 @@ def describe_selected_claims(standings: Sequence[Standing]) -> Iterator[ScreenLi
             texts = _claim_lines.list_detail_lines(each)
             if each.holds and not each.own:
                 texts = texts or [*_summarize_parts(each, rows)]
-            texts.append(f"evidence: {'; '.join(dict.fromkeys(map(describe_evidence, rows)))}")
+            evidence = map(describe_evidence, [*rows, *_claim_evidence.select_required(each)])
+            texts.append(f"evidence: {'; '.join(dict.fromkeys(evidence))}")
             yield from (ScreenLine(f"  {text}", indent=4) for text in texts)
     yield from _describe_unjudged_findings(standings)
     verdicts = [row for each in standings for row in each.rows]
@@ -91,11 +97,24 @@ def _select_modelled(passed: Sequence[Standing]) -> list[Standing]:
     return [each for each in passed if select_shown_verdicts(each)[0].from_model]
 
 
-def _describe_hosts(on_hosts: Sequence[Standing]) -> str:
-    """Returns the heading of the claims that hold on hosts, which says if all of them skipped idle
-    time."""
-    clocks = {row.clock for each in on_hosts for row in wording.select_emulated(each.held)}
-    return _SKIPPING if clocks == {"skip"} else _ON_HOSTS
+def _list_clocks(held: Sequence[Standing]) -> set[str]:
+    return {row.clock for each in held for row in wording.select_emulated(each.held)}
+
+
+def _describe_relations(standings: Sequence[Standing]) -> Iterator[ScreenLine]:
+    """Yields the claims by their relation to the lecture, with what was added or corrected."""
+    relations = _claim_evidence.get_relations(standings)
+    if relations:
+        yield BLANK
+        yield ScreenLine("How the claims relate to the lecture", "bold")
+    for kind in _relation.KINDS:
+        notes = {claim: each.note for claim, each in relations.items() if each.kind == kind}
+        if any(notes.values()):
+            yield ScreenLine(f"  {kind.capitalize()}", "bold")
+            for claim, note in notes.items():
+                yield ScreenLine(f"  {claim} ".ljust(MARGIN) + note)
+        elif notes:
+            yield ScreenLine(f"  {kind.capitalize()}: {', '.join(notes)}", "bold")
 
 
 def describe_judged_claims(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
@@ -139,10 +158,11 @@ def describe_unmet_assumptions(verdicts: Sequence[Verdict]) -> Iterator[str]:
             parts = dict.fromkeys(row.part for row in rows if row.claim == claim)
             some = "from these runs" if ALL in parts else f"({', '.join(parts)})"
             names.append(f"{claim} {some}" if claim in judged else claim)
-        why = rows[0].reasons[0].partition(" assumes ")[2]
+        first = rows[0]
         verb = "it assumes" if len(names) == 1 else "they assume"
-        remedy = f"; {rows[0].remedy}" if rows[0].remedy else ""
-        yield f"No verdict on {', '.join(names)}: {verb} {why}{remedy}."
+        why = f"{verb} that {first.assumption}{first.assumption_details}"
+        remedy = f"; {first.remedy}" if first.remedy else ""
+        yield f"No verdict on {', '.join(names)}: {why}{remedy}."
 
 
 def select_shown_verdicts(standing: Standing) -> list[Verdict]:

@@ -15,11 +15,11 @@ from typing import Any
 
 from testbed.analysis.claims import _registry
 from testbed.analysis.summaries import _claim_lines, wording
-from testbed.analysis.verdicts import _standing
+from testbed.analysis.verdicts import _relation, _standing
 from testbed.analysis.verdicts._standing import Standing
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.experiment import plugin_index
-from testbed.reports import _clock_lines, _validation_screen
+from testbed.reports import _claim_evidence, _clock_lines
 from testbed.reports._main_results import MainResults, tabulate_main_results
 
 STATUSES = {
@@ -57,6 +57,8 @@ class Summary:
     notes: list[str]
     scope: list[str]
     """Sentences on how many claims hold, and which were not fully tested."""
+    relations: dict[str, _relation.Relation]
+    """How each claim relates to the lecture, by its id."""
 
 
 def make_summary(verdicts: Sequence[Verdict], manifest: Mapping[str, Any]) -> Summary:
@@ -78,7 +80,15 @@ def make_summary(verdicts: Sequence[Verdict], manifest: Mapping[str, Any]) -> Su
             *([] if is_short else [_count_claims(standings)]),
             *_suggest_longer_validation(standings, manifest),
         ],
+        relations=_claim_evidence.get_relations(standings),
     )
+
+
+def count_relations(summary: Summary) -> str:
+    """Returns how many claims have each relation to the lecture: "4 as stated and 2 corrected"."""
+    counts = Counter(each.kind for each in summary.relations.values())
+    kinds = [f"{counts[kind]} {kind}" for kind in _relation.KINDS if counts[kind]]
+    return wording.join_or_count(kinds) if kinds else ""
 
 
 def _make_headline(standings: Sequence[Standing], table: MainResults) -> str:
@@ -124,9 +134,9 @@ def _group_by_status(standings: Sequence[Standing]) -> dict[str, list[Standing]]
 
 
 def _count_claims(standings: Sequence[Standing]) -> str:
-    """Counts the claims that hold by their strongest evidence, and names all the others."""
-    held = [_validation_screen.select_shown_verdicts(each)[0] for each in standings if each.holds]
-    counts = Counter("in a model" if row.from_model else row.evidence for row in held)
+    """Counts the claims that hold by their evidence, and names all the others."""
+    held = [each for each in standings if each.holds]
+    counts = Counter(map(_claim_evidence.name_evidence, held))
     text = f"Of {len(standings)} claims, {len(held) or 'none'} {'hold' if held[1:] else 'holds'}"
     if held:
         text += f" ({', '.join(f'{count} {kind}' for kind, count in counts.most_common())})"

@@ -19,6 +19,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import _each_size, rules, selection
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts._curves import make_curve
+from testbed.analysis.verdicts._relation import ADDED_ASSUMPTION, Relation
 from testbed.analysis.verdicts._size_series import list_size_blocks
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm
@@ -43,6 +44,9 @@ CLAIM = Claim(
     ),
     source='lecture, "Summary": when concerned about scale and fault-tolerance, gossip is an '
     "attractive solution",
+    relation=Relation(
+        ADDED_ASSUMPTION, "attractive means 99% delivery at 30% loss, and load growth below sqrt N"
+    ),
     assumptions=(
         "one source sends a stream of multicasts, and nodes gossip each one for c ln n rounds, "
         "with b = c = 2",

@@ -19,6 +19,7 @@ from testbed.analysis.stats.estimates import Interval, Proportion
 from testbed.analysis.verdicts import _each_size, rules, target_check
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts._curves import make_curve
+from testbed.analysis.verdicts._relation import ADDED_ASSUMPTION, Relation
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler, make_conditions
 from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
@@ -41,6 +42,9 @@ CLAIM = Claim(
     ),
     source='lecture, "Multicast": atomicity, 100% receipt; "Analysis (contd.)": c and b small and '
     "independent of n",
+    relation=Relation(
+        ADDED_ASSUMPTION, "c and b are at least 2, nothing fails, and 95% of the runs suffice"
+    ),
     assumptions=("c = b = 2, and there is no loss or failure",),
     requires=(
         assume.at_least("c", C),

@@ -20,6 +20,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import _each_size, rules, selection
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts._curves import make_curve
+from testbed.analysis.verdicts._relation import OTHER_SOURCE, Relation
 from testbed.analysis.verdicts._size_series import list_size_blocks
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm
@@ -79,6 +80,7 @@ CLAIM = Claim(
         "acknowledgements, and the last receiver's latency grows in proportion to N."
     ),
     source='lecture, "Centralized"',
+    relation=Relation(OTHER_SOURCE, "a count of messages; the lecture gives no formula"),
     assumptions=(
         "one sender sends a separate copy to each receiver, and no packets are lost",
         "for the latency, the sender queues all copies at once on a rate-limited link",

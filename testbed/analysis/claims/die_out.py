@@ -27,6 +27,7 @@ from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import selection, target_check
 from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts._predicted_load import HAS_FAN_OUT
+from testbed.analysis.verdicts._relation import ADDED_ASSUMPTION, Relation
 from testbed.analysis.verdicts.claim import ALL, Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler, make_conditions
 from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
@@ -86,6 +87,9 @@ CLAIM = Claim(
     ),
     source='lecture, "Fault-tolerance": possible, but improbable, once a few nodes are infected; '
     "Harris, The Theory of Branching Processes, 1963",
+    relation=Relation(
+        ADDED_ASSUMPTION, "nodes crash during the spread, or gossip for only one round"
+    ),
     assumptions=(
         'with "infect and die", each node gossips to distinct targets for one round only, under '
         "50% loss",
@@ -96,6 +100,7 @@ CLAIM = Claim(
     requires=assume.LOSS_RATIO_ONLY,
     parts={
         SELDOM: Part(
+            says="with hosts that crash or stop gossiping, {:.1%} of the epidemics died out",
             margin=Interval(0.0, 0.5),
             reason="fraction of runs that die out, which must be above zero. Rationale: possible "
             "means more than none, and improbable fewer than half. Theory says 0.09 if nodes "

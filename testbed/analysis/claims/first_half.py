@@ -23,6 +23,7 @@ from testbed.analysis.theory.push_pull_chain import push_pull_chain
 from testbed.analysis.verdicts import _size_series, rules, target_check
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts._curves import make_curve
+from testbed.analysis.verdicts._relation import AS_STATED, Relation
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.analysis.verdicts.verdict import Finding
@@ -45,6 +46,7 @@ CLAIM = Claim(
     ),
     source='lecture, "Pull Gossip: Analysis": in all forms O(log(N)) rounds before about N/2 '
     "processes get the gossip",
+    relation=Relation(AS_STATED),
     assumptions=(
         "rounds are synchronous, so a node never forwards a multicast in the round in which it "
         "arrived (with immediate timing, the lower bound applies to hops instead of rounds)",
@@ -53,6 +55,7 @@ CLAIM = Claim(
     requires=(*assume.IN_STEP, assume.setting("fan_out", 1)),
     parts={
         FORM: Part(
+            says="on log-log axes, the time to reach half of the hosts has a slope of {:.2f}",
             needs_sizes=True,
             summary="reaching the first half of the hosts takes O(log N) rounds",
             margin=Interval(-math.inf, rules.EXPONENT_SUPPORTS),

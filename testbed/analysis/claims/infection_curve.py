@@ -20,6 +20,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import target_check
 from testbed.analysis.verdicts._predicted_load import HAS_FAN_OUT
+from testbed.analysis.verdicts._relation import ADDED_ASSUMPTION, Relation
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.analysis.verdicts.verdict import Finding
@@ -41,6 +42,9 @@ CLAIM = Claim(
     ),
     source='lecture, "Epidemic Multicast Analysis": y = (n+1) / (1 + n e^(-b t)); Bailey, The '
     "Mathematical Theory of Infectious Diseases, 1975",
+    relation=Relation(
+        ADDED_ASSUMPTION, "timers are not synchronised, and the random start is left out"
+    ),
     assumptions=(
         "timers are not synchronised, no packets are lost, and no node stops",
         "runs are aligned at the moment when half of the nodes are infected, because their early "

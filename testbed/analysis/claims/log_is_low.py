@@ -14,6 +14,7 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Interval
 from testbed.analysis.theory.asymptotics import push_rounds_bounds
 from testbed.analysis.verdicts._curves import make_curve
+from testbed.analysis.verdicts._relation import OTHER_SOURCE, Relation
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler, make_conditions
 from testbed.analysis.verdicts.verdict import Finding
@@ -33,6 +34,9 @@ CLAIM = Claim(
         "1 reaches every IPv4 address in a few dozen rounds."
     ),
     source='lecture, "Why is log(N) low?"; Doerr & Kuennemann, ANALCO 2014',
+    relation=Relation(
+        OTHER_SOURCE, "the lecture gives log2 N = 32; Doerr & Kuennemann give the rounds"
+    ),
     assumptions=(
         "push takes log2 N + ln N rounds plus a constant, not just log2 N",
         "the protocol cannot be run with 2^32 nodes, so the testbed samples the exact Markov chain "

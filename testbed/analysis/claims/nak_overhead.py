@@ -28,6 +28,7 @@ from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, selection, srm_arms
 from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts._each_size import report_deliveries
+from testbed.analysis.verdicts._relation import ADDED_ASSUMPTION, Relation
 from testbed.analysis.verdicts._size_series import list_size_blocks
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
@@ -78,6 +79,9 @@ CLAIM = Claim(
     ),
     source='lecture, "Tree-based Multicast Protocols": still cause an O(N) ACK/NAK overhead; Floyd '
     "et al., IEEE/ACM ToN 5(6), 1997; Paul et al., IEEE JSAC 15(3), 1997",
+    relation=Relation(
+        ADDED_ASSUMPTION, "SRM's timers are fixed, and the whole group's traffic is counted"
+    ),
     assumptions=(
         'the "requests" parts use a star of G nodes with equal delays d, in which all receivers '
         "lose the packet. Timers are uniform in a window of C2 d, with C2 = 2 and no backoff",

@@ -27,6 +27,7 @@ from testbed.analysis.verdicts import (
     target_check,
 )
 from testbed.analysis.verdicts import assumptions as assume
+from testbed.analysis.verdicts._relation import ADDED_ASSUMPTION, Relation
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm
@@ -61,6 +62,7 @@ CLAIM = Claim(
     ),
     source='lecture, "Fault-tolerance": 50% of the nodes fail: n replaced with n/2, b with b/2, '
     "the rest as with packet loss",
+    relation=Relation(ADDED_ASSUMPTION, "the nodes fail before the start, and the source survives"),
     assumptions=(
         "nodes other than the source crash before the start, and targets are still chosen from all "
         "N nodes",
@@ -75,6 +77,8 @@ CLAIM = Claim(
             plot="half_the_nodes_die",
         ),
         HALVED: Part(
+            says="reaching all survivors took {:.2f} times as long as in a group of half the size "
+            "with 50% loss",
             requires=(assume.LONG_HORIZON,),
             margin=Interval(0.9, 1.1),
             reason="mean time, divided by that of N/2 nodes with 50% loss. Rationale: theory says "

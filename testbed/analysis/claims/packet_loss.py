@@ -31,6 +31,7 @@ from testbed.analysis.verdicts import (
     target_check,
 )
 from testbed.analysis.verdicts import assumptions as assume
+from testbed.analysis.verdicts._relation import ADDED_ASSUMPTION, Relation
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm
@@ -64,6 +65,7 @@ CLAIM = Claim(
     ),
     source='lecture, "Fault-tolerance": 50% packet loss: b replaced with b/2, the same reliability '
     "takes twice as many rounds",
+    relation=Relation(ADDED_ASSUMPTION, "losses are independent, and timers are not synchronised"),
     assumptions=(
         "each datagram is lost independently, with an end-to-end probability of 1/2",
         "any other loss or delay on the links also applies to the baseline runs",

@@ -22,6 +22,7 @@ from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import infection_curves, target_check
 from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts._predicted_load import HAS_FAN_OUT
+from testbed.analysis.verdicts._relation import ADDED_ASSUMPTION, Relation
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import LEAST_RUNS, Arm, select_dissemination_arms
@@ -50,6 +51,7 @@ CLAIM = Claim(
         "peers, a fraction p^(k+1) is still missing it after the round."
     ),
     source='lecture, "Pull Gossip: Analysis": p_{i+1} = p_i^(k+1); Demers et al., PODC 1987',
+    relation=Relation(ADDED_ASSUMPTION, "rounds are synchronous, and no packets are lost"),
     assumptions=(
         "rounds are synchronous, all nodes answer, and no packets are lost",
         f"only rounds that begin with at least {LEAST} uninfected nodes are counted",

@@ -26,6 +26,7 @@ from testbed.analysis.theory.push_chain import push_chain
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, target_check
 from testbed.analysis.verdicts._curves import make_curve
+from testbed.analysis.verdicts._relation import ADDED_ASSUMPTION, Relation
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler, make_conditions
 from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
@@ -52,6 +53,7 @@ CLAIM = Claim(
     ),
     source='lecture, "Pull Gossip: Analysis": second half of pull gossip finishes in time '
     "O(log(log(N)), faster than push",
+    relation=Relation(ADDED_ASSUMPTION, "rounds are synchronous, and no packets are lost"),
     assumptions=(
         "rounds are synchronous, all nodes answer, and k = 1",
         'the part "with loss" goes beyond the lecture, and drops 50% of both requests and replies',
@@ -59,6 +61,7 @@ CLAIM = Claim(
     requires=assume.IN_STEP,
     parts={
         FORM: Part(
+            says="the second half took {:.2f} more rounds for each doubling of ln N",
             margin=Interval(0.7, 1.3),
             reason="additional rounds for the second half per unit of log2 ln N. In addition, log "
             "log N must fit better than log N, by more than 10 in Akaike's information criterion. "

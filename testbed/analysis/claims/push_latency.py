@@ -33,6 +33,7 @@ from testbed.analysis.verdicts import (
     user_protocols,
 )
 from testbed.analysis.verdicts import assumptions as assume
+from testbed.analysis.verdicts._relation import AS_STATED, Relation
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler, make_conditions
 from testbed.analysis.verdicts.selection import Arm
@@ -56,6 +57,7 @@ CLAIM = Claim(
         "rounds needed to reach all N nodes grows like log N."
     ),
     source='lecture, "Analysis (contd.)": within c log(n) rounds [low latency]',
+    relation=Relation(AS_STATED),
     assumptions=(
         "nodes gossip forever (retention = forever)",
         "there are no faults or queues, and the checks also need equal loss on all paths and no "

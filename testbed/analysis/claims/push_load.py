@@ -24,6 +24,7 @@ from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, target_check
 from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts._predicted_load import HAS_FAN_OUT
+from testbed.analysis.verdicts._relation import ADDED_ASSUMPTION, Relation
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.analysis.verdicts.verdict import Finding
@@ -43,6 +44,7 @@ CLAIM = Claim(
         "more than c b ln n times. The constant c does not depend on n."
     ),
     source='lecture, "Analysis (contd.)": no more than cb log(n) gossip messages [lightweight]',
+    relation=Relation(ADDED_ASSUMPTION, "c ln n is rounded up to whole rounds"),
     assumptions=(
         'c ln n is rounded up to whole rounds, and the part "within c ln n rounds" uses c = 1, '
         "which reaches nearly all nodes with b = 2",

@@ -23,6 +23,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval, Proportion
 from testbed.analysis.verdicts import _each_size, rules, target_check
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts._curves import make_curve
+from testbed.analysis.verdicts._relation import OTHER_SOURCE, Relation
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler, make_conditions
 from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
@@ -49,6 +50,7 @@ CLAIM = Claim(
         "O(N log log N) transmissions."
     ),
     source='Karp et al., FOCS 2000; lecture, "Push vs. Pull": push-pull',
+    relation=Relation(OTHER_SOURCE, "Karp et al.; the lecture only names push-pull"),
     assumptions=(
         "rounds are synchronous, each node makes one call per round, all nodes answer, and no "
         "packets are lost",
@@ -56,6 +58,7 @@ CLAIM = Claim(
     requires=(*assume.IN_STEP, assume.setting("fan_out", 1)),
     parts={
         FORM: Part(
+            says="apart from the log log N term, tripling N added {:.2f} rounds",
             margin=Interval(0.9, 1.1),
             reason="slope of (rounds - log2 ln N) against log3 N. Rationale: push would give 2.7 "
             "and pull 1.6",

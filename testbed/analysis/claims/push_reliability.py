@@ -21,6 +21,7 @@ from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import infection_curves, rules, target_check
 from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts._predicted_load import HAS_FAN_OUT
+from testbed.analysis.verdicts._relation import ADDED_ASSUMPTION, Relation
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.analysis.verdicts.verdict import Curve, Finding
@@ -42,6 +43,9 @@ CLAIM = Claim(
         "missing it after c ln n rounds. Every further ln n rounds multiply that number by n^-b."
     ),
     source='lecture, "Analysis (contd.)": all but 1/n^(cb-2) nodes receive it [reliability]',
+    relation=Relation(
+        ADDED_ASSUMPTION, "timers are not synchronised, and the exponent 2 is approximate"
+    ),
     assumptions=(
         "no packets are lost, and no node stops before the measured round",
         "rounds are counted from the start of the multicast, and timers are not synchronised",

@@ -24,6 +24,7 @@ from testbed.analysis.theory.rumor import feedback_coin_residue, push_coin_resid
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, selection, target_check
 from testbed.analysis.verdicts._curves import make_curve
+from testbed.analysis.verdicts._relation import OTHER_SOURCE, Relation
 from testbed.analysis.verdicts.claim import Choice, Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler, make_conditions
 from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
@@ -48,6 +49,7 @@ CLAIM = Claim(
         "average, then s = e^(-m) for any stopping rule."
     ),
     source="Demers et al., PODC 1987, section 1.4",
+    relation=Relation(OTHER_SOURCE, "Demers et al."),
     assumptions=(
         "1000 nodes push to uniformly chosen peers, with feedback and interest = coin, and without "
         "loss or a connection limit",

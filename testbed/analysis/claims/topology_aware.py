@@ -51,6 +51,7 @@ from testbed.analysis.verdicts import (
     user_protocols,
 )
 from testbed.analysis.verdicts import assumptions as assume
+from testbed.analysis.verdicts._relation import ADDED_ASSUMPTION, Relation
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import (
     Arm,
@@ -96,6 +97,9 @@ CLAIM = Claim(
         "depend on N. The number of rounds needed to reach all nodes still grows like log N."
     ),
     source='lecture, "Topology-Aware Gossip": router load = O(1), dissemination time = O(log(N))',
+    relation=Relation(
+        ADDED_ASSUMPTION, "the number of subnets is fixed, and all of them grow with N"
+    ),
     assumptions=(
         "the network has at least two subnets, and the load is measured at a core of one or more "
         "routers",

@@ -28,6 +28,7 @@ from testbed.analysis.theory import k_ary_tree
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import selection
 from testbed.analysis.verdicts._curves import make_curve
+from testbed.analysis.verdicts._relation import OTHER_SOURCE, Relation
 from testbed.analysis.verdicts._size_series import list_size_blocks
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
@@ -56,6 +57,7 @@ CLAIM = Claim(
         "the multicast."
     ),
     source='lecture, "Tree-Based"; Knuth, TAOCP 1, 1997, 2.3.4.5',
+    relation=Relation(OTHER_SOURCE, "Knuth; the lecture gives only the O(log N) depth"),
     assumptions=(
         "the tree is complete before the multicast, and is not repaired",
         "protocol runs lose no packets, and measure depth and load before the failure. Its effect "

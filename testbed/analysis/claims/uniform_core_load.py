@@ -22,6 +22,7 @@ from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory.target_laws import UNIFORM
 from testbed.analysis.theory.uniform_crossings import uniform_exponent
 from testbed.analysis.verdicts import _predicted_load, _size_series, rules, target_check
+from testbed.analysis.verdicts._relation import AS_STATED, Relation
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, select_saturated_arms
 from testbed.analysis.verdicts.verdict import Finding
@@ -40,6 +41,7 @@ CLAIM = Claim(
         "through the core router grows in proportion to N."
     ),
     source='lecture, "Topology-Aware Gossip": core routers face O(N) load',
+    relation=Relation(AS_STATED),
     assumptions=(
         "the network has a core of one or more routers",
         "every node spreads the multicast (saturated rounds)",

@@ -19,6 +19,7 @@ from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, target_check
 from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts._predicted_load import HAS_FAN_OUT
+from testbed.analysis.verdicts._relation import CORRECTED, Relation
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.analysis.verdicts.verdict import Curve, Finding
@@ -38,6 +39,9 @@ CLAIM = Claim(
         "needs no more rounds than synchronous push, and the same number of messages."
     ),
     source='lecture, "Analysis (contd.)": continuous time process',
+    relation=Relation(
+        CORRECTED, "the growth rate carries over, but the constants depend on timing"
+    ),
     assumptions=(
         "each node's timer has a random phase, which does not depend on when the node is infected",
         "the synchronous baseline has the same fan-out, no packets are lost, and no node stops",

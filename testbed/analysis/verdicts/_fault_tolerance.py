@@ -151,6 +151,11 @@ def skip_if_network_dominates(finding: Finding, arm: Arm) -> Finding:
     for assumption in (assume.NEGLIGIBLE_DELAY, assume.UNIFORM_LOSS):
         for cell in arm.cells:
             if not assumption.holds(cell):
-                reason = f"it {assumption.failure(cell)}. {factors}; {assumption.remedy(cell)}"
-                return replace(finding, skipped=reason.rstrip("; "), assumption=assumption.text)
+                ending = f". {factors}; {assumption.remedy(cell)}".rstrip("; ")
+                return replace(
+                    finding,
+                    skipped=f"it {assumption.failure(cell)}{ending}",
+                    assumption=assumption.text,
+                    assumption_details=assumption.describe_instead(cell) + ending,
+                )
     return finding

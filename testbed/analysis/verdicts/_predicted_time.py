@@ -122,8 +122,9 @@ def report_time_growth(arm: Arm, law: str) -> dict[str, Any]:
         if _begins_in_starved_group(arm):
             assumed = "rumors begin at random hosts"
             instead = f"here most began in the group that is hardest to reach ({cause})"
-            skipped = f"it assumes that {assumed}; {instead}; {RANDOM_SOURCES_REMEDY}"
-            return {"skipped": skipped, "assumption": assumed}
+            details = f"; {instead}; {RANDOM_SOURCES_REMEDY}"
+            skipped = f"it assumes that {assumed}{details}"
+            return {"skipped": skipped, "assumption": assumed, "assumption_details": details}
         return _report_growth_with_starved_group(arm, log_growth(), predicted, usual, cause)
     fields = log_growth(higher_by=higher).report(predicted)
     fields = {"margin": Interval(-math.inf, rules.EXPONENT_SUPPORTS + higher)} | fields

@@ -217,6 +217,9 @@ def _describe_missing(rows: Sequence[Verdict]) -> str:
     row = min(rows, key=lambda row: (not row.blocked, bool(row.needs or row.more_runs)))
     if row.blocked and row.reasons:
         return row.reasons[0]
+    for each in rows:
+        if each.refutation_predicted:
+            return f"its part “{each.part}” is undecided, but more runs should refute it"
     if row.needs or row.more_runs:
         return f"there are too few runs to evaluate its part “{row.part}”"
     return "; ".join([f"“{row.part}” is undecided", *row.reasons[-1:]])

@@ -12,6 +12,7 @@ from testbed.analysis.queries._run_counts import count_runs
 from testbed.analysis.stats._growth import SURE_ALPHA
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion, margin_p_values
 from testbed.analysis.verdicts import _each_size, _load_samples
+from testbed.analysis.verdicts._relation import Relation
 from testbed.analysis.verdicts.assumptions import DATAGRAMS, LONG_HORIZON, Assumption
 from testbed.analysis.verdicts.rules import LEAST_SIZES, LEAST_SPAN, geometric_mean, pooled_ratio
 from testbed.analysis.verdicts.selection import Arm
@@ -152,6 +153,8 @@ class Claim:
     """Whether the title states a growth, although its parts are judged size by size."""
     subject: str = ""
     """Two or three words that identify the claim in a summary's list of untested claims."""
+    relation: Relation | None = None
+    """How the title relates to what the lecture says. Every numbered claim has one."""
 
     @property
     def tests(self) -> int:
@@ -175,13 +178,17 @@ class Claim:
                     cells = arm.unfinished_cells
                     cell = next((each for each in cells if not assumption.holds(each)), None)
                 if cell is not None:
-                    reason = filter(None, (assumption.failure(cell), assumption.remedy(cell)))
+                    details = assumption.describe_instead(cell)
+                    if remedy := assumption.remedy(cell):
+                        details += f"; {remedy}"
                     (finding,) = self.skipped(
                         *([part] if part in self.parts else []),
-                        because=f"it {'; '.join(reason)}",
+                        because=f"it assumes that {assumption.text}{details}",
                     )
                     stated = _make_arm_fields(arm) | {"runs": 0, "voided": 0}
-                    return replace(finding, assumption=assumption.text, **stated)
+                    return replace(
+                        finding, assumption=assumption.text, assumption_details=details, **stated
+                    )
         return None
 
     def split(

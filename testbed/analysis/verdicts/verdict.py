@@ -120,6 +120,9 @@ class Finding:
     """The cell and the seed of each run that missed a host."""
     missed_pattern: str = ""
     """What the missed hosts have in common. It follows the reason of a refutation."""
+    assumption_details: str = ""
+    """What the runs have instead of the `assumption`, and how to meet it. The text is appended to
+    the assumption, so it begins with a space or a punctuation mark."""
 
 
 @dataclass(frozen=True)
@@ -181,6 +184,12 @@ class Verdict:
     """The fact that refuted it, if that is not only the measured number."""
     reach_shown_up_to: int = 0
     """See `Finding.reach_shown_up_to`."""
+    skipped: str = ""
+    """See `Finding.skipped`."""
+    assumption_details: str = ""
+    """See `Finding.assumption_details`."""
+    refutation_predicted: bool = False
+    """Whether the prediction lies outside the margin, so that more runs should refute the part."""
 
     def row(self) -> dict[str, Any]:
         """Returns the fields as plain values. Numbers that are not finite become None."""
@@ -192,7 +201,17 @@ class Verdict:
         write are empty."""
         known = {each.name for each in fields(cls)}
         stored = {name: _from_json_value(name, row[name]) for name in known & row.keys()}
-        return cls(**{**_EMPTY, "blocked": _was_blocked(row), **stored})
+        return cls(**{**_EMPTY, "blocked": _was_blocked(row), **_recover_skipped(row), **stored})
+
+
+def _recover_skipped(row: Mapping[str, Any]) -> dict[str, str]:
+    """Returns `skipped` and `assumption_details` for a row of version 0.7.0 or older, which stored
+    them only inside its reason."""
+    if row.get("verdict") != NOT_RUN or not row.get("reasons"):
+        return {}
+    skipped = row["reasons"][0].removeprefix("not run: ")
+    details = skipped.partition(row["assumption"])[2] if row.get("assumption") else ""
+    return {"skipped": skipped, "assumption_details": details}
 
 
 def _was_blocked(row: Mapping[str, Any]) -> bool:
@@ -321,6 +340,7 @@ def _make_verdict(
         more_runs=more,
         needs=needs,
         blocked=bool(finding.blocks),
+        refutation_predicted=_is_refutation_predicted(finding),
     )
 
 
@@ -404,10 +424,28 @@ def _choose_verdict_and_reasons(
         if finding.further_test and _fails_further_test(finding, support.alpha):
             bounds = finding.further_test
         unproven = f"not shown to be {bounds}"
+        if _is_refutation_predicted(finding):
+            unproven += (
+                f"; the reference predicts {finding.predicted:.3g}, which is outside this margin, "
+                "so more runs should refute the claim"
+            )
         return INCONCLUSIVE, ("; ".join(filter(None, [unproven, advice])), *finding.doubts)
     if finding.doubts:
         return INCONCLUSIVE, finding.doubts
     return (VERIFIED if finding.evidence in MODELLED else SUPPORTED), ()
+
+
+def _is_refutation_predicted(finding: Finding) -> bool:
+    """Whether theory puts the measured value outside the margin, so that enough runs refute the
+    part. That does not follow for a user's protocol or bound, for a check, or for a part that has
+    its own rule of refutation."""
+    if finding.own or finding.claim == BOUND or finding.check or finding.refutation:
+        return False
+    if finding.measured is None or finding.margin is None or finding.blocks:
+        return False
+    if isinstance(finding.predicted, estimates.Interval):
+        return False
+    return bool(finding.predicted < finding.margin.low or finding.predicted > finding.margin.high)
 
 
 def _fails_further_test(finding: Finding, alpha: float) -> bool:

@@ -18,7 +18,7 @@ from testbed.errors import UsageError
 from testbed.experiment.files import spreadsheet
 from testbed.records import atomic_files, run_directory, schema_checks
 from testbed.reports import frames, plots, redraw
-from testbed.reports._validation_summary import Summary, make_summary
+from testbed.reports._validation_summary import Summary, count_relations, make_summary
 from testbed.reports.docs import _verdicts_page, markdown
 from testbed.reports.plots import _style
 
@@ -68,12 +68,12 @@ def _write_files(runs: Sequence[Path], root: Path, staged: Path) -> None:
         *_format_table(summary),
         _format_plots([name for name in [*PLOTS][:2] if name in captions], str(_IMAGES)),
         f"These results come from the [published {variants} validation](results/README.md).\n"
-        + "\n".join([*summary.notes, *summary.scope]),
+        + _format_scope(summary, ""),
     ]
     results = [
         *(f"It was run as {_verdicts_page.describe_validation(run)}." for run in runs),
         *_format_table(summary),
-        "\n".join([*summary.notes, *summary.scope]),
+        _format_scope(summary, "../"),
         *(f"![{plots.load(name).TITLE}](published/{name}.png)" for name in captions),
     ]
     texts = {
@@ -117,6 +117,15 @@ def _format_table(summary: Summary) -> list[str]:
             markdown.format_table((section.heading, *columns, "Claim", "Verdict"), rows)
         )
     return paragraphs
+
+
+def _format_scope(summary: Summary, root: str) -> str:
+    """Returns the paragraph that counts the claims. `root` leads from the page to the repository's
+    top directory."""
+    sentences = [*summary.notes, *summary.scope]
+    if counts := count_relations(summary):
+        sentences.append(f"[Relation to the lecture]({root}docs/reference/verdicts.md): {counts}.")
+    return "\n".join(sentences)
 
 
 def _format_plots(names: Sequence[str], folder: str, *captions: Sequence[str]) -> str:

@@ -13,6 +13,7 @@ from testbed.analysis.verdicts._standing import Standing
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.records import run_directory, schema_checks
 from testbed.records.schema_checks import RunError
+from testbed.reports import _claim_evidence
 from testbed.reports._doubted_loads import reopen_doubted
 from testbed.reports._main_results import describe_evidence
 from testbed.reports._validation_screen import select_shown_verdicts
@@ -20,7 +21,8 @@ from testbed.reports._validation_summary import STATUSES
 from testbed.reports.docs import markdown
 
 _HEAD = f"""{markdown.format_header("Verdicts", "the validations that RUN names")}
-This page gives the verdict on each built-in [claim](claims.md), with one of its measurements.
+This page gives the verdict on each built-in [claim](claims.md), which may be narrower than the
+lecture's statement. Each row shows a required part of the claim, choosing the weakest evidence.
 The file `results/published/verdicts.csv` lists all measurements with their confidence intervals.
 
 *Emulated* runs send real packets through Linux routers, in real time or in virtual time.
@@ -29,7 +31,7 @@ rules without running its code. N is the number of hosts, and b is the fan-out.
 
 The verdicts come from:
 """
-_COLUMNS = ("Claim", "Verdict", "Measurement", "Evidence", "Runs")
+_COLUMNS = ("Claim", "Relation to the lecture", "Verdict", "Measurement", "Evidence", "Runs")
 
 
 def make_verdicts_page(judged: Mapping[str, tuple[str, Sequence[Mapping[str, Any]]]]) -> str:
@@ -94,17 +96,25 @@ def describe_validation(run: Path) -> str:
 def _format_claim(standing: Standing) -> tuple[str, ...]:
     claim, status = standing.claim, STATUSES[standing.word]
     name = f"{standing.id}: {claim.title}" if claim else standing.id
+    relation = str(claim.relation) if claim and claim.relation else ""
     if standing.own:
         name += f" (tested with {standing.own})"
     if standing.failed:
         row, result = standing.failed[0], "; ".join(_claim_lines.list_reasons(standing)[:1])
     elif standing.held:
         says = {key: part.says for key, part in claim.parts.items()} if claim else {}
-        rows = select_shown_verdicts(standing)
+        rows = _select_weakest_required(standing) or select_shown_verdicts(standing)
         row = wording.choose_decisive_verdict(rows, says) or rows[0]
         result = wording.describe_measurement(row, says.get(row.part, ""))
         if limit := _claim_lines.describe_reach_limit(standing):
             status += f" ({limit})"
     else:
-        return name, status, "", "", ""
-    return name, status, result, describe_evidence(row), f"{row.runs:,}" if row.runs else ""
+        return name, relation, status, "", "", ""
+    runs = f"{row.runs:,}" if row.runs else ""
+    return name, relation, status, result, describe_evidence(row), runs
+
+
+def _select_weakest_required(standing: Standing) -> list[Verdict]:
+    rows = _claim_evidence.select_required(standing)
+    weakest = max(map(_claim_evidence.rank_weakness, rows), default=0)
+    return [row for row in rows if _claim_evidence.rank_weakness(row) == weakest]

@@ -15,12 +15,14 @@ from testbed.analysis.summaries import wording
 from testbed.analysis.verdicts.verdict import (
     BOUND,
     INCONCLUSIVE,
+    NOT_RUN,
     REFUTED,
     SUPPORTED,
     VERIFIED,
     Verdict,
 )
 from testbed.reports import text_tables
+from testbed.reports._validation_screen import describe_unmet_assumptions
 from testbed.reports.html import content
 from testbed.reports.outcome import Outcome
 from testbed.reports.terminal import Terminal
@@ -70,12 +72,47 @@ def test_the_counts_of_the_first_sentence_are_those_of_the_groups(screen) -> Non
     changes = {"C4": in_model, "C16": in_model, "C17": in_model, "C8": {"evidence": "simulated"}}
     rows = [replace(row, **changes.get(row.claim, {})) for row in everything()]
     rows = [row for row in rows if row.claim != "C12" or row.part.startswith("time")]
-    headline, *groups = re.split(r"\n+(?=\d+ (?:hold|were partly tested,))", screen(rows))
+    verdicts = screen(rows).partition("How the claims relate")[0]
+    headline, *groups = re.split(r"\n+(?=\d+ (?:hold|were partly tested,))", verdicts)
     assert "20 hold, none is refuted, and 3 were partly tested." in " ".join(headline.split())
     counts = [" ".join(group.split()[:2]) for group in groups]
     assert counts == ["18 hold", "1 holds", "1 holds", "3 were"]
     for group in groups:
         assert len({*re.findall(r"^  (C\d+) ", group, re.MULTILINE)}) == int(group.split()[0])
+
+
+def test_details_say_how_every_claim_relates_to_the_lecture(screen) -> None:
+    relations = screen(everything()).partition("How the claims relate to the lecture\n")[2]
+    assert sorted(map(int, re.findall(r"\bC(\d+)", relations))) == [*range(1, 24)]
+    assumed = relations.partition("With an added assumption")[2].partition("Corrected")[0]
+    assert "C12  the number of subnets is fixed" in assumed
+
+
+@pytest.mark.parametrize(
+    ("from_model", "heading"), [(True, "partly in a model"), (False, "partly in simulation")]
+)
+def test_a_claim_is_emulated_only_if_all_required_parts_are(screen, from_model, heading) -> None:
+    weaker = {"evidence": "simulated", "verdict": VERIFIED, "from_model": from_model}
+    text = screen([verdict("C10", "form", **weaker), verdict("C10", "runs")])
+    assert f"These hold {heading}" in text and "emulated hosts" not in text
+    optional = verdict("C10", "with loss", **weaker)
+    text = screen([verdict("C10", "form"), verdict("C10", "runs"), optional])
+    assert "These hold on N emulated hosts" in text
+
+
+def test_an_unmet_assumption_does_not_depend_on_the_wording_of_its_reason() -> None:
+    stored = {"verdict": NOT_RUN, "assumption": "there are no faults", "runs": 0}
+    old = verdict(
+        "C1",
+        "form",
+        reasons=["not run: it assumes that there are no faults (here: kill)"],
+        **stored,
+    )
+    new = verdict("C1", "form", reasons=["reworded"], assumption_details=" (here: kill)", **stored)
+    for row in (old, new):
+        assert [*describe_unmet_assumptions([row])] == [
+            "No verdict on C1: it assumes that there are no faults (here: kill)."
+        ]
 
 
 def test_virtual_time_is_named_before_the_first_figure(screen) -> None:

@@ -73,12 +73,12 @@ Core router packets per round
 Rounds for the same reliability, compared with no failures
   C5   push, 50% packet loss              2.0 times as many   about 2   holds
   C6   push, 50% of hosts down            2.0 times as many   about 2   holds
-
 The clocks agree.
 Of 23 claims, 18 hold (15 emulated, 2 simulated, 1 in a model) and none is
 refuted. Partly tested: C15 (ACK/NAK cost), C16 (NAK storms), C17 (missed
 hosts). Skipped: C13 (centralized multicast), C23 (scalability).
 A validation without --quick runs the missing experiments for them.
+To see where the claims stop holding, run: testbed validate limits
 
 Every claim:  testbed show validation --details
 Report:       results/validation/latest/report.html"""
@@ -146,6 +146,19 @@ def test_a_machine_that_can_only_simulate_claims_no_emulation(summary) -> None:
     text = summary(everything(evidence="simulated", verdict=VERIFIED))
     assert text.splitlines()[0].endswith("claims below hold in simulation.")
     assert fits(text) and "(23 simulated)" in text and "emulated" not in text.lower()
+
+
+def test_a_claim_with_a_required_part_from_a_model_is_not_counted_as_emulated(summary) -> None:
+    rows = change(everything(), "C10", "C19", part="form", evidence="simulated", from_model=True)
+    assert "23 hold (21 emulated, 2 partly in a model)" in summary(rows)
+    assert "evidence: emulated; model" in summary([r for r in rows if r.claim == "C10"], named=True)
+
+
+def test_the_report_gives_each_relation_to_the_lecture_and_points_to_the_limits(summary) -> None:
+    summary(everything())
+    page = html.text(Path("results/validation/latest").resolve())
+    assert page.count("Relation to the lecture: ") == 23 and "testbed validate limits" in page
+    assert "with an added assumption (the number of subnets is fixed" in page
 
 
 def test_the_figures_of_a_model_are_not_in_the_table(summary) -> None:

@@ -106,6 +106,22 @@ def test_a_verdict_has_its_unit_and_its_kind_of_evidence(
     assert f"| Exponent: 0.2. | {evidence} | 20 |" in page
 
 
+@pytest.mark.parametrize("number", range(1, 24))
+def test_a_row_shows_a_required_part_with_its_own_evidence_and_runs(number: int) -> None:
+    """Each part has its own number of runs, and the first required part is from a model."""
+    claim = claims.load(f"C{number}").CLAIM
+    required = [each if isinstance(each, str) else each[0] for each in claim.rests_on]
+    common = {"claim": claim.id, "verdict": "supported", "measured": 1.0, "unit": "ratio"}
+    rows = {}
+    for runs, part in enumerate(claim.parts, start=1):
+        rows[part] = {**common, "part": part, "runs": runs, "evidence": "emulated"}
+    rows[required[0]] |= {"evidence": "simulated", "from_model": True}
+    page = claims_page.make_verdicts_page({claim.id: ("a run", [*rows.values()])})
+    assert page.rstrip().endswith(f"| model | {rows[required[0]]['runs']} |")
+    assert f"| {claim.relation} |" in page
+    assert claim.relation.note or claim.relation.kind == "as stated"
+
+
 def test_a_claim_judged_twice_is_taken_from_the_last_validation(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

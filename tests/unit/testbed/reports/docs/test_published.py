@@ -6,12 +6,14 @@ import json
 import re
 import shutil
 import subprocess
+from collections import Counter
 from pathlib import Path
 
 import pandas as pd
 import pytest
 
 from testbed import errors
+from testbed.analysis import claims
 from testbed.records import _listing, run_directory
 from testbed.reports.docs import _published
 from tests.pages import ROOT
@@ -45,6 +47,7 @@ def test_publishing_replaces_the_files_and_only_the_marked_text(root: Path) -> N
     readme = (root / "README.md").read_text()
     assert readme.startswith("above") and readme.endswith("below") and "stale" not in readme
     assert "published quick validation" in readme and "(docs/images/core_load.png)" in readme
+    assert "(docs/reference/verdicts.md): 2 as stated." in readme
     assert (root / "docs/images/core_load.png").stat().st_size
 
 
@@ -68,6 +71,9 @@ def test_the_pages_quote_the_published_validation() -> None:
     assert re.findall(r"^\| (C\d+): ", verdicts, re.M) == [f"C{n}" for n in range(1, 24)]
     factors = table.query("part == 'same reliability' and evidence == 'emulated'")["measured"]
     assert re.findall(r"([\d.]+) times as many", readme) == [f"{each:.1f}" for each in factors]
+    kinds = Counter(claims.load(f"C{n}").CLAIM.relation.kind for n in range(1, 24))
+    assert all(f" {count} {kind}" in readme for kind, count in kinds.items())
+    assert all(f"| {claims.load(f'C{n}').CLAIM.relation} |" in verdicts for n in range(1, 24))
     for each in json.loads((PUBLISHED / "provenance.json").read_text())["validations"]:
         assert all(f"seed {each['seed']}," in page for page in (results, verdicts))
 
