@@ -97,11 +97,7 @@ class Workers(Pool[Task]):
         self._busy: list[_Worker[Task]] = []
 
     def __exit__(self, *_: object) -> None:
-        for worker in self._busy:
-            worker.process.terminate()
-        deadline = time.monotonic() + GRACE_S
-        for worker in self._busy:
-            worker.process.end(deadline - time.monotonic())
+        ChildProcess.end_all([worker.process for worker in self._busy], GRACE_S)
 
     def __len__(self) -> int:
         return len(self._busy)

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import os
 import threading
-import time
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from functools import partial
@@ -65,11 +64,7 @@ class WorkQueue:
         for queue in self._queues:
             with open(queue, "rb") as waiting:
                 waiting.read()  # a worker misses a signal that comes at the very end of its lab
-        for worker in self._workers:
-            worker.terminate()
-        deadline = time.monotonic() + GRACE_S
-        for worker in self._workers:
-            worker.end(deadline - time.monotonic())
+        ChildProcess.end_all(self._workers, GRACE_S)
         for listener in self._listeners:
             listener.join()
 

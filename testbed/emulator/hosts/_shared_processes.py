@@ -21,9 +21,13 @@ from agents.address_table import AddressTable
 from agents.runtime import _launcher
 from testbed import machine
 from testbed.emulator.hosts._fleet import MAX_NODES_PER_SPAWN, Death
+from testbed.emulator.kernel import _process_exit
 from testbed.errors import TestbedError
 
 REPORT_BYTES = 1 << 18
+
+EXIT_S = 1.0
+"""The time that a process has to exit after its socket is closed."""
 
 
 class DriverProcess:
@@ -80,13 +84,18 @@ class DriverProcess:
         return json.loads(data) if data else None
 
     def close(self) -> None:
-        """Ends the process and waits for it."""
+        """Ends the process and its descendants, and waits until all of them have exited."""
+        if self.channel.fileno() < 0:
+            return
         self.channel.close()
-        try:
-            self.process.wait(1.0)
-        except subprocess.TimeoutExpired:  # a protocol does not return
-            self.process.kill()
-            self.process.wait()
+        timeout = _process_exit.ExitTimeout([self.process.pid], EXIT_S)
+        while self.process.returncode is None:
+            try:
+                self.process.wait(_process_exit.POLL_S)
+            except subprocess.TimeoutExpired:
+                if timeout.has_expired():  # a protocol does not return
+                    self.process.kill()
+        _process_exit.kill_group(self.process.pid)
 
 
 class SharedProcesses:

@@ -14,12 +14,13 @@ import threading
 import time
 import traceback
 import warnings
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Generic, NoReturn, TypeVar, cast
 
 from testbed.emulator.kernel import namespaces
+from testbed.emulator.kernel._process_exit import ExitTimeout
 
 T = TypeVar("T")
 
@@ -76,9 +77,20 @@ class ChildProcess(Generic[T]):
     def end(self, grace_s: float = 0.0) -> int:
         """Kills the process unless it ends within `grace_s`. Returns its exit status, which is
         negative for a signal."""
-        deadline = time.monotonic() + grace_s
+        return self._reap(ExitTimeout([self._pid], grace_s))
+
+    @staticmethod
+    def end_all(processes: Sequence[ChildProcess[T]], grace_s: float) -> None:
+        """Asks the processes to end, and kills any that are left after `grace_s`."""
+        for process in processes:
+            process.terminate()
+        timeout = ExitTimeout([process._pid for process in processes], grace_s)
+        for process in processes:
+            process._reap(timeout)
+
+    def _reap(self, timeout: ExitTimeout) -> int:
         while self._status is None:
-            overdue = time.monotonic() >= deadline
+            overdue = timeout.has_expired()
             try:
                 if overdue:
                     os.kill(self._pid, signal.SIGKILL)

@@ -17,7 +17,6 @@ import struct
 import sys
 import termios
 import threading
-import time
 import warnings
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -25,6 +24,7 @@ from typing import Any
 
 from testbed import _sudo_command
 from testbed.emulator.kernel import namespaces
+from testbed.emulator.kernel._process_exit import POLL_S, ExitTimeout
 from testbed.emulator.lab import init_process, parent_watch, refusals
 from testbed.emulator.lab.init_process import FORWARDED, Message
 from testbed.errors import LabError, LabRefused
@@ -55,7 +55,7 @@ class Supervisor:
         self._failure: LabError | None = None
         self._status: int | None = None
         self._asked = 0  # the last signal forwarded
-        self._deadline: float | None = None
+        self._timeout: ExitTimeout | None = None
 
     def run(self, main: Callable[[], int]) -> int:
         with self._stack:
@@ -112,14 +112,11 @@ class Supervisor:
         self._handlers[descriptor] = handler
 
     def _handle_events(self) -> None:
-        left_ms = None
-        if self._deadline is not None:
-            left_ms = max(0.0, self._deadline - time.monotonic()) * 1000
-        ready = self._poller.poll(left_ms)
+        ready = self._poller.poll(None if self._timeout is None else POLL_S * 1000)
         for descriptor, _ in ready:
             self._handlers[descriptor]()
-        if not ready:
-            self._deadline = None
+        if not ready and self._timeout is not None and self._timeout.has_expired():
+            self._timeout = None
             name = signal.Signals(self._asked).name
             print(
                 f"lab: still running {self._grace_s:g} s after {name}; killing it", file=sys.stderr
@@ -197,8 +194,8 @@ class Supervisor:
         self._asked = number
         with contextlib.suppress(BrokenPipeError):  # it has just ended
             os.write(self._lifeline, bytes([number]))
-        if self._deadline is None and not (self._shell and number == signal.SIGINT):
-            self._deadline = time.monotonic() + self._grace_s
+        if self._timeout is None and not (self._shell and number == signal.SIGINT):
+            self._timeout = ExitTimeout([self._init or self._child], self._grace_s)
 
     def _close_lifeline(self) -> None:
         if self._lifeline >= 0:

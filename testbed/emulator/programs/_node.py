@@ -15,6 +15,7 @@ from itertools import chain
 from pathlib import Path
 
 from testbed.emulator.kernel import open_ports
+from testbed.emulator.kernel._process_exit import list_children
 from testbed.emulator.programs import _host_sandbox, _terminal
 from testbed.emulator.programs._host_sandbox import Ending, HostSandbox, RunningProgram
 from testbed.emulator.programs._log import HostLog
@@ -31,7 +32,6 @@ from testbed.emulator.programs._output_parser import (
 )
 from testbed.emulator.programs._polling import Answers
 from testbed.emulator.programs._sent_bytes import SentBytes
-from testbed.emulator.programs._usage import list_children
 from testbed.experiment.programs._plain_text import find_matches
 from testbed.experiment.programs.description import Program
 

@@ -11,6 +11,8 @@ import time
 from pathlib import Path
 from typing import NamedTuple
 
+from testbed.emulator.kernel._process_exit import list_children
+
 PAGE = os.sysconf("SC_PAGE_SIZE")
 TICKS = os.sysconf("SC_CLK_TCK")
 MIB = 1 << 20
@@ -61,14 +63,3 @@ def measure(first: int) -> Usage:
         ticks += sum(map(int, fields[11:15]))
         waiting += list_children(pid)
     return Usage(pages * PAGE / MIB, ticks / TICKS, tuple(pids), time.monotonic())
-
-
-def list_children(pid: int) -> list[int]:
-    """Returns the child processes of all threads of a process."""
-    pids: list[int] = []
-    try:
-        for thread in os.listdir(f"/proc/{pid}/task"):
-            pids += map(int, Path(f"/proc/{pid}/task/{thread}/children").read_text().split())
-    except OSError:  # it has just ended, or the kernel does not tell
-        pass
-    return pids

@@ -38,7 +38,7 @@ from agents.address_table import AddressTable
 from agents.parts.membership_notes import FAILED, JOINED
 from agents.runtime.shared_process import ask_for_short_turns
 from agents.runtime.shared_trace import SUFFIX, SharedTrace
-from testbed.emulator.kernel import _closed_connections
+from testbed.emulator.kernel import _closed_connections, _process_exit
 from testbed.emulator.kernel import namespaces as ns
 from testbed.emulator.programs import _host_sandbox, _usage
 from testbed.emulator.programs._commands import Commands, Result
@@ -636,19 +636,27 @@ class Driver:
         for node in self.nodes:
             if node.life is not None:
                 os.kill(node.life.pid, _host_sandbox.END)
+                timeout = _process_exit.ExitTimeout([node.life.pid], STOP_NS / SECOND_NS)
+                self._kill_if_hung(node, timeout)
             else:
                 self._report({"is": "exited", "node": node.number})
         self.over = not living
-        self._loop.at(monotonic_ns() + STOP_NS, self._kill_all_hosts)
 
-    def _kill_all_hosts(self, _due_ns: int = 0) -> None:
-        for node in self.nodes:
+    def _kill_if_hung(
+        self, node: HostProgram, timeout: _process_exit.ExitTimeout, _due_ns: int = 0
+    ) -> None:
+        """Kills a host that was asked to exit once its timeout has expired."""
+        if timeout.has_expired():
             self._kill_host(node)
+        elif node.life is not None:
+            next_ns = monotonic_ns() + STOP_NS // 10
+            self._loop.at(next_ns, partial(self._kill_if_hung, node, timeout))
 
     def close(self) -> None:
         """Kills all remaining programs, and sends the last reports."""
-        self._kill_all_hosts()
-        self._channel.settimeout(1.0)
+        for node in self.nodes:
+            self._kill_host(node)
+        self._channel.setblocking(True)  # the runner reads them, or closes its end
         self._send_reports()
 
 

@@ -257,6 +257,14 @@ def test_a_zygote_whose_harness_goes_while_it_starts_agents_ends_them(tmp_path: 
         assert (lab.folder / "agents.log").read_text() == ""
 
 
+def test_close_waits_for_the_agents_of_a_stalled_fork_server(tmp_path: Path) -> None:
+    with harness(tmp_path) as lab:
+        pids = lab.spawn()
+        os.kill(lab.fleet._drivers[0].process.pid, signal.SIGSTOP)
+        lab.fleet.close()
+        assert not any(alive(pid) for pid in pids.values())
+
+
 def test_an_address_that_the_host_does_not_have_is_named(tmp_path: Path) -> None:
     with (
         harness(tmp_path, addresses=["192.0.2.1"] * NODES) as lab,

@@ -1,0 +1,97 @@
+"""Waits for processes to exit, without mistaking a busy machine for a hung process.
+
+The states and CPU times come from /proc; see proc_pid_stat(5). Without /proc, as on macOS, a
+timeout counts elapsed time.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+import time
+from collections.abc import Iterable
+from contextlib import suppress
+from pathlib import Path
+
+POLL_S = 0.1
+"""How often callers should ask whether a timeout has expired."""
+
+_LONGEST_EXTENSION_S = 30.0
+"""Limits the wait for a process that never gets a CPU, or whose disk does not answer."""
+
+_STATE, _GROUP, _USER_TICKS, _SYSTEM_TICKS = 0, 2, 11, 12
+
+
+class ExitTimeout:
+    """The time that some processes and their descendants have to exit. It does not count the time
+    in which they wait for a CPU or a disk."""
+
+    def __init__(self, pids: Iterable[int], limit_s: float) -> None:
+        self._pids = list(pids)
+        self._limit_s = limit_s
+        self._start_s = self._polled_s = time.monotonic()
+        self._used_s = 0.0
+        self._cpu_s: float | None = None
+
+    def has_expired(self) -> bool:
+        now_s = time.monotonic()
+        is_busy, cpu_s = _read_activity(self._pids)
+        if not is_busy:
+            self._used_s += now_s - self._polled_s
+        elif self._cpu_s is not None:
+            self._used_s += max(0.0, cpu_s - self._cpu_s)  # the sum falls when a thread exits
+        self._polled_s, self._cpu_s = now_s, cpu_s
+        overdue_s = now_s - self._start_s - self._limit_s
+        if overdue_s < 0:
+            return False
+        return self._used_s >= self._limit_s or overdue_s >= _LONGEST_EXTENSION_S
+
+
+def kill_group(group: int) -> None:
+    """Kills the processes of a process group, and waits until they have exited."""
+    with suppress(ProcessLookupError):
+        os.killpg(group, signal.SIGKILL)
+        # Their parent is gone, and the process that adopts them may never reap them.
+        for pid in filter(str.isdecimal, os.listdir("/proc")):
+            while (stat := _read_stat(pid)) and int(stat[_GROUP]) == group and stat[_STATE] != "Z":
+                time.sleep(0.002)
+
+
+def list_children(pid: int) -> list[int]:
+    """Returns the child processes of all threads of a process."""
+    pids: list[int] = []
+    for thread in _list_threads(pid):
+        with suppress(OSError):  # it has just ended, or the kernel does not tell
+            pids += map(int, Path(f"/proc/{thread}/children").read_text().split())
+    return pids
+
+
+def _read_activity(pids: Iterable[int]) -> tuple[bool, float]:
+    """Returns whether any thread of these processes or their descendants is runnable or waits for
+    a disk, and the CPU seconds that the threads have used."""
+    is_busy, ticks = False, 0
+    waiting = list(pids)
+    while waiting:
+        pid = waiting.pop()
+        waiting += list_children(pid)
+        for thread in _list_threads(pid):
+            if stat := _read_stat(thread):
+                is_busy = is_busy or stat[_STATE] in "RD"
+                ticks += int(stat[_USER_TICKS]) + int(stat[_SYSTEM_TICKS])
+    return is_busy, ticks / os.sysconf("SC_CLK_TCK")
+
+
+def _list_threads(pid: int) -> list[str]:
+    """Returns the directories of a process's threads, relative to /proc."""
+    try:
+        return [f"{pid}/task/{thread}" for thread in os.listdir(f"/proc/{pid}/task")]
+    except OSError:  # it has just ended
+        return []
+
+
+def _read_stat(directory: str) -> list[str]:
+    """Returns the fields that follow the command's name, or none if the process is gone."""
+    try:
+        return Path(f"/proc/{directory}/stat").read_bytes().rpartition(b")")[2].decode().split()
+    except OSError:
+        return []
