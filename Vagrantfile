@@ -8,6 +8,7 @@
 
 require_relative "vagrant/box"
 require_relative "vagrant/container_key"
+require_relative "vagrant/provider_choice"
 require_relative "vagrant/results_guard"
 require_relative "vagrant/transfer"
 
@@ -34,6 +35,7 @@ Vagrant.configure("2") do |config|
   config.vm.hostname = "gossip-testbed"
   config.vm.synced_folder ".", "/vagrant", disabled: true
 
+  # Vagrant takes the first provider that can start; see vagrant/provider_choice.rb.
   %i[libvirt virtualbox vmware_desktop parallels].each do |provider|
     config.vm.provider provider do |machine, override|
       machine.cpus = CPUS
