@@ -128,6 +128,13 @@ def test_show_repeats_the_output_and_status_of_the_command(line: str, command) -
     assert shown[:2] == (status, text.replace("2 of them new", "0 of them new"))
 
 
+@pytest.mark.short
+def test_show_tests_a_claim_on_a_stored_result(released, command) -> None:
+    show = f"show {released / OLD_SIMULATION}"
+    assert command(show)[0] == 0
+    assert command(f"{show} --expect 'mean rounds_to_all >= 1000'")[0] == 3
+
+
 def test_new_claims_replace_the_stored_ones_for_one_call(command) -> None:
     assert command(f"simulate {SMALL} --name before --expect 'rounds_to_all < 0.01'")[0] == 3
     claim = "--expect 'rounds_to_all <= 9 * push'"
