@@ -51,7 +51,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     """A worker gives way from its first test without a network on. Otherwise those that began with
     networks would leave the other workers no time at all."""
     if hasattr(item.config, "workerinput") and not item.nodeid.startswith(side_by_side.FOLDER):
-        os.nice(19)
+        os.nice(max(0, side_by_side.choose_niceness(item.config.option.tier) - os.nice(0)))
 
 
 def pytest_xdist_auto_num_workers() -> int:

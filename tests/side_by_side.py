@@ -1,7 +1,7 @@
 """What runs beside what in a tier of the tests.
 
 Tests on networks wait most of the time. So `pytest -n auto` runs `NETWORKS` of them at once, and
-all other tests beside them at the lowest priority. `pytest -m quiet` then runs the tests that
+all other tests beside them at a lower priority. `pytest -m quiet` then runs the tests that
 measure times, one after the other.
 """
 
@@ -19,6 +19,12 @@ NETWORKS = 4
 FOLDER = "tests/network/"
 LONG = ("tests/vm/test_stock_netem.py", "tests/unit/test_types.py", "tests/unit/test_lecture.py")
 """Files with few and long tests. xdist would start them last, and the other workers would wait."""
+
+
+def choose_niceness(tier: str | None) -> int:
+    """The niceness of tests without a network. At 19, a process gets 1.5% of the CPU time of any
+    other busy program, so `make test` would take hours on a busy machine. At 5, it gets a third."""
+    return 5 if tier == "short" else 19
 
 
 def for_networks(worker: str) -> bool:
