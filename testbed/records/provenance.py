@@ -45,6 +45,7 @@ def describe_environment(protocols: Iterable[str] = ()) -> dict[str, Any]:
     """
     hashed = code_hash(protocols)
     return {
+        "version": _find_package_version("testbed"),
         "code": hashed,
         **_read_git_state(hashed),
         **_report_stale_modules(),

@@ -26,12 +26,16 @@ def read_chosen_metrics(folder: Path) -> Sequence[str]:
 
 def load(folder: Path, metrics: Sequence[str] = ()) -> list[Trial]:
     """Loads a sweep's finished trials, in the order of the grid. `metrics` replace the stored
-    choice. Each trial's manifest gets the name of the sweep, if it has one."""
+    choice. Each trial's manifest gets the sweep's name and settings, if it has them."""
     metrics, name = metrics or read_chosen_metrics(folder), _result_names.read_name(folder)
+    plan = schema_checks.read_document(folder / run_directory.SWEEP)
+    shared: dict[str, Any] = {"name": name} if name else {}
+    if "settings" in plan:
+        shared["settings"] = plan["settings"]
     trials = []
     for point, path in run_directory.read_trials(folder)[1]:
         tables = _chosen.with_chosen_metrics(_analysis_cache.load_tables(path), metrics)
-        if name:
-            tables = replace(tables, manifest={**tables.manifest, "name": name})
+        if any(shared.values()):
+            tables = replace(tables, manifest={**tables.manifest, **shared})
         trials.append(Trial(point, path, tables))
     return trials

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import asdict
 from typing import Any
 
+from agents.options import describe
 from testbed.experiment import Experiment, _protocol_traits
 from testbed.experiment.programs import catalog
 from testbed.records import provenance, run_directory, unfinished
@@ -31,6 +32,7 @@ def plan_manifest(
         **describe_message_types(experiment),
         "programs": _describe_programs(experiment),
         "failure_detectors": _list_failure_detectors(experiment),
+        "option_defaults": _list_option_defaults(experiment),
         "has_dry_runs": True,
         "memory": _protocol_traits.describe_memory(experiment.cells),
         **provenance.describe_environment(
@@ -58,6 +60,16 @@ def _list_failure_detectors(experiment: Experiment) -> list[str]:
     return sorted(
         name for name, source in sources.items() if catalog.load(source).protocol.REPORTS_FAILURES
     )
+
+
+def _list_option_defaults(experiment: Experiment) -> dict[str, dict[str, Any]]:
+    """Returns the defaults of each protocol's options, so that a stored result can name the changed
+    ones without loading the user's code."""
+    defaults = {}
+    for name, source in {cell.protocol: cell.protocol_source for cell in experiment.cells}.items():
+        options = describe(catalog.load(source).protocol.Options)
+        defaults[name] = {each.name: each.default for each in options}
+    return defaults
 
 
 def describe_message_types(experiment: Experiment) -> dict[str, Any]:

@@ -100,11 +100,11 @@ def explain_missing_verdict(standing: Standing) -> list[str]:
     unjudged = [row for row in standing.rows if row.verdict == NOT_RUN]
     outside = [row for row in unjudged if row.assumption and row.part in (ALL, *standing.missing)]
     outside = [row for row in outside if not _standing.lacks_sizes(standing.claim, row)]
-    reasons = [text.removeprefix("not run: ") for row in outside for text in row.reasons][:1]
+    reasons = [row.skipped for row in outside[:1]]
     if standing.one_size:
         return [*reasons, ONE_SIZE]
     if not (reasons or standing.held):
-        return [text.removeprefix("not run: ") for row in unjudged for text in row.reasons][:1]
+        return [row.skipped for row in unjudged[:1]]
     return reasons or [f"not tested: {', '.join(f'“{part}”' for part in standing.missing)}"]
 
 

@@ -218,6 +218,7 @@ def prepare(
         plans.make_plan(loaded, seed=seed, evidence=evidence),
         random=number is not None,
         expect=tuple(expect),
+        settings=tuple(settings),
     )
 
 

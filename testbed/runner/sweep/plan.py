@@ -76,6 +76,8 @@ class Plan:
     """The name given with `--name`, if any."""
     expect: Sequence[str] = ()
     """The claims given with `--expect`."""
+    settings: Sequence[str] = ()
+    """The settings given with `--set`."""
 
     def digest(self) -> str:
         """Returns a hash of what the sweep asks for: its seed, evidence, points and experiments. It
@@ -112,6 +114,8 @@ class Plan:
             "random": self.random,
             "metrics": [*self.trials[0].experiment.metrics],
             "expect": [*self.expect],
+            "settings": [*self.settings],
+            "version": described["version"],
             "commit": described["commit"],
             "modified": described["modified"],
             "command": described["command"],

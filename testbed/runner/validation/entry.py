@@ -198,6 +198,7 @@ def _conclude_validation(
                 "format": run_directory.FORMAT,
                 "claims": list(plan.claims),
                 "variant": plan.variant,
+                "settings": plan.request.get("settings", []),
                 "clock": plan.clock,
                 "clock_notes": clock_notes,
                 "named": plan.named,

@@ -1,0 +1,158 @@
+"""The settings that the user changed, read from the manifest of a new or stored result.
+
+These are the settings given with `--set` or as keyword arguments. A user's experiment file and a
+script have no such list, so their cells are compared with the defaults. The screen, the summary of
+a validation and the captions of plots all use `describe_changed_settings`.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from itertools import pairwise
+from typing import Any
+
+from agents.options import describe
+from testbed.analysis.queries.cell_conditions import EFFORT, Conditions, parse_conditions
+from testbed.analysis.summaries import _settings
+from testbed.analysis.summaries._row import Row
+from testbed.experiment._sources import PLACEHOLDER
+from testbed.experiment.settings import RunSettings
+from testbed.records import _origin
+from topologies import catalog
+
+Manifest = Mapping[str, Any]
+"""The manifest of a run or validation, or the plan of a sweep."""
+
+_ALWAYS_SHOWN = ("protocol", "topology", "nodes", "loss_ratio", "repeats", "faults", "dead_ratio")
+"""The table of an experiment, its caption and the lines on its network and faults state these."""
+_TABLES = ("grid", "run", "protocol", "topology")
+"""The tables of an experiment file, whose names may precede a key."""
+_MAX_VALUE_CHARS = 60
+"""A longer value, such as a list of links, would bury the other settings."""
+
+
+def describe_changed_settings(manifests: Iterable[Manifest], but: Collection[str] = ()) -> str:
+    """Returns the changed settings, as in `access.burst_packets = 10; fan_out = 1,2`, or "" if
+    there are none. `but` names the settings that the caller already shows."""
+    changed = find_changed_settings(manifests, but)
+    return "; ".join(f"{key} = {text}" for key, text in changed.items())
+
+
+def find_changed_settings(
+    manifests: Iterable[Manifest], but: Collection[str] = ()
+) -> dict[str, str]:
+    """Maps the key of each changed setting to its value. If the manifests, or the steps of an
+    extended result, give it several values, all of them are listed."""
+    shown = {_make_name(name) for name in but}
+    values: dict[str, list[str]] = {}
+    for manifest in manifests:
+        for key, text in _read_settings(manifest):
+            if _make_name(key) not in shown and text not in values.setdefault(key, []):
+                values[key].append(text)
+    return {key: _shorten_value(" or ".join(texts)) for key, texts in values.items()}
+
+
+def format_changed_line(
+    manifests: Iterable[Manifest], rows: Sequence[Row] | None, swept: Sequence[str] = ()
+) -> str:
+    """Returns the line `changed: ...` with the settings that the table of `rows` does not show, or
+    "" if there are none. `rows` is None for a validation, which has no such table."""
+    shown = []
+    if rows is not None:
+        shown = [*_ALWAYS_SHOWN, *swept]
+        for own in _settings.find_all_differences(rows, swept) if rows else ():
+            shown += own
+    text = describe_changed_settings(manifests, shown)
+    return f"changed: {text}" if text else ""
+
+
+def _make_name(key: str) -> str:
+    """Returns a form in which a typed key equals the name of its column: `run.check_ms` becomes
+    `check_ms`, and `access.delay_ms` becomes `access delay_ms`. `topology.fan_out` keeps its
+    prefix, because protocols have an option of that name."""
+    words = re.split(r"[. ]", key)
+    if len(words) > 1 and words[0] in _TABLES and key != "topology.fan_out":
+        words = words[-1:] if words[0] == "protocol" else words[1:]
+    return " ".join(words)
+
+
+def _shorten_value(text: str) -> str:
+    text = " ".join(text.replace(f"{PLACEHOLDER}/", "").split())
+    return text if len(text) <= _MAX_VALUE_CHARS else f"{text[:_MAX_VALUE_CHARS]}..."
+
+
+def _read_settings(manifest: Manifest) -> Iterator[tuple[str, str]]:
+    """Yields the key and value of each setting that one manifest has changed."""
+    typed_names = set()
+    for settings in _list_typed_settings(manifest):
+        last_values = {}  # within one command, a later value replaces an earlier one
+        for setting in settings:
+            key, _, text = (part.strip() for part in setting.partition("="))
+            text = re.sub(r'^"([^"]+)"$', r"\1", text)  # the Python API quotes strings
+            last_values[_make_name(key) if key.startswith(("grid.", "run.")) else key] = text
+            typed_names.add(_make_name(key).partition(" ")[0])
+        yield from last_values.items()
+    if manifest.get("experiment_file") or "script" in manifest:
+        for name, value in _compare_with_defaults(manifest):
+            if _make_name(name) not in typed_names:
+                yield name, _settings.format_value(value)
+
+
+def _list_typed_settings(manifest: Manifest) -> list[Sequence[str]]:
+    """Returns the `key=value` texts of each command that contributed to a result."""
+    if "arguments" in manifest:
+        return [step["settings"] for step in manifest["arguments"]]
+    if "settings" in manifest or "script" in manifest:
+        return [manifest.get("settings", ())]
+    try:  # older results, and the experiments of a validation, have only the command line
+        command = shlex.split(manifest.get("command", ""))
+    except ValueError:
+        return []
+    words = []
+    for word in command:
+        words += word.split("=", 1) if word.startswith("--set=") else [word]
+    return [[value for option, value in pairwise(words) if option == "--set"]]
+
+
+def _compare_with_defaults(manifest: Manifest) -> Iterator[tuple[str, Any]]:
+    """Yields each setting of the manifest's cells that differs from its default."""
+    for stored in _origin.list_cells(manifest):
+        cell = parse_conditions(stored, manifest["evidence"])
+        defaults = manifest.get("option_defaults", {}).get(cell.protocol, {})
+        for name, value in cell.options.items():
+            if value != defaults.get(name, value):
+                yield name, value
+        if cell.timing not in ("", Conditions.timing):
+            yield "timing", cell.timing
+        if "script" not in manifest:  # a script's network and runs are measured, not configured
+            yield from _compare_parameters(cell)
+            yield from _compare_run_settings(cell)
+
+
+def _compare_parameters(cell: Conditions) -> Iterator[tuple[str, Any]]:
+    if cell.network or cell.topology not in catalog.names():  # the user's file defines it
+        return
+    defaults = catalog.fill(cell.topology, {})
+    for name, value in cell.parameters.items():
+        stored = tuple(value) if isinstance(value, list) else value
+        if stored != defaults.get(name):
+            yield f"topology.{name}" if name in cell.options else name, value
+
+
+def _compare_run_settings(cell: Conditions) -> Iterator[tuple[str, Any]]:
+    """Yields the changed settings of `[run]` that affect the result. It omits those that the
+    testbed may have chosen itself."""
+    chosen = [*EFFORT, "kind"]
+    if cell.has_default_warm_up:
+        chosen.append("warmup_rounds")
+    if cell.run.kind == "saturated":
+        chosen.append("sources")
+    if cell.is_program:
+        chosen += ["round_s", "horizon_rounds"]
+    for info in describe(RunSettings):
+        value = getattr(cell.run, info.name)
+        is_changed = value not in (info.default, None)  # None stands for "auto"
+        if is_changed and info.name not in chosen and cell.counts(info.name):
+            yield info.name, value

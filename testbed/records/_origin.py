@@ -1,0 +1,75 @@
+"""Where a stored result came from: its cells, seed and command, and the testbed's version."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from collections.abc import Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from testbed.commit import UNKNOWN
+from testbed.experiment._sources import FOLDER
+from testbed.records import run_directory, schema_checks
+from testbed.records._repeat_command import format_repeat_command
+from testbed.records.checkpoints import LINES
+
+COMMANDS = ("run", "simulate", "validate", "sweep")
+"""The commands that make results."""
+_COMMIT_CHARS = 12
+"""This many characters identify a commit in any clone."""
+
+
+def read_manifest(folder: Path) -> Mapping[str, Any]:
+    """Returns the manifest of a run or validation, the plan of a sweep or an unfinished run, or an
+    empty mapping if the folder has none of these."""
+    for name in (run_directory.MANIFEST, run_directory.SWEEP):
+        if (folder / name).is_file():
+            return schema_checks.read_document(folder / name)
+    # An unfinished run has its plan in the first line of its checkpoints.
+    with suppress(OSError, ValueError), (folder / LINES).open("rb") as file:
+        return dict(json.loads(file.readline()))
+    return {}
+
+
+def list_cells(manifest: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+    """Returns the stored cells of a run. The manifests of validations and sweeps have none."""
+    experiment = manifest.get("experiment")
+    return [*experiment["cells"]] if isinstance(experiment, Mapping) else []
+
+
+def find_command(manifest: Mapping[str, Any]) -> str:
+    """Returns the command that repeats a result, with its seed; "" if no known command made it."""
+    if command := format_repeat_command(manifest):
+        return command
+    try:
+        words = shlex.split(str(manifest.get("command", "")))
+    except ValueError:
+        return ""
+    if len(words) < 2 or words[1] not in COMMANDS:
+        return ""
+    seeded = any(word.partition("=")[0] == "--seed" for word in words)
+    return shlex.join(words if seeded else [*words, "--seed", str(manifest.get("seed"))])
+
+
+def describe_origin(manifest: Mapping[str, Any]) -> list[str]:
+    """Returns the lines that `--details` prints on a result's seed, command and version."""
+    if not manifest:
+        return []
+    command = manifest["command"] if "script" in manifest else find_command(manifest)
+    command = command or "none, because a Python program made this result"
+    lines = [f"seed:    {manifest.get('seed', 'not recorded')}", f"command: {command}"]
+    if manifest.get("repeat") and f"./{FOLDER}" in command:
+        lines.append("         (run it in the result's folder, which contains these files)")
+    return [*lines, f"version: {_describe_version(manifest)}"]
+
+
+def _describe_version(manifest: Mapping[str, Any]) -> str:
+    """Results of version 0.7.0 and earlier record only the commit."""
+    parts = [manifest["version"]] if "version" in manifest else []
+    commit = manifest.get("commit") or UNKNOWN
+    if commit != UNKNOWN:
+        changes = " with local changes" if manifest.get("modified") else ""
+        parts.append(f"commit {commit[:_COMMIT_CHARS]}{changes}")
+    return ", ".join(parts) or "not recorded"
