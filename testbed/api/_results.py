@@ -158,7 +158,7 @@ class _Stored:
 
     def plot(
         self,
-        name: str | None = None,
+        name: str | Path | None = None,
         ax: Axes | Iterable[Axes] | None = None,
         *,
         beside: Result | Sweep | Iterable[Result | Sweep] = (),
@@ -171,6 +171,10 @@ class _Stored:
         where: Mapping[str, Any] | None = None,
         title: str | None = None,
         output: str | Path | None = None,
+        xscale: str | None = None,
+        yscale: str | None = None,
+        xlabel: str | None = None,
+        ylabel: str | None = None,
     ) -> Figure:
         """Draws a plot and returns the matplotlib figure. Pass a `name` from `plots`, or plot the
         metrics `y` against a setting or metric `x`. Without arguments, it draws the first of
@@ -183,11 +187,14 @@ class _Stored:
         panel. Matplotlib's backend and `rcParams` are not changed.
 
         `labels` renames protocols and values: `{"topology_aware": "Ours", "fan_out=2": "b = 2"}`.
-        `where` selects runs: `{"protocol": "push", "nodes": [16, 64]}`. `title` replaces the title.
-        To save the plot, set `output` to a path that ends in .png, .svg or .pdf.
+        `where` selects runs: `{"protocol": "push", "nodes": [16, 64]}`. `title` replaces the title,
+        and `xlabel` and `ylabel` the labels of the axes. `xscale` and `yscale` are "linear" or
+        "log". To save the plot, give a path that ends in .png, .svg or .pdf as `output`, or in
+        place of `name`. With `size`, the figure's attribute `caption` has the omitted footnote.
         """
         from testbed.api import _arguments
         from testbed.reports import _single_plot, plots
+        from testbed.reports.plots._view import is_file_name
 
         with _reword_errors():
             others = _arguments.to_list(beside)
@@ -195,6 +202,10 @@ class _Stored:
                 raise _arguments.make_argument_error(
                     "beside", beside, "give a Result, or a list of them"
                 )
+            if isinstance(name, Path) or (isinstance(name, str) and is_file_name(name)):
+                if output is not None:
+                    raise _arguments.make_argument_error("name", name, "give only one output file")
+                name, output = None, name
             if not isinstance(name, str | None):
                 raise _arguments.make_argument_error(
                     "name", name, "give the name of a plot, and axes as ax="
@@ -204,8 +215,10 @@ class _Stored:
                 raise _arguments.make_argument_error(
                     "size", size, 'give "column" or "page", and no ax'
                 )
-            if not isinstance(title, str | None):
-                raise _arguments.make_argument_error("title", title, "give a string")
+            texts = {"title": title, "xlabel": xlabel, "ylabel": ylabel}
+            for argument, text in (texts | {"xscale": xscale, "yscale": yscale}).items():
+                if not isinstance(text, str | None):
+                    raise _arguments.make_argument_error(argument, text, "give a string")
             if output is not None and ax is not None:
                 remedy = "with ax, save your own figure with its savefig method"
                 raise _arguments.make_argument_error("output", output, remedy)
@@ -214,6 +227,10 @@ class _Stored:
                 labels=_check_plot_labels(labels),
                 where=_check_plot_conditions(where or {}),
                 title=title or "",
+                xscale=xscale or "",
+                yscale=yscale or "",
+                xlabel=xlabel or "",
+                ylabel=ylabel or "",
             )
             folders = [each.run_dir for each in (self, *others)]
             results = [each._tables() for each in (self, *others)]

@@ -39,7 +39,11 @@ def draw_plot(
     tables, view = _shown_runs.prepare_results(folders, results, view)
     plain_view = View(has_every_experiment=has_all)
     list_fitting = cache(partial(figures.list_figure_names, tables, verdicts, plain_view))
-    return figures.draw_first_fitting(names or list_fitting(), tables, ax, list_fitting, view, size)
+    candidates = names or list_fitting()
+    figure = figures.draw_first_fitting(candidates, tables, ax, list_fitting, view, size)
+    if size:  # a figure for a paper has no footnote
+        vars(figure)["caption"] = _style.captions.get(figure, "")
+    return figure
 
 
 def check_output(file: Path) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -15,6 +16,8 @@ from testbed.errors import UsageError
 
 if TYPE_CHECKING:
     from testbed.reports.plots import View
+
+_SCALES = click.Choice(["linear", "log"], case_sensitive=False)
 
 
 @click.command()
@@ -78,6 +81,10 @@ if TYPE_CHECKING:
     help="Draw only the runs with this value, as in protocol=push or nodes=16,64; repeatable.",
 )
 @click.option("--title", default="", metavar="TEXT", help="Replace the title with this text.")
+@click.option("--xlabel", default="", metavar="TEXT", help="Replace the x axis's label.")
+@click.option("--ylabel", default="", metavar="TEXT", help="Replace the y axis's label.")
+@click.option("--xscale", type=_SCALES, help="The scale of the x axis. [default: from the data]")
+@click.option("--yscale", type=_SCALES, help="The scale of the y axis. [default: from the data]")
 @click.option(
     "--output",
     type=UserPathType(path_type=Path, dir_okay=False),
@@ -102,6 +109,10 @@ def plot(
     where: tuple[str, ...] = (),
     title: str = "",
     output: Path | None = None,
+    xscale: str | None = None,
+    yscale: str | None = None,
+    xlabel: str = "",
+    ylabel: str = "",
 ) -> int:
     """Redraws a result's plots, or plots a metric against a setting.
 
@@ -110,7 +121,8 @@ def plot(
 
     With --x, --y, --hue or --col, the command draws one plot, and picks suitable values for those
     you omit. Without these options or a PLOT, it draws all plots that apply to the result. The data
-    of each plot is saved next to it as CSV. The infection_curve plot also accepts --hue.
+    of each plot is saved next to it as CSV. The infection_curve plot also accepts --hue, and the
+    options for scales and axis labels.
     """
     from testbed.progress import progress_bar
     from testbed.runner import background, fast_imports
@@ -118,17 +130,22 @@ def plot(
     with fast_imports.pause_gc_for_import("pandas"):
         from testbed.records._named_result import find_result
         from testbed.reports import plots, redraw
+        from testbed.reports.plots._view import is_file_name
 
     run_dir, *others = (find_result(each, results) for each in (run, *further))
     metrics = tuple(name.strip() for each in y for name in each.split(","))
     pairs = tuple((old, new) for old, _, new in (each.partition("=") for each in labels))
     conditions = tuple(map(_parse_condition, where))
     view = plots.View(x, metrics, hue, col, labels=pairs, where=conditions, title=title)
+    view = replace(view, xscale=xscale or "", yscale=yscale or "", xlabel=xlabel, ylabel=ylabel)
+    if names and not output and is_file_name(names[-1]):
+        names, output = names[:-1], Path(names[-1])
+    caption = None
     fast_imports.import_matplotlib()
     with progress_bar() as progress:
         progress.note("drawing plots")
         if output:
-            _write_one_plot([run_dir, *others], names, view, formats, size or "", output)
+            caption = _write_one_plot([run_dir, *others], names, view, formats, size or "", output)
             drawn = {output.stem: output}
         else:
             drawn = redraw.redraw(
@@ -141,8 +158,10 @@ def plot(
                 start_task=background.in_background,
             )
     files = {name: str(path) for name, path in drawn.items()}
+    if caption and size:  # a figure for a paper has no footnote
+        click.echo(f"Caption: {caption}", err=True)
     if as_json:
-        print_json({"schema": 1, "run_dir": str(run_dir), "plots": files})
+        print_json({"schema": 1, "run_dir": str(run_dir), "plots": files, "caption": caption})
     elif files:
         click.echo("\n".join(files.values()))
     else:
@@ -164,8 +183,10 @@ def _write_one_plot(
     formats: Sequence[str],
     size: str,
     file: Path,
-) -> None:
+) -> str:
+    """Writes one plot to a file, and returns its caption."""
     from testbed.reports import _run_verdicts, _single_plot, redraw
+    from testbed.reports.plots import _style
 
     if {*formats} - {_single_plot.check_output(file)}:
         raise UsageError(f"--output {file}: its suffix selects the format; leave out --format")
@@ -174,6 +195,7 @@ def _write_one_plot(
     results, verdicts = [*map(redraw.tables_of, folders)], _run_verdicts.read_verdicts(folders[0])
     figure = _single_plot.draw_plot(folders, results, verdicts, names, view, size)
     _single_plot.save_plot(figure, file, size)
+    return _style.captions.get(figure, "")
 
 
 @click.command()

@@ -81,7 +81,7 @@ def draw(
     `view` selects the axes of the overview plot. `start_task` is passed to `write` as `begun`.
     """
     files = {OVERVIEW: view.file_name} if view else {}
-    if view and view.hue:
+    if view and (view.hue or view.xscale or view.yscale):
         files |= {name: replace(view, y=(name,), x="", col="").file_name for name in WITH_HUE}
     # A plot of some cells must not overwrite the plot of all cells.
     where = "".join(f"_{key}_{value}" for key, value in view.where) if view else ""

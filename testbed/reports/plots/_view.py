@@ -5,7 +5,7 @@ from __future__ import annotations
 import pkgutil
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 
 from testbed._spelling import choose_spelling, spell_option
@@ -14,12 +14,14 @@ from testbed.errors import UsageError
 OVERVIEW = "overview"
 """The name of the general plot."""
 WITH_HUE = ("infection_curve",)
-"""The special plots that take the role `hue`, and no other. Their `draw` also gets the view."""
+"""The special plots that take the role `hue`, and no other, and the scales and labels of the axes.
+Their `draw` also gets the view."""
 FORMATS = ("png", "svg")
 """The formats that are written unless the user names others."""
 ALL_FORMATS = (*FORMATS, "pdf")
 MAX_TITLE_CHARS = 300
-"""A longer title would take more room than the plot."""
+"""A longer title or axis label would take more room than the plot."""
+SCALES = ("linear", "log")
 WIDTHS = {"column": 3.33, "page": 7.0}
 """The sizes for a paper, in inches. They fit the two-column layouts of ACM, IEEE and USENIX."""
 PROTOCOL_ORDER = (
@@ -35,6 +37,11 @@ def names() -> list[str]:
     """Returns the names of all plots, sorted."""
     modules = pkgutil.iter_modules([str(Path(__file__).parent)])
     return sorted(module.name for module in modules if module.name[0] != "_")
+
+
+def is_file_name(name: str) -> bool:
+    """Returns whether a user gave the name of an image file in place of the name of a plot."""
+    return Path(name).suffix[1:].lower() in ALL_FORMATS
 
 
 @dataclass(frozen=True)
@@ -64,15 +71,27 @@ class View:
     """A sentence that is added to the footnote of each plot."""
     has_every_experiment: bool = False
     """Whether each plot shows all experiments. In a validation, it shows those of its claims."""
+    xscale: str = ""
+    """The user's scale of the horizontal axis, "linear" or "log"; "" to choose it from the data."""
+    yscale: str = ""
+    xlabel: str = ""
+    """The user's label of the horizontal axis, as literal text."""
+    ylabel: str = ""
 
     def __post_init__(self) -> None:
-        if len(self.title) > MAX_TITLE_CHARS:
-            problem = f"it has {len(self.title):,} characters; use at most {MAX_TITLE_CHARS}"
-            raise UsageError(f"{spell_option('title')}: {problem}")
+        texts = {"title": self.title, "xlabel": self.xlabel, "ylabel": self.ylabel}
+        for option, text in texts.items():
+            if len(text) > MAX_TITLE_CHARS:
+                problem = f"it has {len(text):,} characters; use at most {MAX_TITLE_CHARS}"
+                raise UsageError(f"{spell_option(option)}: {problem}")
+        for option, scale in (("xscale", self.xscale), ("yscale", self.yscale)):
+            if scale and scale not in SCALES:
+                raise UsageError(f"{spell_option(option, scale)}: choose {' or '.join(SCALES)}")
 
     @property
     def is_chosen(self) -> bool:
-        return bool(self.x or self.y or self.hue or self.col)
+        styles_axes = self.xscale or self.yscale or self.xlabel or self.ylabel
+        return bool(self.x or self.y or self.hue or self.col or styles_axes)
 
     def plots(self, named: Sequence[str]) -> Sequence[str]:
         """Returns the plots to draw: the `named` plots, or the overview if none is named and the
@@ -85,8 +104,9 @@ class View:
                     f"unknown plot {name!r}; `testbed list plots` lists the names. To show two "
                     f"settings, use {self._suggest_command()}"
                 )
-            if name not in WITH_HUE or replace(self, hue="").is_chosen:
-                but = f", and accepts only {spell_option('hue')}" if name in WITH_HUE else ""
+            if name not in WITH_HUE or self.x or self.y or self.col:
+                accepted = f"{spell_option('hue')}, and the scales and labels of its axes"
+                but = f", and accepts only {accepted}" if name in WITH_HUE else ""
                 raise UsageError(
                     f"plot {name} has fixed axes{but}; to choose the axes, omit the plot's name"
                 )
@@ -109,6 +129,7 @@ class View:
         """A file name that is made of the view's roles, such as
         `rounds_to_all_vs_loss_ratio_col_nodes`, so that no view overwrites another."""
         roles = {"vs": self.x, "hue": self.hue, "col": self.col}
+        roles |= {"xscale": self.xscale, "yscale": self.yscale}
         parts = [*(self.y or [OVERVIEW]), *(f"{k}_{name}" for k, name in roles.items() if name)]
         parts += [f"with_{name}" for name in self.beside]
         return re.sub(r"\W", "_", "_".join(parts))[:200]

@@ -14,7 +14,6 @@ from typing import Any, NamedTuple
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
-from matplotlib.ticker import FuncFormatter
 from numpy.typing import NDArray
 
 from testbed.analysis.queries.cell_conditions import Conditions
@@ -29,13 +28,15 @@ from testbed.records import _computed
 from testbed.records.tables import RunTables
 from testbed.reports.plots import (
     _captions,
+    _frame,
     _numbers,
     _partitions,
     _reference_means,
     _selection,
     _style,
+    _user_axes,
 )
-from testbed.reports.plots._general import labels, layout
+from testbed.reports.plots._general import labels, layout, scales
 from testbed.reports.plots._general.cells import PlotCell, group_cells, make_comparable
 from testbed.reports.plots._renaming import rename
 from testbed.reports.plots._view import View
@@ -70,7 +71,8 @@ class _Series(NamedTuple):
 def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None:
     """Draws a panel for each cell of the largest size. Cells that differ only in the setting
     `view.hue` share a panel, and have no predictions there."""
-    hue, protocols = view.hue if view else "", _selection.list_protocols(tables)
+    view = view or View()
+    hue, protocols = view.hue, _selection.list_protocols(tables)
     every = [arm for p in protocols for arm in select_dissemination_arms(tables, p)]
     largest = max((n for arm in every for n in arm.sizes), default=0)
     series = _collect_series(tables, every, protocols, largest, hue)
@@ -90,7 +92,7 @@ def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None
     panels = axes if isinstance(axes, list) else [axes]
     if len(panels) > len(groups):
         panels.pop().set_visible(False)
-    entries = _draw_panels(tables, panels, groups)
+    entries = _draw_panels(tables, panels, groups, view)
     some_dead = _has_absent_hosts(series)
     # A restarted host may have forgotten the multicast.
     so_far = " so far" if any(arm.faults for arm in arms) else ""
@@ -102,7 +104,10 @@ def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None
         claims += ", C21"
     _style.set_title(figure, claims, _make_title(tables, series, hue))
     footnote = _make_footnote(tables, series, hue, has_prediction=_PREDICTED in entries)
-    _style.set_footnote(figure, footnote)
+    # The CSV file keeps the usual labels.
+    _numbers.attach_table(figure, _numbers.read_table(figure))
+    notes = _apply_user_axes(panels, view, series)
+    _style.set_footnote(figure, " ".join([footnote, *notes]))
     _captions.add_legend(figure, panels, [(artist, label) for label, artist in entries.items()])
     return figure
 
@@ -127,27 +132,62 @@ def _collect_series(
 
 
 def _draw_panels(
-    tables: Sequence[RunTables], panels: Sequence[Axes], groups: Sequence[tuple[str, list[_Series]]]
+    tables: Sequence[RunTables],
+    panels: Sequence[Axes],
+    groups: Sequence[tuple[str, list[_Series]]],
+    view: View,
 ) -> dict[str, Any]:
     """Draws each group of series into its panel, all up to the same time. Returns the entries of
     the legend, by label."""
     finite = [each.curves[np.isfinite(each.curves)] for _, own in groups for each in own]
     end = 1.1 * max(float(np.quantile(c, 0.999)) for c in finite) or 1.0
+    times = np.linspace(0, end, 300)
+    if view.xscale == "log":
+        first = min(float(c[c > 0].min(initial=end)) for c in finite)
+        times = np.geomspace(min(max(first, end / 1e4), end / 10), end, 300)
     entries: dict[str, Any] = {}
     for panel, (name, own) in zip(panels, groups, strict=True):
         rounds_s = [float(each.arm.values("round_s", each.cell.nodes)[0]) for each in own]
         for each, round_s in zip(own, rounds_s, strict=True):
             if end < 1:  # the axis has seconds, and its unit is the panel's longest round
                 each = each._replace(curves=each.curves * round_s / max(rounds_s))
-            for label, artist in _draw_series(panel, each, end, max(rounds_s)).items():
+            for label, artist in _draw_series(panel, each, times, max(rounds_s)).items():
                 artist.set_label(label)
                 entries.setdefault(label, artist)
             _numbers.record_clock(panel, each.arm.cells)
         if len({*rounds_s}) == 1:
-            entries |= _partitions.mark_healing(panel, tables, [e.cell for e in own], rounds_s[0])
+            unit_s = 1.0 if end < 1 else rounds_s[0]
+            entries |= _partitions.mark_healing(panel, tables, [e.cell for e in own], unit_s)
         panel.set_title(_style.wrap(name, 36))
         panel.yaxis.set_major_formatter(_style.make_percent_formatter())
     return entries
+
+
+def _apply_user_axes(panels: Sequence[Axes], view: View, series: Sequence[_Series]) -> list[str]:
+    """Gives the panels the user's scales and labels. Returns sentences for the footnote."""
+    notes = []
+    if view.xscale == "log":
+        notes.append(_user_axes.report_zero("x", "time", "starts after the multicast was sent"))
+    if view.yscale == "log" and any(0 in line.get_ydata() for p in panels for line in p.lines):
+        notes.append(_user_axes.report_zero("y", "infected hosts", "starts below one host"))
+    one_host = 1 / max(each.curves.shape[1] for each in series)
+    for panel in panels:
+        width, height = panel.bbox.size * 72 / panel.figure.dpi / _style.text_size()
+        if view.xscale == "log":
+            scales.Scale(*panel.get_xlim(), log=True).apply(panel.xaxis, "x", width)
+            panel.set_xlabel(panel.get_xlabel().replace(")", ", log scale)"))
+        if view.yscale == "log":
+            scales.Scale(one_host, 1, log=True).apply(panel.yaxis, "y", height)
+            panel.yaxis.set_major_formatter(_style.make_percent_formatter())
+            panel.set_ylabel(panel.get_ylabel() and f"{panel.get_ylabel()} (log scale)")
+        for name, axis, label, length in (
+            ("x", panel.xaxis, view.xlabel, width),
+            ("y", panel.yaxis, view.ylabel, height),
+        ):
+            if label and axis.get_label_text():
+                notes.append(_user_axes.describe_replaced_label(name, axis.get_label_text()))
+                axis.set_label_text(_frame.wrap_to_width(label, length))
+    return [*dict.fromkeys(notes)]
 
 
 def _has_absent_hosts(series: Sequence[_Series]) -> bool:
@@ -244,20 +284,17 @@ def compute_infected_share(curves: Floats, times: Floats) -> Floats:
     return share
 
 
-def _draw_series(axes: Axes, series: _Series, end: float, round_s: float) -> dict[str, Any]:
+def _draw_series(axes: Axes, series: _Series, times: Floats, round_s: float) -> dict[str, Any]:
     """Draws one cell and its predictions. Returns the entries of the legend, by label."""
     arm, nodes, curves, style = series.arm, series.cell.nodes, series.curves, series.style
-    times = np.linspace(0, end, 300)
-    axes.set(xlim=(0, end), ylim=(0, 1.03), xlabel="time (rounds)")
-    if end < 1:  # nodes do not wait for rounds
-        axes.set_xlabel("time (s)")
-        axes.xaxis.set_major_formatter(FuncFormatter(lambda rounds, _: f"{rounds * round_s:g}"))
+    x, label = times, "time (rounds)"
+    if times[-1] < 1:  # nodes do not wait for rounds
+        x, label = times * round_s, "time (s)"
+    axes.set(xlim=(x[0], x[-1]), ylim=(0, 1.03), xlabel=label)
     share = compute_infected_share(curves, times)
     low, high = np.quantile(share, BAND, axis=0)
-    band = axes.fill_between(times, low, high, color=style.colour, alpha=0.2, lw=0)
-    (line,) = axes.plot(
-        times, np.median(share, axis=0), color=style.colour, lw=_style.scale_mark(2.6)
-    )
+    band = axes.fill_between(x, low, high, color=style.colour, alpha=0.2, lw=0)
+    (line,) = axes.plot(x, np.median(share, axis=0), color=style.colour, lw=_style.scale_mark(2.6))
     if series.name:
         line.set(ls=style.line)
         return {series.name: line}
@@ -267,7 +304,7 @@ def _draw_series(axes: Axes, series: _Series, end: float, round_s: float) -> dic
     loss = float(arm.conditions["loss_ratio"])
     if rules.has_reference(arm):
         (line,) = axes.plot(
-            times,
+            x,
             _predict_median(arm, nodes, times),
             "--",
             color=_style.INK,
@@ -277,19 +314,20 @@ def _draw_series(axes: Axes, series: _Series, end: float, round_s: float) -> dic
     if arm.protocol == "push" and rules.has_reference(arm):
         fan_out = int(arm.conditions["fan_out"])
         model = logistic.infected(nodes, times, fan_out, loss) / nodes
-        (line,) = axes.plot(times, model, ":", color=_style.INK, lw=_style.scale_mark(1.8))
+        (line,) = axes.plot(x, model, ":", color=_style.INK, lw=_style.scale_mark(1.8))
         entries[_MODEL] = line
     return entries
 
 
 def _predict_median(arm: Arm, nodes: int, times: Floats) -> list[float]:
-    """Returns the median share of infected nodes in the reference simulation, at evenly spaced
-    times."""
+    """Returns the median share of infected nodes in the reference simulation, at times that are
+    evenly spaced on the x axis."""
     aware = arm.protocol == "topology_aware"
 
     def compute() -> list[float]:
         sample = rules.reference_sample(nodes, arm.conditions, topology_aware=aware)
         return [*map(float, np.median(compute_infected_share(sample.infected_at, times), axis=0))]
 
-    key = "median", aware, nodes, float(times[-1]), *_reference_means.make_cache_key(arm.conditions)
+    ends = float(times[0]), float(times[-1])
+    key = "median", aware, nodes, *ends, *_reference_means.make_cache_key(arm.conditions)
     return _computed.memoize_prediction(key, compute)

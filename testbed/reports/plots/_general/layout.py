@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from difflib import get_close_matches
 from typing import Literal
 
@@ -89,6 +89,8 @@ class Layout:
     """A numeric setting with too many values for a legend, which is shown by a colour scale."""
     has_curves: bool = False
     """Whether a plot of a trade-off joins the cells of a series along the setting `x`."""
+    view: View = field(default_factory=View)
+    """The view that this layout is for. It has the user's scales and labels."""
 
 
 def find_varied_settings(cells: Sequence[PlotCell]) -> list[str]:
@@ -138,9 +140,8 @@ def choose_layout(cells: Sequence[PlotCell], view: View) -> Layout:
             y = [*dict.fromkeys([*claimed, *y])][: max(1, view.panels // panels_per_metric)]
     legend_settings = _select_legend_settings(cells, hue)
     shade = tuple(name for name in hue if name not in legend_settings)
-    return Layout(
-        kind, tuple(x), tuple(y), tuple(legend_settings), tuple(col), omitted_reach, shade
-    )
+    hue = legend_settings
+    return Layout(kind, tuple(x), tuple(y), tuple(hue), tuple(col), omitted_reach, shade, view=view)
 
 
 def _resolve_roles(cells: Sequence[PlotCell], view: View) -> tuple[list[str], list[str], list[str]]:
@@ -201,6 +202,15 @@ def _is_size_derived(cells: Sequence[PlotCell]) -> bool:
     ]
     with_size = count_combinations(cells, [*parameters, "nodes"])
     return with_size == count_combinations(cells, parameters)
+
+
+def is_size_axis(cells: Sequence[PlotCell], layout: Layout, setting: str) -> bool:
+    """Returns whether the network grows along the axis of a setting, such as `nodes` or
+    `subnets`."""
+    if setting == "nodes" or layout.kind != "lines":
+        return setting == "nodes" and count_combinations(cells, ["nodes"]) > 1
+    others = [*layout.hue, *layout.shade, *layout.col]
+    return count_combinations(cells, [*others, "nodes"]) > count_combinations(cells, others)
 
 
 def _assign_roles(

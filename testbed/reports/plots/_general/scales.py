@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
 import numpy as np
 from matplotlib.axis import Axis
 from matplotlib.ticker import FixedLocator, FuncFormatter, MaxNLocator, NullLocator
 
+from testbed.reports.plots import _ticks
 from testbed.reports.plots._general import labels
 from testbed.reports.plots._general.points import Point
 
@@ -18,6 +19,10 @@ LOG_AXIS_RATIO = 20
 LOG_AXIS_SHARE = 0.01
 """If a share is below this, the axis is logarithmic, so that 1%, 0.1% and 0.01% can be told
 apart."""
+LINEAR_GROWTH_EXPONENT = 0.75
+"""Means that grow at least like this power of N are closer to O(N) than to O(sqrt N)."""
+MAX_LABELLED_SIZES = 32
+"""An axis with more sizes gets round ticks, because their labels would not fit on a page."""
 MARGIN = 0.05
 """The room at each end of an axis, as a share of its range."""
 HEADROOM = 0.25
@@ -41,6 +46,8 @@ class Scale:
     """The space beyond `high`, as a share of the range."""
     divisor: float = 1.0
     """The number by which values are divided for the tick labels, such as 1000 from ms to s."""
+    has_sizes: bool = False
+    """Whether the `ticks` are network sizes on the x axis, each of which needs a label."""
 
     def extend_to(self, value: float) -> Scale:
         """Returns a logarithmic version of this scale that includes both 0 and `value`, even if
@@ -51,6 +58,21 @@ class Scale:
     def as_symlog(self, smallest: float) -> Scale:
         """Returns a scale that begins at 0, and is logarithmic down to the value `smallest`."""
         return replace(self, low=0, log=True, linear_below=_floor_to_power_of_ten(smallest))
+
+    def as_linear(self) -> Scale:
+        """Returns this scale if it is linear, and otherwise a linear one that begins at 0."""
+        return replace(self, low=0, log=False, linear_below=0) if self.log else self
+
+    def as_log(self, values: Sequence[float], lower_ends: Iterable[float] = ()) -> Scale:
+        """Returns a logarithmic scale for these `values`, none of which is negative. It is symlog
+        if one is 0. The `lower_ends` of intervals extend it by at most a factor of 3."""
+        if self.log and (0 in values or not self.linear_below):
+            return self
+        smallest = min((value for value in values if value > 0), default=self.high or 1.0)
+        if 0 in values or not values:
+            return self.as_symlog(smallest)
+        low = max(min([smallest, *filter(math.isfinite, lower_ends)]), smallest / 3)
+        return replace(self, low=low, log=True, linear_below=0)
 
     def apply(self, axis: Axis, name: str, length: float) -> None:
         """Sets the scale, limits and ticks of an axis. `name` is "x" or "y", and `length` is in
@@ -65,16 +87,19 @@ class Scale:
         span = high - low or abs(high) or 1.0
         limits = np.array([low - MARGIN * span, high + self.headroom * span])
         axis.axes.set(**{f"{name}lim": tuple(transform.inverted().transform(limits))})
+        if self.has_sizes and 0 < len(self.ticks) <= MAX_LABELLED_SIZES:
+            _ticks.label_sizes(axis.axes, self.ticks, length)
+            return
         for ticks in self._list_tick_candidates(*axis.get_view_interval()):
             gaps = np.diff(transform.transform(np.array(ticks, float))) * length / np.ptp(limits)
-            widths = np.array([0.64 * len(self._format_tick(tick)) + 0.5 for tick in ticks])
+            widths = np.array([0.64 * len(self.format_tick(tick)) + 0.5 for tick in ticks])
             if np.all(gaps >= ((widths[1:] + widths[:-1]) / 2 if name == "x" else 1.6)):
                 break
         axis.set_major_locator(FixedLocator(ticks))
         axis.set_minor_locator(NullLocator())
-        axis.set_major_formatter(FuncFormatter(self._format_tick))
+        axis.set_major_formatter(FuncFormatter(self.format_tick))
 
-    def _format_tick(self, value: float, _: object = None) -> str:
+    def format_tick(self, value: float, _: object = None) -> str:
         return labels.format_number(100 * value if self.percent else value / self.divisor)
 
     def _list_tick_candidates(self, low: float, high: float) -> list[list[float]]:
@@ -161,6 +186,16 @@ def choose_metric_scale(
     if percent and 0.8 < lowest_mean < 1:
         return replace(linear, low=lowest_end, high=max(high, 1.0))
     return linear
+
+
+def grows_linearly(series: Sequence[Point]) -> bool:
+    """Returns whether the means of one line grow about in proportion to N, or faster. Over a
+    logarithmic axis of sizes, a linear axis would make that look exponential."""
+    means = {point.cell.settings["nodes"]: point.value for point in series if point.is_exact}
+    if len(means) < 2 or min(means.values()) <= 0:
+        return False
+    smallest, largest = min(means), max(means)
+    return bool(means[largest] / means[smallest] >= (largest / smallest) ** LINEAR_GROWTH_EXPONENT)
 
 
 def _find_extent(
