@@ -46,7 +46,7 @@ def make_level_layers(network: Tree, settings: Mapping[str, str]) -> dict[str, L
     """Returns the layer of each link that settings such as {"level1": "delay_ms=20"} impair, by the
     link's name. Raises GraphError."""
     by_link: dict[str, Layer] = {}
-    links = _group_links_by_level(network) if settings else {}
+    links = group_links_by_level(network) if settings else {}
     for name, text in settings.items():
         if (number := parse_level_number(name)) not in links:
             raise GraphError(f"{name}: {_explain_missing_level(network, links)}")
@@ -58,7 +58,8 @@ def make_level_layers(network: Tree, settings: Mapping[str, str]) -> dict[str, L
     return by_link
 
 
-def _group_links_by_level(network: Tree) -> dict[int, list[str]]:
+def group_links_by_level(network: Tree) -> dict[int, list[str]]:
+    """Returns the names of the links of each level. Empty without a core."""
     levels = group_routers_by_level(network)
     hops = {router: number for number, routers in enumerate(levels) for router in routers}
     links: dict[int, list[str]] = {}

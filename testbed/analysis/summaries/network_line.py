@@ -14,6 +14,7 @@ from testbed.analysis.queries.cell_conditions import ENGINES_WITHOUT_NETWORK, pa
 from testbed.analysis.summaries import _fault_line, _saves
 from testbed.analysis.summaries._hierarchy_line import describe_hierarchies, name_cores
 from testbed.analysis.summaries._long_note import LongNote
+from testbed.analysis.summaries._loss_places import describe_loss_places
 from testbed.experiment._path_ranges import (
     DELAY_MS,
     LOSS_RATIO,
@@ -169,10 +170,13 @@ def _describe_network(name: str, graphs: Sequence[Graph]) -> LongNote:
     }
     absent = [word for word, values in (("loss", losses), ("delay", delays)) if not any(values)]
     present = [text for text, is_present in impairments.items() if is_present]
+    if places := describe_loss_places(graphs):
+        paths += f"; {places}"
     short = [
         f"{name}, {parts[0]} in {'a radio field' if radio else parts[1]}",
         name_cores(graphs),
         ", ".join([*present, f"no {' or '.join(absent)}"] if absent else present),
+        places,
     ]
     return LongNote(
         f"network {name}: {', '.join(filter(None, parts))}; one-way paths between hosts: {paths}",

@@ -1,5 +1,6 @@
 """The line on the network has the ranges over all pairs of hosts."""
 
+import html
 import math
 import random
 from dataclasses import replace
@@ -60,9 +61,10 @@ def test_a_result_has_one_line_for_all_its_cells(tmp_path, monkeypatch):
     result = testbed.simulate("latency", protocols=["push"], nodes=[4, 8], repeats=2, **links)
     assert result.notes[0] == (
         "network two_subnets: 4 to 8 hosts, 2 subnets, 3 routers, 6 to 10 links; one-way paths "
-        "between hosts: delay 2 to 22 ms, loss 0 to 50%, rate 5 Mbit/s to unlimited"
+        "between hosts: delay 2 to 22 ms, loss 0 to 50%, rate 5 Mbit/s to unlimited; loss "
+        "applies on the receivers' links, after the core"
     )
-    assert result.notes[0] in result.report().read_text()
+    assert result.notes[0] in html.unescape(result.report().read_text())
 
 
 @pytest.mark.parametrize(
@@ -77,7 +79,33 @@ def test_losses_that_add_up_are_given_per_path_and_per_link(loss_ratio, paramete
     line = network_line.describe_cell_networks(
         [cell | {"loss_ratio": loss_ratio, "parameters": parameters}]
     )[0]
-    assert line.short.endswith(f"; {said}, no delay")
+    assert f"; {said}, no delay; " in line.short
+
+
+@pytest.mark.parametrize(
+    ("topology", "parameters", "said"),
+    [
+        ("hierarchy", {"loss_ratio": 0.1}, "receivers' links, after the core"),
+        ("hierarchy", {"access_up": "loss_ratio=0.1"}, "senders' links, before the core"),
+        ("hierarchy", {"level2": "loss_ratio=0.1"}, "level 2 links, before and after the core"),
+        ("two_subnets", {"core_up": "loss_ratio=0.1"}, "level 1 links, before the core"),
+        (
+            "hierarchy",
+            {"link_loss_ratio": 0.1, "loss_ratio": 0.1},
+            "level 1 links, level 2 links and receivers' links, before and after the core",
+        ),
+        ("fat_tree", {"loss_ratio": 0.1}, "receivers' links, after the core"),
+        ("hierarchy", {"core_delay_ms": 1}, ""),
+    ],
+)
+def test_the_line_says_where_the_loss_applies(topology, parameters, said):
+    cell = {"topology": topology, "nodes": 16, "impairment_rule": _rule_version.LATEST}
+    parameters = dict(parameters)
+    line = network_line.describe_cell_networks(
+        [cell | {"loss_ratio": parameters.pop("loss_ratio", 0.0), "parameters": parameters}]
+    )[0]
+    assert line.short.partition("; loss applies on the ")[2] == said
+    assert line.partition("; loss applies on the ")[2] == said
 
 
 LEVELS = "groups: 2 at the top level, 4 subnets"
