@@ -66,6 +66,7 @@ def _add_varied_settings(runs: pd.DataFrame, rows: Sequence[Row]) -> pd.DataFram
     import pandas as pd
 
     from testbed.analysis.summaries import _settings
+    from testbed.api._merged_runs import ResultFrame
 
     settings = _settings.find_all_differences(rows)
     columns: dict[str, Any] = {}
@@ -79,7 +80,9 @@ def _add_varied_settings(runs: pd.DataFrame, rows: Sequence[Row]) -> pd.DataFram
                 columns[key] = column
             elif owner and not (owner == "protocol" and key in _OPTION_COLUMNS):
                 columns[f"{owner}.{key}"] = column
-    return pd.concat([runs, pd.DataFrame(columns, index=runs.index)], axis=1)
+    frame = ResultFrame(pd.concat([runs, pd.DataFrame(columns, index=runs.index)], axis=1))
+    frame.added_settings = tuple(columns)
+    return frame
 
 
 def _check_plot_roles(x: Any, y: Any, hue: Any, col: Any) -> tuple[str, ...]:
@@ -335,9 +338,10 @@ class Result(_Judged):
         """One row per cell (configuration), with its settings. Each metric has columns ending in
         `_mean`, `_sd`, `_low` and `_high` (the 95% confidence interval). A latency is NaN if any
         run failed to reach every host."""
+        from testbed.api._merged_runs import ResultFrame
         from testbed.reports import frames
 
-        cells = frames.make_cells_frame(self.summary)
+        cells = ResultFrame(frames.make_cells_frame(self.summary))
         variants = self.tables.manifest.get("script", {}).get("variants")
         if variants and "variant" not in cells:
             cells["variant"] = [variants[row["cell"]] for row in self.summary]
