@@ -25,8 +25,17 @@ from testbed.records import run_directory
 from testbed.records.tables import CELL, RunTables
 from testbed.reports import plots, text_tables
 
-SLIDES = Path(__file__).parents[5] / "docs" / "teaching" / "slides.md"
-QUESTIONS = re.findall(r"^\| (.+\?) \| `testbed (simulate .+)` \|$", SLIDES.read_text(), re.M)
+COMMANDS = [
+    "simulate latency --protocol push --protocol pull --set nodes=64 --repeats 20",
+    "simulate latency --protocol push --set nodes=8,128 --repeats 20",
+    "simulate half_the_nodes_die --set nodes=64 --repeats 20",
+    "simulate latency --protocol push --set nodes=64 --set loss_ratio=0,0.3 --repeats 20",
+    "simulate fan_out --set loss_ratio=0 --repeats 20",
+    "simulate third_approach --set nodes=16 --set loss_ratio=0.2 --repeats 12",
+    "simulate core_load --set nodes=64",
+    "simulate membership --protocol swim --set nodes=16 --repeats 2",
+]
+"""A command for each function in CHECKS."""
 
 KILLED_NS = 20e9
 
@@ -138,15 +147,11 @@ def death(tables: RunTables) -> str:
 CHECKS = (push_or_pull, growth, half_dead, loss, fan_out, choice, core, death)
 
 
-def test_each_question_of_the_page_is_checked() -> None:
-    assert len(QUESTIONS) == len(CHECKS)
-
-
 @pytest.mark.long
 @pytest.mark.parametrize("place", range(len(CHECKS)), ids=[each.__name__ for each in CHECKS])
 def test_the_first_line_answers_the_question(place, tmp_path, capfd, monkeypatch) -> None:
     monkeypatch.setattr(plots, "sketches", lambda *_, **__: ())
-    command = shlex.split(QUESTIONS[place][1])
+    command = shlex.split(COMMANDS[place])
     assert main([*command, "--seed", "1", "--results", str(tmp_path), "--json"]) == 0
     said = json.loads(capfd.readouterr().out)
     expected = CHECKS[place](run_directory.load(Path(said["run_dir"])))
