@@ -18,6 +18,8 @@ OF_MEAN = (
 """Metrics whose bounds are for the mean of all runs, because routers cannot tell runs apart."""
 WITH_HOSTS = ("seconds_to_reach", "rounds_to_reach")
 """Metrics whose bounds name a share of the hosts."""
+DEFAULT_HOSTS = 0.999
+"""Their share of the hosts in a result without such a bound."""
 QUOTED_VALUE = r"""= ?(?:'[^']*'|"[^"]*")"""
 """The pattern of a quoted value in `Bound.cells`, which may contain commas and parentheses."""
 _ALPHA = 0.05

@@ -126,6 +126,8 @@ class Experiment:
     leaves them out."""
     fixed_size_topologies: tuple[str, ...] = field(default=(), compare=False)
     """The names of the topologies that have a number of hosts of their own, and take no `nodes`."""
+    full_keys: Mapping[str, str] = field(default_factory=dict, compare=False, repr=False)
+    """What each key that the user typed stands for, such as `protocol.fan_out` for `fan_out`."""
 
     def manifest(self) -> dict[str, Any]:
         """Returns every parameter, with defaults filled in, as plain values for the manifest."""
@@ -141,7 +143,7 @@ class Experiment:
                 del cell["early_loads"]
             cell["run"] |= dict.fromkeys(cell.pop("fixed_autos"))
         values["expect"] = tuple(map(to_fields, self.expect))
-        left_out = ("by_size", "sources", "origin", "metrics", "fixed_size_topologies")
+        left_out = ("by_size", "sources", "origin", "metrics", "fixed_size_topologies", "full_keys")
         return {key: values[key] for key in values if key not in left_out}
 
 

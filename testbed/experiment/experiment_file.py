@@ -91,6 +91,8 @@ class Document:
     _files: list[Path] = field(default_factory=list)
     """The overlays and weathers that `_locate_data_file` has found."""
     metrics: tuple[str, ...] = ()
+    full_keys: dict[str, str] = field(default_factory=dict)
+    """What each key that the user typed stands for, such as `protocol.fan_out` for `fan_out`."""
 
     def is_default(self, name: str) -> bool:
         """Whether a value is that of a shipped experiment, and not the user's."""
@@ -202,7 +204,8 @@ class Document:
         links = self.topology.get(DEFAULT, {}).get("links") if "links" in key.split(".") else ""
         if hint := _setting_hints.suggest_link_setting(key, as_list(value), links):
             raise UsageError(f"{self.source}: unknown key {key}; {hint}")
-        table, _, rest = self._resolve_key(key).partition(".")
+        self.full_keys[key] = self._resolve_key(key)
+        table, _, rest = self.full_keys[key].partition(".")
         option = self._split_owner(table, rest)[1]
         self.chosen.add(key if (table, option) == ("faults", "nodes") else option)  # not the sizes
         self._typed_parameters |= {option} if table == "topology" else set()

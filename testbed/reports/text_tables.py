@@ -42,6 +42,7 @@ from testbed.analysis.summaries._row import Row
 from testbed.analysis.summaries.cell_summary import is_shown_in_ms, label_sweep_rows, names
 from testbed.analysis.summaries.differences import Comparison, Group
 from testbed.analysis.summaries.figures import Figure
+from testbed.analysis.verdicts._expect import censoring
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.errors import UsageError
 from testbed.experiment.settings import RunSettings
@@ -181,6 +182,7 @@ def compare_groups(one: Group, other: Group, metrics: Sequence[str] = ()) -> Com
         if group.has(row["cell"])
     ]
     has_chosen_metrics = bool(metrics)
+    _chosen.check_same_quantity([one.tables, other.tables], metrics)
     if not metrics:
         shown, loads = (
             [each.metric for each in _choose_figures(rows)],
@@ -189,6 +191,7 @@ def compare_groups(one: Group, other: Group, metrics: Sequence[str] = ()) -> Com
         if _loads.CROSSINGS in loads:  # the same load, with an interval
             shown = [name for name in shown if name != figures.LOAD]
         metrics = [*dict.fromkeys([*_chosen.list_available_metrics(rows), *shown, *loads])]
+        metrics = [name for name in metrics if len(_equal_terms.list_host_shares(name, rows)) < 2]
     comparison = differences.compare(one, other, metrics)
     lacks = _describe_missing_metrics((one, other), metrics) if has_chosen_metrics else {}
     if not comparison.rows and lacks.keys() >= {*metrics}:
@@ -525,14 +528,16 @@ def _format_entry(figure: Figure, row: Row, decimals: int = 0) -> TableEntry:
         )
         return shown._replace(text=f"{shown.text} (n={estimate.runs})") if lacks_runs else shown
     sign, horizon = "" if is_spread_time else _marks.NOT_YET, ""
-    if is_spread_time and row.get("stopped_runs"):
+    if figure.metric in censoring.STARTS and row.get("stopped_runs"):
+        sign = _marks.NOT_YET  # the horizon is no lower bound of it
+    elif is_spread_time and row.get("stopped_runs"):
         period = row["round_s"] * figure.factor if _equal_terms.is_in_seconds(figure.metric) else 1
         sign, horizon = _marks.MORE_THAN, figures.horizon(row, period)
     unfinished_runs = _row.get_entry(row, figure.metric).get("infinite", estimate.runs)
     died_out = figures.figure("died_out").mean(row).value
     if figure.metric == "rounds_to_agreement" and died_out == 1:
         sign, horizon = "", ""
-    if (horizon and died_out > 0) or (not sign and unfinished_runs < estimate.runs):
+    if (is_spread_time and sign and died_out > 0) or (not sign and unfinished_runs < estimate.runs):
         text = f"{estimate.runs - unfinished_runs} of {estimate.runs} runs"
         return TableEntry(text, counts_finished_runs=True)
     if unfinished_runs == estimate.runs:

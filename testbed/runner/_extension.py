@@ -11,10 +11,11 @@ from __future__ import annotations
 import json
 import math
 import platform
+import re
 import shlex
 import warnings
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import chdir, suppress
 from dataclasses import asdict, replace
 from itertools import chain, combinations, product, zip_longest
@@ -28,7 +29,7 @@ from testbed.errors import Notice, UsageError
 from testbed.experiment import Cell, Experiment, _saturation, load
 from testbed.experiment._setting_hints import find_unknown_key
 from testbed.experiment._sources import PLACEHOLDER, hash_file
-from testbed.experiment.experiment_file import RUN
+from testbed.experiment.experiment_file import GRID, RUN
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.settings import AUTO_ROUND_S
 from testbed.records import provenance, run_directory, schema_checks, unfinished
@@ -71,6 +72,7 @@ class Extension:
         self.stored.choose_files(results)
         self._extends: Mapping[str, Any] = self._manifest.get("extends", {})
         self._omissions: list[list[list[str]]] = self._extends.get("omissions", [])
+        self._full_keys: dict[str, dict[str, str]] = {}
         cells = self._manifest["experiment"]["cells"]
         self._cells: dict[str, StoredCell] = {_make_cell_key(cell): cell for cell in cells}
         if len(self._cells) < len(cells):
@@ -89,7 +91,7 @@ class Extension:
     def plan_missing_runs(self, typed: Arguments) -> Experiment:
         """Returns an experiment with only the runs that the stored one lacks."""
         steps = [*map(self.stored.locate, self._manifest["arguments"]), typed]
-        *history, combined = _combine_commands(steps, self._omissions)
+        *history, combined = _combine_commands(steps, self._omissions, self._qualify_keys)
         *others, wanted = _load_commands(combined, typed["settings"])
         with chdir(self.stored.working_directory or "."), warnings.catch_warnings(action="ignore"):
             earlier = _load_commands([each for commands in history for each in commands])
@@ -100,7 +102,9 @@ class Extension:
         omitted = self._find_omissions(steps, earlier, wanted) if has_new_series else []
         omissions = [*self._omissions, omitted]
         if omitted:
-            others = _load_commands(_combine_commands(steps, omissions)[-1][:-1])
+            others = _load_commands(
+                _combine_commands(steps, omissions, self._qualify_keys)[-1][:-1]
+            )
             for each in others:
                 self.stored.check_loaded(each.sources, each.cells)
         # If only sizes were ever added, a command extends the protocols that were named last.
@@ -152,6 +156,23 @@ class Extension:
         }
         return with_arguments(added, typed, self._manifest["arguments"], extends=extends)
 
+    def _qualify_keys(self, command: Arguments) -> dict[str, Any]:
+        """Returns an earlier command with full keys for its options and parameters. With another
+        protocol or topology, a short key such as `fan_out` could change its meaning."""
+        keys = [setting.partition("=")[0].strip() for setting in command["settings"]]
+        short = [key for key in keys if "." not in key and key not in (*GRID, *RUN)]
+        identity = json.dumps([command["name"], command["protocols"], command["settings"]])
+        if short and identity not in self._full_keys:
+            folder = self.stored.working_directory or "."
+            with chdir(folder), warnings.catch_warnings(action="ignore"):
+                [loaded] = _load_commands([{**command, "expect": [], "network": False}])
+            self._full_keys[identity] = {
+                key: full
+                for key, full in loaded.full_keys.items()
+                if key in short and full.startswith(("protocol.", "topology."))
+            }
+        return _rename_keys(command, self._full_keys.get(identity, {}))
+
     def _list_stored_protocols(self) -> set[str]:
         return {cell["protocol"] for cell in self._cells.values()}
 
@@ -166,7 +187,8 @@ class Extension:
         def adds_cells(omitted: Collection[str]) -> bool:
             partial = _omit_keys(typed, omitted)
             with warnings.catch_warnings(action="ignore"):
-                loaded = _load_commands(_combine_commands([*stored, partial], self._omissions)[-1])
+                by_step = _combine_commands([*stored, partial], self._omissions, self._qualify_keys)
+                loaded = _load_commands(by_step[-1])
                 return len(self._arrange_cells(earlier, loaded, partial)[0]) > len(self._cells)
 
         keys = {*map(_parse_key, typed["settings"])} - {*RUN, "protocol"}
@@ -369,7 +391,9 @@ def _plan_runs(cell: Cell, stored: StoredCell | None) -> _Addition:
 
 
 def _combine_commands(
-    steps: Sequence[Arguments], omissions: Sequence[Sequence[Collection[str]]]
+    steps: Sequence[Arguments],
+    omissions: Sequence[Sequence[Collection[str]]],
+    qualify_keys: Callable[[Arguments], dict[str, Any]],
 ) -> list[list[dict[str, Any]]]:
     """Returns, for each command of a result, its arguments merged with each distinct combination of
     the earlier commands. So a new protocol also gets the sizes that earlier commands added. The
@@ -383,16 +407,39 @@ def _combine_commands(
         lengths = [each for each in step["settings"] if _sets_any_of(each, "repeats", "rounds")]
         numbers = [each for each in lengths if each.rpartition("=")[2].isdecimal()]
         longer = {"settings": numbers, "repeats": step["repeats"]}
+        by_step[-1] = [*map(qualify_keys, by_step[-1])]
         by_step = [[_merge_arguments([each, longer]) for each in own] for own in by_step]
         analysis = {key: by_step[-1][-1].get(key, ()) for key in ("expect", "metrics")}
         distinct: dict[str, dict[str, Any]] = {}
         for variant, earlier in product(variants, chain(*by_step)):
-            merged = _merge_arguments([earlier | analysis, variant])
+            merged = _merge_arguments([earlier | analysis, _adopt_keys(variant, earlier)])
             values = dict(setting.partition("=")[::2] for setting in merged["settings"])
             distinct.pop(key := json.dumps(merged | {"settings": values}, sort_keys=True), None)
             distinct[key] = merged
         by_step.append([*distinct.values()])
     return by_step
+
+
+def _adopt_keys(step: Arguments, earlier: Arguments) -> Arguments:
+    """Returns a step whose short keys mean what they did in an earlier command, unless the step
+    chooses protocols or topologies of its own."""
+    if _names_protocols(step) or any(_sets_any_of(each, "topology") for each in step["settings"]):
+        return step
+    keys = [_parse_key(setting) for setting in earlier["settings"]]
+    full = [key for key in keys if re.fullmatch(r"(protocol|topology)\.\w+", key)]
+    names = Counter(key.partition(".")[2] for key in {*full})
+    meanings = {key.partition(".")[2]: key for key in full}
+    return _rename_keys(
+        step, {k: meanings[k] for k in meanings if names[k] == 1 and k not in (*GRID, *RUN)}
+    )
+
+
+def _rename_keys(command: Arguments, new_keys: Mapping[str, str]) -> dict[str, Any]:
+    settings = []
+    for setting in command["settings"]:
+        key, equals, value = setting.partition("=")
+        settings.append(new_keys.get(key.strip(), key) + equals + value)
+    return {**command, "settings": settings}
 
 
 def _omit_keys(step: Arguments, keys: Collection[str]) -> Arguments:

@@ -1,9 +1,9 @@
 """Attaches new claims to stored runs, in memory, without executing any of the user's code.
 
 A claim stated in advance influences the runs in five ways. It selects the metric for the kind of
-run, fixes the round length, and triggers a search for timers; this module accounts for those three.
-It also adds repeats and measurements of a program's load. If these are too few, the usual tests
-leave the claim open.
+run, and triggers a search for timers; this module accounts for those two. It also fixes the round
+length, and adds repeats and measurements of a program's load. If the stored runs lack these, the
+usual checks leave the claim open.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from agents.options import OptionError
 from testbed import _spelling
 from testbed.analysis.metrics._registry import traits
 from testbed.analysis.queries.cell_conditions import Conditions, read_conditions
-from testbed.analysis.verdicts._expect.cell_obstacles import Change, Obstacle
+from testbed.analysis.verdicts._expect.cell_obstacles import Obstacle
 from testbed.errors import UsageError
 from testbed.experiment import Cell, Experiment, _protocol_traits
 from testbed.experiment._bound import Bound, format_expect_argument, read_bounds, to_fields
@@ -130,9 +130,8 @@ def _replace_claims(tables: RunTables, experiment: Experiment, texts: Sequence[s
         entries[cell.index] = entries[cell.index] | (timers or {})
         obstacles[cell.index] = {
             bound.metric: _UNKNOWN_TIMERS
-            if timers is None and traits(bound.metric).kind in ("rate", "peak", "cost")
-            else _check_round_length(bound, cell, conditions)
             for bound in experiment.expect
+            if timers is None and traits(bound.metric).kind in ("rate", "peak", "cost")
         }
     stored = stored | {"cells": [*entries.values()], "expect": [*map(to_fields, experiment.expect)]}
     changes = {"experiment": stored, "later_claims": [*texts], "obstacles": obstacles}
@@ -158,18 +157,6 @@ def _find_missing_timers(
             cell = _protocol_traits.attach_timers(_with_stored_network(cell, conditions))
             return {"timers": [*map(asdict, cell.timers)], "early_loads": [*cell.early_loads]}
     return None
-
-
-def _check_round_length(bound: Bound, cell: Cell, conditions: Conditions) -> Obstacle | None:
-    """Returns an obstacle if stating the claim in advance would have changed the round length."""
-    round_s = cell.run.planned_round_s
-    if cell.run.round_s or {*conditions.rounds_s} <= {round_s}:
-        return None
-    [fitted] = fitted_defaults.resolve_auto_round([_with_stored_network(cell, conditions)], [bound])
-    if not fitted.run.round_s:
-        return None
-    reason = f"{bound.metric} depends on the round length, which was chosen to suit this machine"
-    return Obstacle(reason, Change("Fix the round length", {"round_s": round_s}))
 
 
 def _with_stored_network(cell: Cell, conditions: Conditions) -> Cell:

@@ -33,6 +33,7 @@ from testbed.analysis.queries.by_run import (
     pack_run_and_host,
     select_event_columns,
 )
+from testbed.experiment._bound import DEFAULT_HOSTS
 from testbed.experiment.programs.note_names import SENT_BYTES
 from testbed.records.tables import RunTables
 
@@ -83,7 +84,7 @@ def _read_percent_of_hosts(name: str, tables: RunTables) -> Fraction:
     It is a fraction, because floats would round 7% of 100 hosts up to 8."""
     bounds = tables.manifest.get("experiment", {}).get("expect", ())
     shares = (bound["hosts"] for bound in bounds if bound["metric"] == name)
-    return next((100 * Fraction(str(share)) for share in shares), Fraction("99.9"))
+    return 100 * Fraction(str(next(shares, DEFAULT_HOSTS)))
 
 
 @metric(

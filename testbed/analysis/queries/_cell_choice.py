@@ -10,6 +10,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from decimal import Decimal
+from itertools import product
 from pathlib import PurePath
 from typing import Any
 
@@ -17,6 +18,8 @@ from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.experiment._bound import QUOTED_VALUE, Bound
 
 PROTOCOL = "protocol"
+Configuration = tuple[tuple[str, str], ...]
+"""One value for each of some settings, as the user typed it."""
 _PART = re.compile(rf"(?:{QUOTED_VALUE}|[^,])+")
 _FIELD = re.compile(r"(\w+)=([^ ,;]+)")
 
@@ -35,6 +38,21 @@ def parse_choice(text: str) -> dict[str, list[str]]:
         value = value[1:-1] if re.fullmatch(QUOTED_VALUE, f"={value}") else value.strip("'\"")
         choice.setdefault(key, []).append(value if equals else part)
     return choice
+
+
+def list_configurations(text: str) -> list[Configuration]:
+    """Returns each combination of the values that a text names: four for `push, pull,
+    nodes=16,64`."""
+    choice = parse_choice(text)
+    return [tuple(zip(choice, values, strict=True)) for values in product(*choice.values())]
+
+
+def has_configuration(cell: Conditions, configuration: Configuration) -> bool:
+    return all(has_value(cell, key, value) for key, value in configuration)
+
+
+def format_configuration(configuration: Configuration) -> str:
+    return ", ".join(x if key == PROTOCOL else f"{key}={x}" for key, x in configuration)
 
 
 def list_unmet_settings(text: str, cell: Conditions) -> list[str]:

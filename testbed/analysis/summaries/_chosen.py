@@ -14,10 +14,19 @@ from dataclasses import dataclass, replace
 from testbed._spelling import join_words
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import display, traits
-from testbed.analysis.summaries import _cheapest, _equal_terms, _results, _row, figures
+from testbed.analysis.summaries import (
+    _cheapest,
+    _equal_terms,
+    _results,
+    _row,
+    cell_summary,
+    figures,
+)
 from testbed.analysis.summaries._measures import COST, COVERAGE, LOAD, MISSED, TIME, Measure
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.summaries.figures import Figure, Figures
+from testbed.errors import UsageError
+from testbed.experiment._bound import WITH_HOSTS
 from testbed.records.tables import RunTables
 
 OTHER = "other"
@@ -74,6 +83,19 @@ def request_metrics(tables: RunTables, names: Sequence[str]) -> RunTables:
     chosen = with_chosen_metrics(tables, known)
     needs = filter(None, (getattr(metrics.load(name), "NEEDS", None) for name in known))
     return chosen if any(not is_met(tables) and is_met(chosen) for is_met in needs) else tables
+
+
+def check_same_quantity(results: Sequence[RunTables], names: Sequence[str]) -> None:
+    """Raises `UsageError` if one of the metrics stands for different quantities in the results."""
+    for name in [each for each in names if each in WITH_HOSTS]:
+        rows = [row for tables in results for row in cell_summary.summarize_cells(tables)]
+        shares = _equal_terms.list_host_shares(name, rows)
+        if len(shares) > 1:
+            raise UsageError(
+                f"{name}: these results measure the time to reach {join_words(shares)} of the "
+                "hosts, because their claims differ; choose a metric with a fixed percentage, such "
+                "as rounds_to_half or seconds_to_p95"
+            )
 
 
 def clear_chosen_metrics(rows: Sequence[Row]) -> list[Row]:

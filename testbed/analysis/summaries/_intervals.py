@@ -7,8 +7,11 @@ give 0.74 to 0.99. Any other interval is cut at the ends of the range.
 A share of deliveries near 0 or 1 is widened to the binomial interval in which each delivery is a
 trial. That assumes independent misses. After a fault, or one lost packet to a relay, many hosts
 miss a multicast together. So runs without a miss count as one trial each, unless their targets are
-uniform and they have no faults. With faults or loss on a shared link, a few stray misses do not
-narrow that interval. Runs that shared their random faults count as one run.
+uniform and they have no faults. The interval also allows for multicasts that fail as a whole, see
+`_early_failure`. Runs that shared their random faults count as one run.
+
+A metric that changes in steps, such as a time in synchronous rounds, is often equal in all runs by
+chance. If the runs differ by at most one step, they are counted like a share.
 """
 
 from __future__ import annotations
@@ -19,9 +22,13 @@ from typing import Any
 
 import numpy as np
 
-from testbed.analysis.metrics._registry import traits
+from testbed.analysis import metrics
+from testbed.analysis.metrics._registry import display, traits
+from testbed.analysis.queries import _costs
+from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.stats._clustered import estimate_share
 from testbed.analysis.stats.estimates import Floats, Proportion
+from testbed.analysis.summaries._early_failure import estimate_failure_ratio, has_uniform_targets
 
 EXTRA_KEYS = ("student_half_width", "binomial_trials")
 """The keys that an entry gets if its interval is not Student's. Tests of differences need the
@@ -29,29 +36,38 @@ first one. The second is 0 if the interval was only cut."""
 
 _RARE_SHARE = 0.05
 """A share within this distance of 0 or 1 has a skewed distribution."""
-
-_UNIFORM_PROTOCOLS = ("push", "pull", "push_pull")
-"""These are known to have no special hosts."""
+_NEGLIGIBLE = 0.01
+"""An allowance below this fraction of an interval's width would not change the printed digits."""
+_LATE_ROUNDS = 0.02
+"""Late timers can move a time in emulation by about this fraction of a round."""
+_OF_ONE_DELIVERY = ("longest_to_last", "median_to_last", "rounds_to_agreement")
+"""Times that are no means over deliveries, besides the times to reach some of the hosts."""
 
 
 def fit_interval(
-    metric: str, row: Mapping[str, Any], samples: Floats, level: float
+    metric: str,
+    row: Mapping[str, Any],
+    samples: Floats,
+    level: float,
+    cell: Conditions | None = None,
 ) -> dict[str, Any]:
     """Returns the row's entry for a metric, with an interval that suits the metric in place of
-    Student's interval of the `samples`."""
+    Student's interval of the `samples`. Without `cell`, only the row's protocol is known."""
     entry = {key: value for key, value in row[metric].items() if key not in EXTRA_KEYS}
     if entry["low"] is None:
         return entry
+    cell = cell or Conditions(row.get("protocol", ""))
     mean, student = entry["mean"], (entry["low"], entry["high"])
     floor, ceiling = _find_range(metric, row, samples)
     low, high, trials = max(student[0], floor), min(student[1], ceiling), 0
+    draws = entry.get("draws", 0)
+    runs = draws or len(samples)
     if traits(metric).is_share and (floor, ceiling) == (0, 1):
-        draws = entry.get("draws", 0)
-        deliveries = round((draws or len(samples)) * _count_due_deliveries(metric, row))
+        deliveries = round(runs * _count_due_deliveries(metric, row))
         is_rare = min(mean, 1 - mean) <= _RARE_SHARE or (low, high) != student
         is_binary = traits(metric).kind == "run_share" or np.isin(samples, (0, 1)).all()
         if is_binary:
-            is_independent = deliveries and mean in (0, 1) and _has_independent_misses(row)
+            is_independent = deliveries and mean in (0, 1) and _has_independent_misses(row, cell)
             trials = deliveries if is_independent else len(samples)
             low, high = estimate_share(round(mean * trials), trials, draws).interval(level)
             trials = draws or trials
@@ -59,12 +75,20 @@ def fit_interval(
             binomial = Proportion(round(mean * deliveries), deliveries).interval(level)
             if binomial.low < low or binomial.high > high:
                 low, high, trials = min(low, binomial.low), max(high, binomial.high), deliveries
-            has_common_cause = row.get("fault_kinds") or row.get("has_shared_loss")
-            if has_common_cause and not _has_independent_misses(row):
-                unseen = Proportion(0, draws or len(samples)).interval(level).high
-                wider = (low, max(high, unseen)) if mean < 0.5 else (min(low, 1 - unseen), high)
-                if wider != (low, high):
-                    (low, high), trials = wider, draws or len(samples)
+        if deliveries and (is_rare or is_binary):
+            wider = _allow_for_whole_failures(metric, row, cell, (low, high), runs, level)
+            if wider != (low, high):
+                (low, high), trials = wider, runs
+    elif step := _find_step(metric, row, cell):
+        steps = (samples - samples.min()) / step
+        is_higher = steps > 0.5
+        if np.allclose(steps, is_higher, rtol=0, atol=2 * _LATE_ROUNDS):
+            share = estimate_share(int(is_higher.sum()), len(samples), draws)
+            least, most = share.interval(level)
+            least = least if is_higher.any() else -most  # equal runs may be the higher value too
+            low = max(floor, min(low, mean + step * (least - share.value)))
+            high = max(high, mean + step * (most - share.value))
+            trials = runs if (low, high) != student else 0
     if (low, high) == student:
         return entry
     half_width = (student[1] - student[0]) / 2
@@ -74,6 +98,56 @@ def fit_interval(
         "student_half_width": half_width,
         "binomial_trials": trials,
     }
+
+
+def _allow_for_whole_failures(
+    metric: str,
+    row: Mapping[str, Any],
+    cell: Conditions,
+    ends: tuple[float, float],
+    runs: int,
+    level: float,
+) -> tuple[float, float]:
+    """Returns the `ends` of the interval of a share of deliveries, widened by the multicasts that
+    may fail as a whole. These are no more frequent than the runs could have overlooked."""
+    low, high = ends
+    is_uniform = has_uniform_targets(cell)
+    has_common_cause = row.get("fault_kinds") or (row.get("has_shared_loss") and not is_uniform)
+    failures = 1.0 if has_common_cause else estimate_failure_ratio(cell)
+    is_low = low + high < 1
+    has_failed = is_low != (traits(metric).better == "less")
+    if failures < _NEGLIGIBLE * (high - low) or (has_failed and not has_common_cause):
+        return ends
+    if not (has_common_cause or row.get("has_shared_loss")):
+        runs *= max(1, round(_get_mean(row, "multicasts_sent")))  # each one fails by itself
+    unseen = Proportion(0, runs).interval(level).high
+    if is_low:
+        return low, max(high, min(high + failures, unseen))
+    return min(low, max(low - failures, 1 - unseen)), high
+
+
+def _find_step(metric: str, row: Mapping[str, Any], cell: Conditions) -> float:
+    """Returns the amount by which a metric rises if a run takes one more round or hop. It is 0 if
+    the metric does not change in steps, or if the spread does not depend on chance."""
+    rounds = float(cell.timing == "sync")
+    if _get_mean(row, "forwarded_at_once") > 0.5:
+        rounds = cell.longest_delay_ms / 1000 / row["round_s"]
+    variation = row.get("t_ave", {}).get("sd") or 0
+    if not (variation > _LATE_ROUNDS * (rounds or 1) or (rounds and cell.loses_packets)):
+        return 0.0
+    if metric == "most_hops":
+        return 1.0
+    is_single = cell.run.kind == "dissemination"
+    is_of_one = metric in _OF_ONE_DELIVERY or (metric == "t_last" and is_single)
+    if is_of_one or traits(metric).is_infinite_if_missed:
+        return rounds * (row["round_s"] if metrics.load(metric).UNIT == "seconds" else 1)
+    if display(metric).cost and is_single and row.get("cost_until") == _costs.UNTIL_LAST:
+        return rounds * _get_mean(row, metric) / max(1, _get_mean(row, "t_last"))
+    return 0.0
+
+
+def _get_mean(row: Mapping[str, Any], metric: str) -> float:
+    return float(row.get(metric, {}).get("mean") or 0)
 
 
 def widen_host_counts(row: dict[str, Any]) -> None:
@@ -115,6 +189,6 @@ def _count_due_deliveries(metric: str, row: Mapping[str, Any]) -> float:
     return float(max(row["nodes"] - removed - 1, 0) * multicasts)
 
 
-def _has_independent_misses(row: Mapping[str, Any]) -> bool:
-    has_faults = row.get("fault_kinds") or row.get("hosts_dead", {}).get("mean")
-    return row.get("protocol") in _UNIFORM_PROTOCOLS and not has_faults
+def _has_independent_misses(row: Mapping[str, Any], cell: Conditions) -> bool:
+    has_faults = row.get("fault_kinds") or _get_mean(row, "hosts_dead")
+    return has_uniform_targets(cell) and not has_faults

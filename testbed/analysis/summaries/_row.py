@@ -126,6 +126,8 @@ class Row(_FirstFields, total=False):
     """In a sweep, the value of each swept key."""
     has_shared_loss: bool
     """Whether packets are lost before the last link to a host. It is only present if true."""
+    reach_shares: dict[str, float]
+    """The fraction of hosts for `rounds_to_reach` and `seconds_to_reach`, if a claim names one."""
     slow_timer: dict[str, Any]
     laws: list[dict[str, Any]]
     comparisons: list[dict[str, Any]]

@@ -5,13 +5,14 @@ from __future__ import annotations
 import warnings
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import product
 
 from testbed.errors import Notice
 from testbed.experiment import _metric_names
 from testbed.experiment._bound import Bound, count_needed_runs
+from testbed.experiment._expect.round_length import depends_on_round
 from testbed.experiment._metric_traits import CORE_TOTALS
 from testbed.experiment.cells import Cell
-from topologies.parts import _effects
 
 MAX_REPEATS = 100
 """Default repeats rise to at most this. More would make a first try slow."""
@@ -37,19 +38,13 @@ def resolve_auto_round(cells: Sequence[Cell], bounds: Sequence[Bound]) -> tuple[
     round. On hosts, "auto" follows the speed of the machine."""
     if not bounds or all(cell.run.round_s for cell in cells):
         return tuple(cells)
-    declarations = _metric_names.read_declarations()
-    in_seconds = any("second" in declarations[bound.metric]["unit"] for bound in bounds)
-    only_shares = all(_metric_names.read_traits(bound.metric).is_share for bound in bounds)
-    if not in_seconds and (only_shares or not any(map(_has_times_in_seconds, cells))):
-        return tuple(cells)
-    return tuple(replace(c, run=replace(c.run, round_s=c.run.planned_round_s)) for c in cells)
-
-
-def _has_times_in_seconds(cell: Cell) -> bool:
-    """Returns whether the cell has a delay, a rate limit or a wait that is fixed in seconds, and so
-    takes more rounds if the rounds are shorter."""
-    waits = cell.run.check_ms or cell.run.sending_s()
-    return bool(waits or _effects.any_has_effect(cell.graph().impairments(), "delays", "throttles"))
+    for bound, cell in product(bounds, cells):
+        unit = _metric_names.read_declarations()[bound.metric]["unit"]
+        if depends_on_round(unit, _metric_names.read_traits(bound.metric), cell.run, cell.graph):
+            return tuple(
+                replace(c, run=replace(c.run, round_s=c.run.planned_round_s)) for c in cells
+            )
+    return tuple(cells)
 
 
 def fit_metrics(bounds: Sequence[Bound], cells: Sequence[Cell]) -> tuple[Bound, ...]:

@@ -2,7 +2,8 @@
 
 A share such as `residue` is judged as it is at the horizon, which is the user's deadline. So is the
 cost of a stream whose protocol never stops. A time, and any other cost, could still have grown. A
-run that ended before a fault does not show that a bound is kept under that fault.
+run that ended before a fault does not show that a bound is kept under that fault. A verdict on a
+metric that is measured up to the horizon names it.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ import pandas as pd
 
 from agents.parts.membership_notes import FAILED, JOINED, LEFT
 from testbed.analysis import metrics
-from testbed.analysis.metrics._registry import display
+from testbed.analysis.metrics._registry import display, traits
 from testbed.analysis.queries import _costs, cell_conditions, membership, outcomes
 from testbed.experiment._bound import Bound
 from testbed.records.tables import RunTables
@@ -26,6 +27,15 @@ _REPORTS = {
 }
 _NOTICES = ("noticed", "seconds_to_last_notice")
 SENDS_TO_ALL = "sends_to_last_infection"
+STARTS = {"rounds_second_half": "rounds_to_half"}
+"""For a time that does not start with the multicast, the metric that says when it starts."""
+_TO_LAST_DELIVERY = (
+    *outcomes.ARRIVAL_TIMES,
+    *("traffic_to_last", "busiest_node", "last_hop", "most_hops", "longest_silence"),
+)
+"""Metrics that can grow until the last host is reached."""
+_FURTHER_TOTALS = ("status_per_message", "source_status_per_message")
+"""Counts that can grow as long as hosts send, besides the metrics that are declared as costs."""
 
 
 def count_unfinished_without_value(metric: str, rows: pd.DataFrame) -> int:
@@ -81,8 +91,37 @@ def find_lower_limits(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd
         watched = watched * rows["round_s"]
     elif bound.metric == SENDS_TO_ALL:
         watched = rows["traffic_to_last"] * rows["nodes"]
-    grows = (rows["censored"] > 0) & (bound.metric in (*outcomes.ARRIVAL_TIMES, "traffic_to_last"))
-    grows |= _costs.is_cut_short(rows) & display(bound.metric).cost
+    grows = (rows["censored"] > 0) & (bound.metric in _TO_LAST_DELIVERY)
+    grows |= _costs.is_cut_short(rows) & _is_total(bound.metric)
     unfinished = (values == math.inf) & (rows["died_out"] == 0)
     longer = watched + 1e-6  # more than 9 rounds are not "at most 9"
-    return values.where(grows).mask(unfinished, longer)
+    return values.where(grows).mask(unfinished, count_from_start(bound.metric, longer, rows))
+
+
+def count_from_start(
+    metric: str, elapsed: float | pd.Series[float], rows: pd.DataFrame
+) -> pd.Series[float]:
+    """Returns how much of the time that has `elapsed` since the multicast counts for a metric, in
+    each row of `metrics.per_run`."""
+    start = rows[STARTS[metric]] if metric in STARTS else pd.Series(0.0, rows.index)
+    return (elapsed - start).clip(lower=0)
+
+
+def _is_total(metric: str) -> bool:
+    return display(metric).cost or metric in _FURTHER_TOTALS
+
+
+def find_time_limits(metric: str, rows: pd.DataFrame, tables: RunTables) -> list[int]:
+    """Returns the shortest and the longest horizon, in rounds, that ended one of the runs. It is
+    empty if there is none, or if `find_lower_limits` keeps it from deciding a verdict."""
+    is_bounded = metric in (*_TO_LAST_DELIVERY, *_REPORTS, *_NOTICES, SENDS_TO_ALL)
+    if is_bounded or traits(metric).is_infinite_if_missed:
+        return []
+    run = rows["run"]
+    is_stopped = ~run.map(outcomes.ended_before_horizon(tables)) & ~_costs.is_total(rows)
+    is_stopped &= run.map(outcomes.tabulate_outcomes(tables)["ended"]) != outcomes.FIXED
+    if _is_total(metric):
+        is_stopped &= ~_costs.is_cut_short(rows)
+    # On hosts, a run is stopped some milliseconds after its horizon.
+    rounds = run[is_stopped].map(outcomes.count_watched_rounds(tables)).dropna() + 1e-6
+    return [int(rounds.min()), int(rounds.max())] if len(rounds) else []

@@ -16,7 +16,14 @@ import pandas as pd
 
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import traits
-from testbed.analysis.queries import _independent_runs, _link_use, cell_conditions, loads, outcomes
+from testbed.analysis.queries import (
+    _costs,
+    _independent_runs,
+    _link_use,
+    cell_conditions,
+    loads,
+    outcomes,
+)
 from testbed.analysis.verdicts import _load_samples
 from testbed.analysis.verdicts._expect import cell_obstacles, censoring, claim_scope
 from testbed.analysis.verdicts._expect.cell_obstacles import Change
@@ -72,12 +79,12 @@ def find_flaws(bound: Bound, cell: Arm, tables: RunTables) -> Iterator[Flaw]:
         claim_scope.is_rate(bound.metric),
         metrics.load(bound.metric).OF == "batch",
     )
-    if not has_numeric_limit(bound) and bound.metric == censoring.SENDS_TO_ALL:
+    if not has_numeric_limit(bound):
         yield from check_unfinished_runs(bound.metric, cell.healthy)
     if conditions.run.kind == "saturated" and len(tables.batches):
         if is_rate or bound.of_mean:
             yield from _check_saturated_load(bound, cell, tables, index)
-    elif (is_rate or is_counted) and (timer := _independent_runs.find_unfired_timer(tables, index)):
+    elif timer := _find_omitted_timer(bound.metric, cell, tables, index):
         during_spread = is_rate and conditions.run.kind == "dissemination"
         rounds = count_timer_rounds(conditions, cell.rows)
         yield explain_unfired_timer(bound, timer, rounds, during_spread=during_spread)
@@ -91,6 +98,20 @@ def find_flaws(bound: Bound, cell: Arm, tables: RunTables) -> Iterator[Flaw]:
             yield Flaw(
                 f"{_FULL_LINK}, or round_s", Bias.TOO_LOW, Change("Measure it again", longer)
             )
+
+
+def _find_omitted_timer(metric: str, cell: Arm, tables: RunTables, index: int) -> str:
+    """Describes a timer whose packets belong to a load, but that had not fired; "" if there is
+    none. A later timer adds nothing to a count that ends at the last delivery."""
+    is_rate = claim_scope.is_rate(metric)
+    if not (is_rate or metrics.load(metric).OF == "batch"):
+        return ""
+    timer = _independent_runs.find_unfired_timer(tables, index)
+    if timer and not is_rate:
+        conditions = cell_conditions.read_conditions(tables)[index]
+        if _costs.describe_planned_end(tables, cell.healthy, conditions) == _costs.UNTIL_LAST:
+            return ""
+    return timer
 
 
 def check_unfinished_runs(metric: str, rows: pd.DataFrame) -> Iterator[Flaw]:

@@ -1,0 +1,317 @@
+"""The five invariants of verdicts in docs/internals/statistics.md, on seeded random experiments."""
+
+from __future__ import annotations
+
+import csv
+import math
+import re
+from dataclasses import replace
+from pathlib import Path
+from random import Random
+
+import numpy as np
+import pytest
+
+import testbed
+from testbed.analysis import metrics
+from testbed.analysis.metrics._registry import traits
+from testbed.analysis.queries.cell_conditions import read_conditions
+from testbed.analysis.summaries import cell_summary, figures, wording
+from testbed.analysis.summaries._expect import user_claims
+from testbed.analysis.verdicts._expect import censoring
+from testbed.errors import UsageError
+from testbed.experiment._bound import WITH_HOSTS, Bound
+from testbed.reports import text_tables
+from testbed.runner import _later_claims
+from tests.generated import known_means
+from tests.generated import random_claims as claims
+from tests.generated.random_claims import extend, read_verdicts, simulate
+from tests.tiers import first_seeds
+
+pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
+
+OF_THE_RUN = ("run_rounds", "window_rounds", "backlog_bytes", "data_bytes")
+RATES = ("core_crossings_per_round", "idle_core_packets_per_round", "data_after_flip")
+"""These two groups have the kind "time" or "cost", but are no times or totals of a spread."""
+
+
+@pytest.fixture(autouse=True)
+def folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("mine.py").write_text(known_means.MINE)
+
+
+def judge(tables):
+    return user_claims.judge_all(tables, cell_summary.summarize_cells(tables))
+
+
+# 1. A verdict covers only what ran.
+
+
+@pytest.mark.parametrize("seed", first_seeds(1, of=12, short=1))
+def test_a_claim_on_a_configuration_without_runs_does_not_hold(seed):
+    rng = Random(seed)
+    key, ran, lacking = rng.choice(
+        [("loss_ratio", 0, 0.3), ("nodes", 6, 8), ("dead_ratio", 0, 0.25)]
+    )
+    simulate(**{"protocols": "push", "nodes": 6, "repeats": 5, "seed": seed, key: [ran, lacking]})
+    result = extend(protocols="pull", **{key: ran})
+    metric = rng.choice([m for m in claims.list_metrics(result) if traits(m).kind == "time"])
+
+    def make_claims(value):
+        own, both = (f"{names}, {key}={value}" for names in ("push", "push, pull"))
+        return [
+            f"mean {claims.name_subject(metric, both)} <= 1000",
+            f"median traffic({both}) <= 1000",
+            f"traffic({own}) <= 100 * traffic(pull)",
+        ]
+
+    judged = result.expect(make_claims(lacking))
+    assert {*read_verdicts(judged.verdicts).values()} == {"open"}
+    assert {*read_verdicts(result.expect(make_claims(ran)).verdicts).values()} == {"holds"}
+    script = replace(judged.tables, manifest={**judged.tables.manifest, "script": {}})
+    assert {*read_verdicts(judge(script)).values()} == {"open"}
+
+
+def test_a_comparison_needs_each_baseline_that_it_names():
+    simulate(protocols=["push", "topology_aware"], nodes=[6, 8], repeats=4, seed=1)
+    result = extend(protocols="pull", nodes=6)
+    texts = [f"traffic(topology_aware, nodes={n}) <= 100 * traffic(push, pull)" for n in (6, 8)]
+    assert [*read_verdicts(result.expect(texts).verdicts).values()] == ["holds", "open"]
+
+
+# 2. Cutting runs short never reverses a verdict.
+
+
+def simulate_complete_and_short(rng):
+    settings = claims.draw_experiment(rng)
+    complete = simulate(**settings, horizon_rounds=150)
+    rounds = np.median(claims.collect_values(complete, "t_last"))
+    horizon = max(1, round(rounds * rng.choice([0.3, 0.7, 1])))
+    return complete, simulate(**settings, horizon_rounds=horizon)
+
+
+def is_of_completed_spread(metric, result):
+    """The cost of an endless stream is no total, because only the time limit ends it."""
+    [row] = result.summary
+    if traits(metric).kind == "cost" and "delivery_ratio" in row and row["cost_until"]:
+        return False
+    return traits(metric).kind in ("time", "cost") and metric not in (*OF_THE_RUN, *RATES)
+
+
+@pytest.mark.parametrize("seed", first_seeds(3, of=60, short=1))
+def test_a_short_run_has_the_complete_value_or_a_lower_bound_of_it(seed):
+    complete, short = simulate_complete_and_short(Random(seed))
+    final, early = (metrics.per_run(each.tables) for each in (complete, short))
+    for metric in claims.list_metrics(short):
+        if metrics.load(metric).OF == "run" and is_of_completed_spread(metric, complete):
+            bound = Bound(metric)
+            rows = censoring.mark_unfinished_runs(bound, early, short.tables)
+            least = censoring.find_lower_limits(bound, rows, short.tables)
+            assert not (least > final[metric] + 1e-5).any(), metric
+            is_final = least.isna() & rows[metric].notna() & final[metric].notna()
+            assert np.allclose(rows[metric][is_final], final[metric][is_final]), metric
+
+
+@pytest.mark.parametrize("seed", first_seeds(2, of=40))
+def test_a_shorter_time_limit_reverses_only_a_verdict_that_names_it(seed):
+    rng = Random(seed)
+    complete, short = simulate_complete_and_short(rng)
+    texts = []
+    for metric in sorted({*claims.list_metrics(complete)} & {*claims.list_metrics(short)}):
+        medians = [np.median(claims.collect_values(each, metric)) for each in (complete, short)]
+        if medians[0] != medians[1] and math.isfinite(min(medians)):
+            # A limit between the two values is the most likely one to change sides.
+            limit = np.mean(medians) if math.isfinite(max(medians)) else 1.2 * min(medians)
+            texts += claims.make_thresholds(metric, limit)
+    texts = [*rng.sample(texts, min(20, len(texts))), "mean coverage >= 90%"]
+    before = read_verdicts(complete.expect(texts).verdicts)
+    for verdict in short.expect(texts).verdicts:
+        if verdict.claim == "expect":
+            [(bound, word)] = read_verdicts([verdict]).items()
+            if {word, before[bound]} == {"holds", "refuted"}:
+                assert not is_of_completed_spread(bound.metric, complete), bound
+                assert "time_limit_rounds" in verdict.details[0], bound
+            if bound.metric == "coverage":
+                was_stopped = short.summary[0]["stopped_runs"] > 0
+                assert ("time_limit_rounds" in verdict.details[0]) >= was_stopped
+
+
+@pytest.mark.parametrize("seed", first_seeds(1, of=8))
+def test_no_verdict_uses_a_mean_without_the_unfinished_runs(seed):
+    rule = Random(seed).choice(
+        [{"retention": "counter"}, {"retention": "infect_and_die", "fan_out": 5}]
+    )
+    settings = {"protocols": "push", "nodes": 16, "k_counter": 5, "loss_ratio": [0, 0.1]} | rule
+    result = simulate(**settings, repeats=40, seed=seed)
+    runs = metrics.per_run(result.tables)
+    texts = []
+    for metric in claims.list_metrics(result):
+        if metric in runs and runs[metric][runs["hosts_missed"] > 0].isna().any():
+            texts.append(f"mean {metric} <= 10000")
+            texts.append(f"{metric}(loss_ratio=0.1) <= 100 * {metric}(loss_ratio=0)")
+    assert {*read_verdicts(result.expect(texts).verdicts).values()} == {"open"}
+
+
+# 3. The route does not matter.
+
+
+@pytest.mark.parametrize("seed", first_seeds(2, of=30))
+def test_each_route_gives_the_same_verdicts_on_the_same_runs(seed):
+    rng = Random(seed)
+    settings = claims.draw_experiment(rng)
+    stored = simulate(**settings)
+    texts = claims.draw_thresholds(rng, stored, 10)
+    direct = read_verdicts(simulate(**settings, expect=texts).verdicts)
+    simulate(**settings | {"repeats": 4})
+    extended = extend(repeats=settings["repeats"], expect=texts)
+    assert read_verdicts(testbed.load(stored.run_dir).expect(texts).verdicts) == direct
+    assert read_verdicts(extended.verdicts) == direct
+
+
+@pytest.mark.parametrize("seed", first_seeds(1, of=12))
+def test_no_route_decides_a_claim_that_depends_on_a_round_that_the_machine_chose(seed):
+    rng = Random(seed)
+    delay_ms = rng.choice([0, 20])
+    settings = {"protocols": "push", "nodes": 8, "repeats": 6, "access_delay_ms": delay_ms}
+    result = simulate(**settings, seed=seed, round_s=0.1)
+    names = ["seconds_to_all", "rounds_to_all", *rng.sample(claims.list_metrics(result), 4)]
+    texts = [f"mean {claims.name_subject(name)} <= 100000" for name in names]
+    # Emulation stores these runs if the round is "auto", and the machine is fast.
+    stated = simulate(**settings, seed=seed, round_s=0.1, expect=texts).tables
+    for tables in (stated, result.tables):
+        tables.manifest["experiment"]["cells"][0]["run"]["round_s"] = None
+    [later] = _later_claims.apply_claims(result.run_dir, [replace(result.tables)], texts)
+    words = read_verdicts(judge(replace(stated)))
+    assert words == read_verdicts(judge(later))
+    assert [*words.values()][:2] == ["open", "open" if delay_ms else "holds"]
+
+
+ADDITIONS = (
+    {"protocols": "centralized"},
+    {"protocols": "./mine.py"},
+    {"protocols": "pull"},
+    {"nodes": 20},
+    {"loss_ratio": 0.1},
+)
+
+
+@pytest.mark.parametrize("seed", first_seeds(2, of=30))
+def test_an_extension_changes_only_what_it_names(seed):
+    """Both `hierarchy` and most protocols have a setting `fan_out`."""
+    rng = Random(seed)
+    first, other = (("./mine.py", ADDITIONS[0]), ("centralized", ADDITIONS[1]))[seed % 2]
+    settings = {"topology": "hierarchy", "nodes": 18, "fan_out": 3, "repeats": 1, "seed": seed}
+    [stored] = read_conditions(simulate(protocols=first, **settings).tables).values()
+    additions = [other, *rng.sample(ADDITIONS[2:], 1 + seed // 2 % 2)]
+    rng.shuffle(additions)
+    for addition in additions:
+        result = extend(**addition)
+    for cell in read_conditions(result.tables).values():
+        assert cell.parameters == stored.parameters
+        if cell.protocol == stored.protocol:
+            assert cell.options == stored.options
+        elif first == "centralized":
+            assert cell.options["fan_out"] != 3
+
+
+# 4. The views agree.
+
+
+@pytest.mark.parametrize("seed", first_seeds(2, of=40))
+def test_the_views_of_a_result_give_the_same_value_or_withhold_it(seed):
+    rng = Random(seed)
+    complete, short = simulate_complete_and_short(rng)
+    for result in (complete, short):
+        [row] = result.summary
+        names = rng.sample(claims.list_metrics(result), 6)
+        result.report("chosen.csv", metrics=names)
+        [record] = csv.DictReader(Path("chosen.csv").read_text().splitlines())
+        judged = result.expect([f"mean {claims.name_subject(name)} >= 0" for name in names])
+        for name, bound in zip(names, judged.summary[0]["bounds"], strict=True):
+            mean = row[name]["mean"]
+            if record[f"{name}_mean"]:
+                assert float(record[f"{name}_mean"]) == pytest.approx(mean), name
+            if bound["measured"] is not None:
+                assert bound["measured"] == pytest.approx(mean), name
+                assert record[f"{name}_mean"], name
+    final = metrics.per_run(complete.tables)
+    for name in claims.list_metrics(short):
+        figure = figures.figure(name)
+        [text] = text_tables.make_metric_column(figure, short.summary).cells
+        if traits(name).is_infinite_if_missed and (shown := re.match(r">([\d.]+)", text)):
+            unfinished = np.isinf(metrics.per_run(short.tables)[name])
+            assert (final[name][unfinished] * figure.factor >= float(shown[1])).all(), name
+
+
+@pytest.mark.parametrize("seed", first_seeds(1, of=8))
+def test_a_ratio_needs_the_same_percentage_of_hosts_on_both_sides(seed):
+    rng = Random(seed)
+    metric, percents = rng.choice(WITH_HOSTS), rng.sample([50, 75, 90], 2)
+    settings = {"protocols": "push", "nodes": 16, "repeats": 6, "seed": seed, "metrics": [metric]}
+    one, other, same = (
+        simulate(**settings, expect=f"mean {metric} {percent}% <= 100").run_dir
+        for percent in (*percents, percents[0])
+    )
+    with pytest.raises(UsageError, match=f"{min(percents)}% and {max(percents)}%"):
+        testbed.compare(one, other, metrics=[metric])
+    comparison = testbed.compare(one, other)
+    assert metric not in {*comparison.differences["metric"]}
+    assert not (abs(comparison.effects["ratio"].dropna() - 1) > 1e-9).any()
+    [note] = testbed.compare(one, same, metrics=[metric]).differences["note"]
+    assert f"{percents[0]}%" in note
+
+
+# 5. An interval allows for events that were not observed.
+
+
+@pytest.mark.parametrize("name", known_means.CASES)
+@pytest.mark.seeds
+def test_few_false_claims_on_a_mean_hold(name, tmp_path):
+    """If 5% of the verdicts are wrong, 40 trials have over 7 wrong ones once in 1,400 times."""
+    case = known_means.CASES[name]
+    pool = known_means.simulate_pool(case, 600, 1, tmp_path)
+    counts = known_means.count_verdicts(case, pool, 40, np.random.default_rng(1))
+    assert counts["false <="]["holds"] <= 7 and counts["false >="]["holds"] <= 7
+    assert counts["loose"]["holds"] >= 30
+
+
+@pytest.mark.parametrize("seed", first_seeds(2, of=30, short=1))
+def test_an_interval_allows_for_a_source_whose_only_copy_is_lost(seed):
+    """The source stops after its first copy in 1 of k runs."""
+    rng = Random(seed)
+    k, loss = rng.choice([10, 12, 20]), rng.choice([0.1, 0.2])
+    protocol = rng.choice(["push", "topology_aware", "./mine.py"])
+    settings = {"retention": "coin", "k_counter": k, "loss_ratio": loss}
+    [row] = simulate(protocols=protocol, nodes=24, repeats=20, seed=seed, **settings).summary
+    missed = loss / k * 23 / 24
+    assert row["residue"]["high"] >= missed and row["coverage"]["low"] <= 1 - missed
+    assert row["hosts_missed"]["high"] >= 24 * missed
+
+
+@pytest.mark.parametrize("seed", first_seeds(2, of=30))
+def test_equal_runs_of_a_random_protocol_do_not_prove_their_value(seed):
+    rng = Random(seed)
+    protocol, fan_out = rng.choice(["push", "topology_aware"]), rng.choice([4, 5])
+    settings = {"nodes": [14, 16, 18], "timing": "sync", "repeats": 5, "fan_out": fan_out}
+    result = simulate(protocols=protocol, seed=seed, **settings)
+    for row in result.summary:
+        for name in ("rounds_to_all", "seconds_to_all", "rounds_to_half", "t_last", "most_sends"):
+            assert row[name]["low"] < row[name]["mean"] < row[name]["high"], name
+
+
+@pytest.mark.parametrize(
+    ("claim", "settings"),
+    [
+        ("mean rounds_to_all <= 1", {"fan_out": 7, "replacement": False, "timing": "sync"}),
+        ("mean most_sends <= 8", {"retention": "rounds"}),
+        ("mean traffic <= 8", {"retention": "rounds"}),
+        ("mean coverage >= 95%", {"retention": "rounds", "loss_ratio": 0.1, "repeats": 20}),
+        ("mean coverage >= 90%", {"retention": "coin", "k_counter": 40, "repeats": 20}),
+        ("core_packets_per_multicast <= 90", {"protocols": "tree", "nodes": 16}),
+    ],
+)
+def test_a_true_claim_that_no_rare_event_threatens_holds(claim, settings):
+    settings = {"protocols": "push", "nodes": 8, "repeats": 5, "seed": 12} | settings
+    verdicts = simulate(**settings, expect=claim).verdicts
+    assert [wording.word(each) for each in verdicts if each.claim == "expect"] == ["holds"]
