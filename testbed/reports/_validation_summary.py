@@ -14,7 +14,7 @@ from itertools import groupby
 from typing import Any
 
 from testbed.analysis.claims import _registry
-from testbed.analysis.summaries import _claim_lines, wording
+from testbed.analysis.summaries import _changed_settings, _claim_lines, wording
 from testbed.analysis.verdicts import _relation, _standing
 from testbed.analysis.verdicts._standing import Standing
 from testbed.analysis.verdicts.verdict import Verdict
@@ -70,12 +70,15 @@ def make_summary(verdicts: Sequence[Verdict], manifest: Mapping[str, Any]) -> Su
     )
     is_short = len(standings) <= wording.NAMED
     failed = _group_by_status([each for each in standings if each.failed])
+    notes = [*manifest.get("summary_notes", _clock_lines.get_validation_notes(manifest))]
+    if changed := _changed_settings.describe_changed_settings([manifest]):
+        notes.insert(0, f"Changed settings: {changed}.")
     return Summary(
         headline=_make_headline(standings, table),
         failures=[_describe_failure(each) for group in failed.values() for each in group],
         table=table,
         selected=[each for each in standings if is_selection or each.own],
-        notes=[*manifest.get("summary_notes", _clock_lines.get_validation_notes(manifest))],
+        notes=notes,
         scope=[
             *([] if is_short else [_count_claims(standings)]),
             *_suggest_longer_validation(standings, manifest),

@@ -105,7 +105,10 @@ def explain_missing_verdict(standing: Standing) -> list[str]:
         return [*reasons, ONE_SIZE]
     if not (reasons or standing.held):
         return [row.skipped for row in unjudged[:1]]
-    return reasons or [f"not tested: {', '.join(f'“{part}”' for part in standing.missing)}"]
+    if reasons:
+        return reasons
+    skipped = [row.skipped for row in unjudged if row.part in (ALL, *standing.missing)]
+    return [": ".join(["the rest of the claim was not tested", *skipped[:1]])]
 
 
 def list_reasons(standing: Standing) -> list[str]:

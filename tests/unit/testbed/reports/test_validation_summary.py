@@ -161,6 +161,20 @@ def test_the_report_gives_each_relation_to_the_lecture_and_points_to_the_limits(
     assert "with an added assumption (the number of subnets is fixed" in page
 
 
+@pytest.mark.parametrize(
+    "manifest",
+    [
+        {"settings": ["rounds=20", "level1.loss_ratio=0.5"]},
+        {"command": "testbed validate --set rounds=20 --set level1.loss_ratio=0.5"},  # 0.7.0
+    ],
+)
+def test_the_summary_and_the_report_name_every_changed_setting(summary, manifest) -> None:
+    line = "Changed settings: rounds = 20; level1.loss_ratio = 0.5."
+    text = summary(everything(), **manifest)
+    assert fits(text) and line in text
+    assert line in html.text(Path("results/validation/latest").resolve())
+
+
 def test_the_figures_of_a_model_are_not_in_the_table(summary) -> None:
     text = summary(change(everything(), "C5", "C6", evidence="simulated", from_model=True))
     assert text.startswith("The latency and core load claims below hold.")

@@ -55,6 +55,13 @@ def test_a_title_needs_each_part_that_it_rests_on(name: str) -> None:
         assert claim.title not in _claim_lines.describe_standing(standing(unjudged))
 
 
+def test_a_partly_tested_claim_says_why_instead_of_naming_its_parts() -> None:
+    left_out = {"verdict": NOT_RUN, "runs": 0, "skipped": "it needs the experiment early_death"}
+    rows = [row("C7", part, **left_out) for part in title_parts("C7")]
+    line = _claim_lines.describe_standing(standing([row("C7", "loss alone"), *rows]))
+    assert line.endswith("the claim was not tested: it needs the experiment early_death")
+
+
 def test_a_title_says_which_sizes_were_only_simulated() -> None:
     larger = {"evidence": "simulated", "conditions": {"sizes": [*SIZES, 4096]}}
     found = standing([row("C1", "form"), row("C1", "form", **larger)])

@@ -42,6 +42,22 @@ def test_a_large_p_support_is_inconclusive_and_advises_more_repeats() -> None:
     assert "more repeats" in found.reasons[0]
 
 
+@pytest.mark.parametrize(
+    ("given", "warns"),
+    [
+        ({"predicted": 1.13}, True),
+        ({"predicted": 1.05}, False),
+        ({"predicted": 1.13, "own": "mine"}, False),
+        ({"predicted": 1.13, "refutation": "it has another rule"}, False),
+    ],
+)
+def test_an_open_part_says_if_its_prediction_is_outside_the_margin(given, warns) -> None:
+    found = one(measured=Estimate(1.12, 0.05), p_support=0.6, p_refute=0.4, runs=20, **given)
+    assert found.verdict == "inconclusive"
+    assert ("predicts 1.13, which is outside this margin" in found.reasons[0]) == warns
+    assert ("more runs should refute it" in wording.summarize_claims([found])) == warns
+
+
 def test_an_open_claim_says_how_many_more_runs_would_decide_it() -> None:
 
     def after(runs: int) -> verdict.Verdict:
