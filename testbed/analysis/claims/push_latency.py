@@ -24,6 +24,7 @@ from testbed.analysis.stats._growth import Growth
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.theory import coupon_collector, target_laws
 from testbed.analysis.verdicts import (
+    _cut_short,
     _larger_sizes,
     _log_law,
     _one_size,
@@ -177,7 +178,7 @@ def model(engines: ModelSampler) -> list[Finding]:
 def assess(arm: Arm) -> list[Finding]:
     """The findings on one arm: the claim, and its two checks."""
     form = assess_time_growth(arm)
-    blocks = form.blocks or arm.blocks()
+    blocks = form.blocks or arm.blocks() or _cut_short.list_reasons(arm)
     checks = [_check_sends(arm, blocks), _check_time(arm, blocks)]
     failed = tuple(
         f"{check.part} did not pass"

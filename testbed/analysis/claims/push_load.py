@@ -19,9 +19,10 @@ import numpy as np
 
 from agents.parts.retention import round_limit
 from testbed.analysis.claims import push_latency
+from testbed.analysis.queries import _costs
 from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.verdicts import _cut_short, rules, target_check
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts import rules, target_check
 from testbed.analysis.verdicts._curves import make_curve
 from testbed.analysis.verdicts._predicted_load import HAS_FAN_OUT
 from testbed.analysis.verdicts._relation import ADDED_ASSUMPTION, Relation
@@ -146,6 +147,24 @@ def assess(part: str, arm: Arm, c: float) -> Finding:
         measured=Estimate(sent[worst] / allowed[worst], 0.0),
         unit=f"most messages of a host over b ceil(c ln n) (the worst size, {worst} nodes)",
         blocks=arm.blocks(),
+        **_doubt_short_counts(part, arm, c),
         notes=(f"{sent[worst]:g} of the {allowed[worst]} messages (at N = {worst})",),
         curves=(busiest,),
     )
+
+
+def _doubt_short_counts(part: str, arm: Arm, c: float) -> dict[str, Any]:
+    """Returns a finding's doubt and remedy if the time limit ended the counting. Such counts can
+    exceed the bound, but cannot show that it is kept."""
+    runs = arm.healthy
+    if "censored" not in runs:
+        return {}
+    is_short = _costs.is_cut_short(runs)
+    if part == WITHIN:
+        is_short &= runs["run_rounds"] < runs["nodes"].map(lambda n: round_limit(c, n))
+    if not is_short.any():
+        return {}
+    doubt = (
+        f"horizon_rounds ended {is_short.sum()} of {len(runs)} runs before the count was complete"
+    )
+    return {"doubts": (doubt,), "remedy": _cut_short.REMEDY}

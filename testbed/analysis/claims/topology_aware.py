@@ -40,6 +40,7 @@ from testbed.analysis.theory import target_laws
 from testbed.analysis.theory.topology_aware_crossings import topology_aware_crossings
 from testbed.analysis.verdicts import (
     _constant_load,
+    _cut_short,
     _larger_sizes,
     _load_samples,
     _one_size,
@@ -246,9 +247,9 @@ def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Find
         return assess_slowdown(arm, next((b for b in baselines if b.matches(stated)), None))
 
     def assess_load_while_spreading(arm: Arm) -> Finding:
-        if arm.meets(assume.TWO_SUBNETS, assume.LOSS_AFTER_CORE) and not _list_sizes_without_rate(
-            arm
-        ):
+        # The traces give no rate for a run that did not finish, but the core's counters do.
+        lacks_rates = _list_sizes_without_rate(arm) or _cut_short.count_by_size(arm)
+        if arm.meets(assume.TWO_SUBNETS, assume.LOSS_AFTER_CORE) and not lacks_rates:
             return assess_spreading(arm, own_load)
         counted = (
             c
@@ -446,6 +447,8 @@ def assess_slowdown(arm: Arm, baseline: Arm | None) -> Finding:
         )
     sizes = [n for n in arm.sizes if n >= SLOWDOWN_FROM and n in baseline.sizes]
     blocks = (*arm.blocks(), *baseline.blocks())
+    if not blocks and (cut := (*_cut_short.list_reasons(arm), *_cut_short.list_reasons(baseline))):
+        return CLAIM.finding(SLOWDOWN, arm, blocks=cut, remedy=_cut_short.REMEDY)
     pairs = {n: (_list_finite_values(arm, n), _list_finite_values(baseline, n)) for n in sizes}
     if not pairs or any(len(x) < 2 for pair in pairs.values() for x in pair):
         blocks = blocks or ("too few runs reached every node",)

@@ -36,7 +36,7 @@ from numpy.typing import NDArray
 from testbed.analysis.queries._same_records import TWINS_SKIP, compare_records, is_twins_skip
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
-from testbed.analysis.verdicts import rules
+from testbed.analysis.verdicts import _cut_short, rules
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import LEAST_RUNS, Arm, select_dissemination_arms
 from testbed.analysis.verdicts.verdict import ALPHA, Finding, Verdict
@@ -314,6 +314,8 @@ def _assess_statistic(
         details=tuple(cell.row() for cell in cells),
     )
     blocks = list(dict.fromkeys(text for arm, _ in pairs for text in arm.blocks()))
+    for pair in pairs:
+        blocks += [text for arm in pair for text in _cut_short.list_reasons(arm, statistic.metric)]
     if wanting := sum(len(arm.sizes) for arm, _ in pairs) - len(cells):
         blocks.append(f"{wanting} cells have fewer than {LEAST_RUNS} runs that reached every node")
     if blocks:
@@ -354,6 +356,8 @@ def _assess_replays(part: str, every_arm: Sequence[Arm]) -> Finding:
     differing = runs.loc[runs["replay"] == DIFFERENT, "run"].tolist()
     if differing and not blocks and len(timed) < LEAST_RUNS:
         return _fail_for_differing_runs(CLAIM.finding(part, arms[0], runs=len(runs)), differing)
+    if not differing:
+        blocks += tuple(text for arm in arms for text in _cut_short.list_reasons(arm))
     if blocks or len(timed) < LEAST_RUNS:
         return CLAIM.finding(part, arms[0], blocks=blocks or (f"only {len(timed)} finished runs",))
     longer = estimates.mean(timed["rounds_to_all"] - timed["replay_rounds"])

@@ -12,6 +12,7 @@ import numpy as np
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats._growth import LEVEL, MISFIT_ALPHA
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion, margin_p_values
+from testbed.analysis.verdicts import _cut_short
 from testbed.analysis.verdicts.selection import Arm
 
 COMPLETE = 0.95
@@ -67,13 +68,16 @@ class Reach:
     shares: Mapping[int, Proportion]
     goal: str = "every node"
     """The nodes that a run must reach."""
+    limit: str = ""
+    """The time limit, if it ended runs that were still spreading."""
 
     @classmethod
     def from_arm(cls, arm: Arm, column: str = "rounds_to_all") -> Reach:
         """Counts by size the runs of an arm that have a finite time in `column`."""
         times = {nodes: arm.values(column, nodes) for nodes in arm.sizes}
         shares = {n: Proportion(int(np.isfinite(t).sum()), len(t)) for n, t in times.items()}
-        return cls(shares, "half of the nodes" if column == "rounds_to_half" else cls.goal)
+        goal = "half of the nodes" if column == "rounds_to_half" else cls.goal
+        return cls(shares, goal, _cut_short.describe_limit(arm, column))
 
     def pooled(self, smallest: int = 0) -> Proportion:
         """Returns the share of complete runs, over the size `smallest` and all larger ones."""
@@ -131,6 +135,8 @@ class Reach:
     @property
     def refutation(self) -> str:
         """The reason why missed hosts refute a part about the dissemination time."""
+        if self.limit:
+            return f"with {self.limit}, only {self.describe()}"
         return f"the mean time is infinite: only {self.describe()}"
 
     @property

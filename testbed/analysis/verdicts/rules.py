@@ -17,7 +17,7 @@ import numpy as np
 from testbed.analysis.stats import _growth, estimates
 from testbed.analysis.theory.chain import Floats, mean
 from testbed.analysis.theory.push_chain import push_chain
-from testbed.analysis.verdicts import _each_size, _log_law, infection_curves
+from testbed.analysis.verdicts import _cut_short, _each_size, _log_law, infection_curves
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment import _growth_laws
@@ -117,7 +117,8 @@ def assess_log_growth(
     Supported: more than `COMPLETE` of the runs reach every node, see `_each_size.Reach`; the
     exponent is below `EXPONENT_SUPPORTS`; and the means are constant, or log N fits them and beats
     `rule_out`. Refuted: at some size fewer runs reach every node, or the exponent is above
-    `EXPONENT_REFUTES`. `higher_by` raises both bounds.
+    `EXPONENT_REFUTES`. `higher_by` raises both bounds. Means that lack a run which the time limit
+    ended are lower bounds: they support nothing, and refute only if they understate the exponent.
     """
     times = {n: arm.values(column, n) for n in arm.sizes}
     finished = {n: t[np.isfinite(t)] for n, t in times.items()}
@@ -130,6 +131,8 @@ def assess_log_growth(
         + reach.goal.replace("node", "host")
         for n in reach.unproven[:1]
     ]
+    cut_sizes = [*_cut_short.count_by_size(arm, column)]
+    doubts = doubts or [*_cut_short.list_reasons(arm, column)]
     has_means = not blocks and all(len(t) > 1 for t in finished.values())
     means = {n: estimates.mean(t) for n, t in finished.items()} if has_means else {}
     growth = _growth.Growth(means)
@@ -151,10 +154,13 @@ def assess_log_growth(
             measured.p_below(EXPONENT_SUPPORTS + higher_by),
             measured.p_above(EXPONENT_REFUTES + higher_by),
         )
+        if cut_sizes and min(cut_sizes) < geometric_mean(arm.sizes):
+            p_exponent = (1.0, 1.0)
     blocks += _list_small_group_blocks(arm, measured)
     incomplete = reach.p_refute <= p_exponent[1]
     is_too_slow = not incomplete and p_exponent[1] < _growth.MISFIT_ALPHA
     of_reach = _report_reach(reach, column, has_exponent=bool(measured), is_too_slow=is_too_slow)
+    remedy = _cut_short.REMEDY if cut_sizes else _log_law.suggest_remedy(growth)
     return LogGrowth(
         exponent=measured,
         complete=reach.pooled(),
@@ -166,7 +172,7 @@ def assess_log_growth(
         notes=tuple(notes),
         details=tabulate_by_size(means) if measured else (),
         shown=shown,
-        remedy="" if blocks else _log_law.suggest_remedy(growth),
+        remedy="" if blocks else remedy,
         reach=of_reach,
         exceeds_log=bool(measured) and growth.has_enough_sizes and growth.surely_exceeds_log,
     )

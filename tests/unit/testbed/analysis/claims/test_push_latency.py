@@ -55,7 +55,7 @@ def test_the_verdict_shows_prediction_interval_and_conditions(true: dict[str, Ve
 def test_a_push_that_stops_after_one_round_is_refuted() -> None:
     found = judged(protocols={"push": synthetic.push_for_one_round})
     assert found["form"].verdict == "refuted"
-    assert "the mean time is infinite" in found["form"].reasons[0]
+    assert "with horizon_rounds = 40, only 28 of 300 runs reached" in found["form"].reasons[0]
     assert found["form"].high < 0.95
     assert found["check: time"].verdict == "inconclusive"
 
