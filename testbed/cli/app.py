@@ -118,7 +118,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     argument_list = None if arguments is None else list(arguments)
     command_line = sys.argv[1:] if argument_list is None else argument_list
     with warnings.catch_warnings(), _sudo_command.running_command(command_line):
-        warnings.showwarning = partial(say_warning, warnings.showwarning)
+        warnings.showwarning = partial(say_warning, warnings.showwarning, said=set())
         return catch_user_errors(
             lambda: cli.main(argument_list, prog_name="testbed", standalone_mode=False)
         )

@@ -243,14 +243,21 @@ def _suggest_setting(error: click.ClickException) -> str:
 
 
 def say_warning(
-    show: Callable[..., None], message: Warning | str, category: type[Warning], *location: Any
+    show: Callable[..., None],
+    message: Warning | str,
+    category: type[Warning],
+    *location: Any,
+    said: set[str] | None = None,
 ) -> None:
     """Replaces `warnings.showwarning`. Prints a `Notice` (a warning meant for the user) as one line
-    on standard error, and passes all other warnings to `show`, the original function."""
-    if issubclass(category, Notice):
-        say(str(message), 0)
-    else:
+    on standard error, and passes all other warnings to `show`, the original function. `said`
+    collects the notices, so that none is printed twice."""
+    said = set() if said is None else said
+    if not issubclass(category, Notice):
         show(message, category, *location)
+    elif str(message) not in said:
+        said.add(str(message))
+        say(str(message), 0)
 
 
 def say(message: str, status: int) -> int:

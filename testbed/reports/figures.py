@@ -20,7 +20,7 @@ from testbed.analysis.verdicts.verdict import Verdict
 from testbed.errors import UsageError, suggest_names
 from testbed.records.tables import RunTables
 from testbed.reports import plots
-from testbed.reports.plots import _frame, _style
+from testbed.reports.plots import _fonts, _frame, _style
 from testbed.reports.plots._view import OVERVIEW, View
 
 
@@ -95,6 +95,7 @@ def draw(
     figure = figures[name]
     if ax is None:
         _style.use_unicode_powers(figure.axes)
+        _fonts.add_fallback_fonts(figure)
         # A notebook shows figures only after pyplot was used, unless they can show themselves.
         vars(figure)["_repr_png_"] = partial(render_png, figure)
         return figure
@@ -156,5 +157,6 @@ def _draw_figures(
 
 def render_png(figure: Figure) -> bytes:
     file = BytesIO()
-    figure.savefig(file, format="png")
+    with _fonts.hide_glyph_warnings():
+        figure.savefig(file, format="png")
     return file.getvalue()

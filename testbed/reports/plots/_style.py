@@ -16,10 +16,10 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext, supp
 from contextvars import ContextVar
 from functools import partial
 from io import BytesIO
-from itertools import cycle
+from itertools import cycle, pairwise
 from pathlib import Path
 from typing import Any, NamedTuple
-from weakref import WeakKeyDictionary
+from weakref import WeakKeyDictionary, WeakSet
 
 import matplotlib as mpl
 import numpy as np
@@ -40,7 +40,7 @@ from numpy.typing import ArrayLike
 from testbed.analysis import metrics
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
-from testbed.reports.plots import _renaming
+from testbed.reports.plots import _fonts, _renaming
 from testbed.reports.plots._view import COLOURS, FORMATS, PROTOCOL_ORDER, WIDTHS, View
 from testbed.reports.plots._view import INK as INK
 
@@ -247,11 +247,14 @@ def scale_mark(points: float) -> float:
     return points * text_size() / TEXT
 
 
-def style_context() -> AbstractContextManager[None]:
-    """Returns a context in which matplotlib uses the testbed's style at the current size."""
+@contextmanager
+def style_context() -> Iterator[None]:
+    """Makes matplotlib use the testbed's style at the current size, in this context."""
+    style = STYLE | _PAPER if paper_size() else STYLE
     if _size.get() == LENT:
-        return mpl.rc_context({"text.parse_math": False})
-    return mpl.rc_context(STYLE | _PAPER if paper_size() else STYLE)
+        style = {"text.parse_math": False}
+    with mpl.rc_context(style), _fonts.hide_glyph_warnings():
+        yield
 
 
 _Made = dict[Figure, list[Axes]]
@@ -423,14 +426,29 @@ def make_percent_formatter() -> FuncFormatter:
     return FuncFormatter(format_percent)
 
 
+def format_tick(value: float, _: object = None) -> str:
+    """Formats a number on an axis as sizes are formatted: 1,024 or 0.5."""
+    return f"{value:,.10g}"
+
+
+_size_axes: WeakSet[Axes] = WeakSet()
+"""`render` shrinks or turns the labels of these x axes if they overlap, before it hides any."""
+
+
 def set_up_size_axis(axes: Axes, sizes: Sequence[int]) -> None:
     """Makes the x axis a logarithmic axis of the number of hosts, with ticks at these sizes."""
     axes.set_xscale("log", base=2)
     axes.set_xlim(min(sizes) / 1.25, max(sizes) * 1.25)
+    label_each_size(axes, sizes)
+    axes.set_xlabel("number of hosts N (log scale)")
+
+
+def label_each_size(axes: Axes, sizes: Sequence[int]) -> None:
+    """Puts the ticks of the x axis at these sizes, and nowhere else."""
     axes.set_xticks(list(sizes))
     axes.xaxis.set_minor_locator(NullLocator())
-    axes.xaxis.set_major_formatter(FuncFormatter(lambda n, _: f"{n:,.0f}"))
-    axes.set_xlabel("number of hosts N (log scale)")
+    axes.xaxis.set_major_formatter(FuncFormatter(format_tick))
+    _size_axes.add(axes)
 
 
 def spread_labels(places: Sequence[float], gap: float) -> list[float]:
@@ -468,11 +486,15 @@ def render(figure: Figure, formats: Sequence[str], start_task: Begun = nullconte
     FigureCanvasAgg(figure)  # it keeps its renderer, so texts are measured once for layout and PNG
     with style_context():
         use_unicode_powers(figure.axes)
+        _fonts.add_fallback_fonts(figure)
         if engine := figure.get_layout_engine():
             # Once for both files: otherwise each would compute the layout again, and draw
             # everything twice.
             figure.set_dpi(DPI)
             engine.execute(figure)
+            for axes in figure.axes:
+                if axes in _size_axes and _make_room_for_labels(axes):
+                    engine.execute(figure)
             figure.set_layout_engine(None)
         for axes in figure.axes:
             for axis, along in ((axes.xaxis, "x"), (axes.yaxis, "y")):
@@ -527,6 +549,17 @@ def _render_figure(figure: Figure, file_format: str) -> bytes:
 
 LABEL_GAP = 4.0
 """The least distance between two labels of an axis, in pixels."""
+
+
+def _make_room_for_labels(axes: Axes) -> bool:
+    """Shrinks the labels of the x axis to the size of a legend, and then turns them upright, until
+    they do not overlap. Returns whether they have changed."""
+    for is_changed, change in (False, {"labelsize": "small"}), (True, {"labelrotation": 90}):
+        boxes = [label.get_window_extent() for label in axes.get_xticklabels()]
+        if all(left.x1 + LABEL_GAP <= right.x0 for left, right in pairwise(boxes)):
+            return is_changed
+        axes.tick_params("x", **change)
+    return True
 
 
 def _hide_overlapping_labels(axis: Axis, along: str) -> None:

@@ -231,7 +231,7 @@ def _set_up_axes(axes: Axes, sizes: Sequence[int], shown: pd.DataFrame, asked: Q
     if asked.column == "t_last_ms":  # in proportion to N is a straight line
         axes.set_xlim(0, max(sizes) * 1.05)
         axes.set_ylim(0, highest * 1.15)
-        axes.locator_params("x", integer=True)
+        _style.label_each_size(axes, sizes)
         axes.set_xlabel("number of hosts N")
         return
     _style.set_up_size_axis(axes, sizes)
@@ -239,7 +239,7 @@ def _set_up_axes(axes: Axes, sizes: Sequence[int], shown: pd.DataFrame, asked: Q
     axes.set_ylim(lowest / 1.5, highest * 2)
     axes.yaxis.set_major_locator(LogLocator(subs=(1.0, 2.0, 5.0)))
     axes.yaxis.set_minor_locator(NullLocator())
-    axes.yaxis.set_major_formatter(FuncFormatter(lambda y, _: f"{y:g}"))
+    axes.yaxis.set_major_formatter(FuncFormatter(_style.format_tick))
 
 
 def _make_footnote(tables: Sequence[RunTables], numbers: pd.DataFrame) -> str:

@@ -145,7 +145,7 @@ def _draw_panel(axes: Axes, numbers: pd.DataFrame, column: str, styles: _style.L
             capsize=3,
             label=_settings.format_label(name, differs),
         )
-    axes.set_xticks(sorted(set(numbers["nodes"])))
+    _style.label_each_size(axes, sorted(set(numbers["nodes"])))
     axes.set_xlim(0, numbers["nodes"].max() * 1.08)
     axes.set_xlabel("group size G")
 

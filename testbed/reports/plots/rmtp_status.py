@@ -75,7 +75,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         )
     _style.set_up_size_axis(axes, sizes)
     axes.set_yscale("log", base=2)
-    axes.yaxis.set_major_formatter(lambda value, _: f"{value:g}")
+    axes.yaxis.set_major_formatter(_style.format_tick)
     axes.set_ylabel("status messages per multicast\n(log scale)")
     entries = _style.collect_legend_entries(axes, ())
     _style.set_title(figure, "C15", TITLE)

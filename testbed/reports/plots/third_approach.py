@@ -151,7 +151,7 @@ def _set_up_log_axes(axes: Axes, rows: pd.DataFrame, column: str) -> None:
     few = (1.0, 2.0, 5.0) if high > 8 * low else (1.0, 1.5, 2.0, 3.0, 4.0, 5.0, 7.0)
     axes.yaxis.set_major_locator(LogLocator(subs=few))
     axes.yaxis.set_minor_locator(NullLocator())
-    axes.yaxis.set_major_formatter(FuncFormatter(lambda y, _: f"{y:g}"))
+    axes.yaxis.set_major_formatter(FuncFormatter(_style.format_tick))
 
 
 def table(tables: Sequence[RunTables]) -> pd.DataFrame:
