@@ -47,6 +47,7 @@ ENGINES_WITHOUT_NETWORK = ("rounds", "counts")
 _CHOSEN_CORE_MARKER = ', "core_is_chosen": true'
 """The part of a network's JSON that says that its core was chosen automatically. It is ignored when
 networks are compared."""
+_IP_PROTOCOL_TCP = 6
 _MAX_VALUE_CHARS = 40
 """The maximum length of a value in `settings`. A longer one is shortened, and gets a hash."""
 
@@ -95,6 +96,8 @@ class Conditions:
     """Whether a script or the prompt made the runs."""
     result: str = ""
     """The name or time of the cell's result, if a plot must tell several results apart."""
+    sent_tcp: bool | None = None
+    """Whether routers counted TCP packets of an external program; None if they counted nothing."""
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Conditions) and not find_differences([self, other])
@@ -459,11 +462,13 @@ def read_conditions(tables: RunTables) -> Mapping[int, Conditions]:
         origin = tables.evidence, str(tables.manifest.get("engine", ""))
         rounds = _collect_round_lengths(tables)
         counting = _collect_routers_counting_returns(tables)
+        sent_tcp = _find_cells_with_tcp(tables)
         conditions = {
             index: replace(
                 parse_conditions(cell, *origin),
                 rounds_s=rounds.get(index, ()),
                 counting_returns=counting.get(index),
+                sent_tcp=sent_tcp.get(index),
                 is_live="script" in tables.manifest,
             )
             for index, cell in cells.items()
@@ -483,6 +488,17 @@ def _collect_routers_counting_returns(tables: RunTables) -> dict[int, frozenset[
         names = counted["router"].groupby(cells).unique()
         by_cell |= zip(names.index.astype(int), map(frozenset, names), strict=True)
     return by_cell
+
+
+def _find_cells_with_tcp(tables: RunTables) -> dict[int, bool]:
+    """Returns whether routers counted TCP packets, for each cell with counts of a program."""
+    if not tables.manifest.get("programs") or tables.counters.empty:
+        return {}
+    counted = tables.counters[tables.counters["packets"] > 0]
+    cells = counted["batch"].map(tables.batches.groupby("batch")["cell"].first())
+    # The low byte of a program's packet type is its IP protocol number.
+    has_tcp = (counted["type"] % 256 == _IP_PROTOCOL_TCP).groupby(cells).any()
+    return dict(zip(has_tcp.index.astype(int), map(bool, has_tcp), strict=True))
 
 
 def _add_link_use(cell: Conditions, tables: RunTables, index: int) -> Conditions:

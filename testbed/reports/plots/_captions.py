@@ -14,6 +14,7 @@ from testbed.analysis.summaries._equal_terms import describe_round_lengths
 from testbed.analysis.summaries._fault_line import name_live_faults
 from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment.faults import Fault
+from testbed.experiment.settings import RunSettings
 from testbed.reports.plots import _frame, _style
 from testbed.reports.plots._renaming import rename
 from topologies.parts import _effects
@@ -131,9 +132,17 @@ def _describe_paired_settings(cells: Sequence[Conditions], but: Collection[str])
 def _describe_transport(cells: Sequence[Conditions]) -> Iterator[str]:
     if all(cell.over_tcp for cell in cells):
         yield "over TCP"
-    controls = {cell.run.congestion_control for cell in cells if cell.is_program}
+    controls = {cell.run.congestion_control for cell in cells if _may_have_used_tcp(cell)}
     if len(controls) == 1 and UNRECORDED not in controls:
         yield f"TCP congestion control {controls.pop()}"
+
+
+def _may_have_used_tcp(cell: Conditions) -> bool:
+    """Returns whether a program sent TCP. If no router counted its packets, that is assumed only
+    if the user has chosen a congestion control."""
+    if cell.sent_tcp is None:
+        return cell.is_program and cell.run.congestion_control != RunSettings().congestion_control
+    return cell.is_program and cell.sent_tcp
 
 
 def _describe_network(cells: Sequence[Conditions], in_bytes: bool) -> Iterator[str]:

@@ -156,11 +156,10 @@ class TradeOffPlot(drawing.Plot):
     def choose_style(self, cell: PlotCell) -> marks.Style:
         return self.styles[cell]
 
-    def _name_point(self, cell: PlotCell, is_bare: bool) -> str:
-        """Returns the cell's settings that no legend entry or panel gives; if `is_bare`, only their
-        values."""
+    def _name_point(self, cell: PlotCell) -> str:
+        """Returns the cell's settings that no legend entry or panel gives."""
         settings = [name for name in self.layout.x if cell.settings.get(name) is not None]
-        name = labels.describe_group(cell, settings, self.cells, is_bare)
+        name = labels.describe_group(cell, settings, self.cells)
         stated = figures.of([cell.row])
         if {*self.reach_metrics} - {*self.layout.y} and not stated.is_whole(cell.row):
             share = figures.part_of(100 * stated.share(cell.row), 100)
@@ -173,20 +172,18 @@ class TradeOffPlot(drawing.Plot):
             self._set_up_metric_axis(axes, axis_name, metric, panel_size)
             self._draw_bounds(axes, axis_name, metric, panel.cells)
         cells, unbeaten = self.placed_cells(panel), self.unbeaten[x, y]
-        bare_cells: set[PlotCell] = set()  # the first point of a curve names the setting
         for series in group_cells(cells, (*self.layout.hue, *self.layout.shade)).values():
             if self.layout.has_curves:
                 curve = [cell for cell, *_ in group_cells(series, self.layout.x).values()]
                 style = self.styles[curve[0]] | {"marker": "", "gid": "curve"}
                 axes.plot(*self._list_values(curve, x, y), **style)
-                bare_cells.update(curve[1:] if len(cells) <= MAX_NAMED_POINTS else ())
             self._draw_points(axes, series, x, y)
         ringed_cells = [cell for cell in cells if cell in unbeaten]
         axes.plot(*self._list_values(ringed_cells, x, y), **_make_ring_style(), gid="unbeaten")
         named_cells = cells if len(cells) <= MAX_NAMED_POINTS else unbeaten
         names = [
             point_names.Name(
-                self._name_point(cell, cell in bare_cells) if cell in named_cells else "",
+                self._name_point(cell) if cell in named_cells else "",
                 (self.points[x, cell].value, self.points[y, cell].value),
                 self.choose_style(cell)["color"],
                 cell in unbeaten,

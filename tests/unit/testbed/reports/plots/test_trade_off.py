@@ -52,7 +52,7 @@ def test_each_cell_is_a_point_with_both_intervals_on_a_labelled_curve(runs):
         assert (load, row[TIME]["low"], load, row[TIME]["high"]) in bars
     names = {text.xy: text.get_text() for text in axes.texts if text.get_text()}
     assert [names[point(row)][-1] for row in rows] == [*"124124"]
-    assert "fan" in names[point(rows[0])]
+    assert all("fan" in names[point(row)] for row in rows)
     with _style.style_context():
         assert legibility.faults(figure) == []
 
