@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 from weakref import WeakKeyDictionary
 
@@ -18,10 +18,13 @@ from numpy.typing import ArrayLike
 
 from testbed.analysis.queries import _host_clock
 from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.stats.estimates import Estimate
+from testbed.reports.plots import _style
 
 _attached: WeakKeyDictionary[Figure, pd.DataFrame] = WeakKeyDictionary()
 _true_x: WeakKeyDictionary[Artist, ArrayLike] = WeakKeyDictionary()
 _clocks: WeakKeyDictionary[Artist, str] = WeakKeyDictionary()
+_undrawn: WeakKeyDictionary[Axes, list[tuple[str, dict[str, Any]]]] = WeakKeyDictionary()
 
 
 def attach_table(figure: Figure, table: pd.DataFrame) -> None:
@@ -42,6 +45,23 @@ def record_clock(axes: Axes, cells: Iterable[Conditions]) -> None:
         _clocks.setdefault(line, clock)
 
 
+def record_undrawn(axes: Axes, name: str, cells: Iterable[Conditions], **columns: Any) -> None:
+    """Records a series for the CSV file that would clutter the figure. The `columns` are `x` and
+    `y`, and perhaps `low` and `high`."""
+    if clock := _host_clock.name_cell_clocks(cells):
+        columns["clock"] = clock
+    _undrawn.setdefault(axes, []).append((name, columns))
+
+
+def record_undrawn_means(
+    axes: Axes, name: str, means: Mapping[int, Estimate], cells: Iterable[Conditions]
+) -> None:
+    """Like `record_undrawn`, for means by size with their intervals."""
+    rows = [(n, mean.value, *mean.interval(_style.LEVEL)) for n, mean in means.items()]
+    x, y, low, high = np.array(rows, dtype=float).reshape(-1, 4).T
+    record_undrawn(axes, name, cells, x=x, y=y, low=low, high=high)
+
+
 def read_table(figure: Figure) -> pd.DataFrame:
     """Returns the table that was attached to a figure, or else the points of its lines and bars."""
     if figure in _attached:
@@ -49,15 +69,18 @@ def read_table(figure: Figure) -> pd.DataFrame:
     frames = []
     for number, axes in enumerate(figure.axes, 1):
         panel = axes.get_title() or axes.get_title("left") or str(number)
+        series = []
         for place, (artist, columns) in enumerate(_read_series(axes), 1):
             name = str(artist.get_label() or "_child")
             is_named = not name.startswith(("_child", "_container", "_nolegend"))
-            texts = {"panel": panel, "series": name.lstrip("_") if is_named else str(place)}
-            texts |= {"x_axis": axes.get_xlabel(), "y_axis": axes.get_ylabel()}
-            words = {key: text.replace("\n", " ") for key, text in texts.items()}
             line = artist.lines[0] if isinstance(artist, ErrorbarContainer) else artist
             if isinstance(line, Line2D) and _clocks.get(line):
                 columns["clock"] = _clocks[line]
+            series.append((name.lstrip("_") if is_named else str(place), columns))
+        for name, columns in [*series, *_undrawn.get(axes, ())]:
+            texts = {"panel": panel, "series": name}
+            texts |= {"x_axis": axes.get_xlabel(), "y_axis": axes.get_ylabel()}
+            words = {key: text.replace("\n", " ") for key, text in texts.items()}
             frames.append(pd.DataFrame(words | columns))
     frames = [frame for frame in frames if len(frame)]
     return pd.concat(frames) if frames else pd.DataFrame()

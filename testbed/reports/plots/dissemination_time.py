@@ -1,19 +1,17 @@
 """Dissemination time against N. With N on a logarithmic axis, O(log N) is a straight line.
 
-The plot shows every run, the mean of each size with its interval, the mean that the independent
-reference draws under the same conditions, and the line a + b ln N fitted to the runs. A size
-with an unfinished run has no mean, because that of the other runs would be too small. An arm with
-such a size has no fitted line.
+The plot shows the mean of each size with its interval, and the mean that the independent reference
+predicts under the same conditions. A size with an unfinished run has no mean, because that of the
+other runs would be too small. Single runs are dots where there is room, and always in the CSV file.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Any
 
 import numpy as np
 from matplotlib.axes import Axes
-from matplotlib.colors import to_rgb
 from matplotlib.figure import Figure
 from numpy.typing import NDArray
 
@@ -31,8 +29,10 @@ from testbed.reports.plots import (
     _numbers,
     _reference_means,
     _selection,
+    _size_series,
     _style,
 )
+from testbed.reports.plots._size_series import Series
 
 TITLE = "rounds to reach every host"
 NEEDS = "it needs dissemination runs at three sizes, such as the experiment latency"
@@ -40,7 +40,8 @@ CLAIMS = ("C1", "C12")
 LEVEL = _style.LEVEL
 LEAST_SIZES = 3
 FORMULAS = 2
-"""Arms whose fitted formulas have room in a legend."""
+"""Only for programs of earlier versions, whose legend had this many fitted formulas."""
+_PREDICTED = "predicted mean (independent reference)"
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
@@ -53,26 +54,19 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         view = _general.View(x="nodes", y=("rounds_to_all",))
         return _general.draw(_selection.select_cells(tables, drawn.__contains__), view)
     figure, axes = _style.make_canvas()
-    entries: list[tuple[Any, str]] = []
-    names = _settings.name_variants(arms)
-    styles = _style.line_styles(
-        [(arm.protocol, name) for arm, name in zip(arms, names, strict=True)]
-    )
+    names = _settings.name_arms(arms)
+    series: list[Series] = []
     for arm, name in zip(arms, names, strict=True):
-        called = _settings.format_label(arm.protocol, name)
-        own = _draw_arm(axes, arm, called, styles[arm.protocol, name])
-        _numbers.record_clock(axes, arm.cells)
-        entries += own if len(arms) <= FORMULAS else own[:1]
-    modelled = [arm for arm in arms if rules.has_reference(arm)]
-    if predicted := [line for arm in modelled for line in _draw_reference(axes, arm)]:
-        entries.append((predicted[0], "predicted mean (independent reference)"))
-    _style.set_up_size_axis(axes, sorted({n for arm in arms for n in arm.sizes}))
-    axes.set_ylim(bottom=0)
+        is_first = not any(each.predicted for each in series)  # it keeps its name in the CSV file
+        series.append(_make_series(arm, name, _PREDICTED if is_first else f"{_PREDICTED}, {name}"))
     _label_figure(figure, axes, arms)
     left_out = [p for p in protocols if all(arm.protocol != p for arm in arms)]
     not_drawn = f" Not drawn: {', '.join(left_out)}." if left_out else ""
-    _style.set_footnote(figure, _make_footnote(arms) + not_drawn)
-    _captions.add_legend(figure, axes, entries)
+    looks = _size_series.draw(figure, axes, series, _make_footnote(series, names) + not_drawn)
+    for each, name, (style, shift) in zip(series, names, looks, strict=True):
+        sizes = {*each.arm.sizes} if _shows_every_run(arms) else {*each.arm.sizes} - {*each.means}
+        _draw_runs(axes, each.arm, sizes, name, style, shift)
+    axes.set_ylim(bottom=0)
     return figure
 
 
@@ -106,75 +100,73 @@ def _has_scatter(arm: Arm) -> bool:
     return len(arm.healthy) > len(arm.sizes)
 
 
-def _make_footnote(arms: Sequence[Arm]) -> str:
+def _make_series(arm: Arm, name: str, prediction_label: str) -> Series:
+    predicted = {}
+    for nodes in arm.sizes if rules.has_reference(arm) else ():
+        predicted[nodes] = _reference_means.predict_rounds_to_all(
+            nodes, arm.conditions, aware=arm.protocol == "topology_aware"
+        )
+    means = _estimate_complete_means(arm)
+    return Series(arm, means, f"{name}, measured mean", predicted, prediction_label)
+
+
+def _make_footnote(all_series: Sequence[Series], names: Sequence[str]) -> str:
+    arms = [each.arm for each in all_series]
     times = [arm.values("rounds_to_all", n) for arm in arms for n in arm.sizes]
-    span = _style.span(map(len, times))
-    unreached = sum(int(np.isinf(t).sum()) for t in times)
-    never = (
-        f" {unreached} runs missed a host and are not drawn; no mean is shown for their sizes, "
-        "and no fit for their lines."
-    )
-    fits = " Coloured lines: fits of a + b ln N." if len(arms) > FORMULAS else ""
-    return (
-        f"Dots: runs, n = {span} per size. Bars: {LEVEL:.0%} CI of the "
-        f"mean.{fits}{never if unreached else ''} {_captions.describe_conditions(arms)}"
-    )
+    sentences = [f"Means of {_style.span(map(len, times))} runs per size, with {LEVEL:.0%} CIs."]
+    if _shows_every_run(arms):
+        sentences.append("Dots: single runs.")
+    elif any(len(each.means) < len(each.arm.sizes) for each in all_series):
+        sentences.append("Dots: the finished runs of sizes without a mean.")
+    if unreached := sum(int(np.isinf(t).sum()) for t in times):
+        sentences.append(
+            f"{unreached} runs missed a host and are not drawn, so their sizes have no mean."
+        )
+    if any(each.predicted for each in all_series):
+        sentences.append("The prediction comes from an independent reference simulation.")
+    fits = []
+    for series, name in zip(all_series, names, strict=True):
+        if fit := _fit_logarithm(series):
+            fits.append(f"{fit} for {name}")
+    if fits:
+        sentences.append(f"Rounds, fitted: {'; '.join(fits)}.")
+    return " ".join([*sentences, _captions.describe_conditions(arms)])
 
 
-def _draw_arm(
-    axes: Axes, arm: Arm, name: str, series_style: _style.SeriesStyle
-) -> list[tuple[Any, str]]:
-    """Draws one arm's runs, means and fitted line. Returns the entries of the legend."""
-    rng = np.random.default_rng(1)
-    aside = 1.04 if arm.protocol == "topology_aware" else 1 / 1.04
+def _fit_logarithm(series: Series) -> str:
+    """Returns the formula of a straight line through the means; "" if a run is unfinished."""
+    means = series.means
+    if len(means) < LEAST_SIZES or np.isinf(series.arm.healthy["rounds_to_all"]).any():
+        return ""
+    law = growth_fit.fit_laws([*means], [*means.values()], with_power=False)["log N"]
+    constant, factor = law.coefficients
+    return f"{factor:.2f} ln N {'+' if constant >= 0 else '-'} {abs(constant):.2f}"
+
+
+def _shows_every_run(arms: Sequence[Arm]) -> bool:
+    """Returns whether there is room for a dot per run: on the screen, and with one kind of
+    evidence."""
+    return not _style.paper_size() and len({arm.conditions["evidence"] for arm in arms}) == 1
+
+
+def _draw_runs(
+    axes: Axes, arm: Arm, sizes: Collection[int], name: str, style: _style.SeriesStyle, shift: float
+) -> None:
+    """Draws the finished runs of these sizes, and records the others for the CSV file."""
+    rng, label = np.random.default_rng(1), f"{name}, runs"
     # Hundreds of dots in the full colour would hide the mean, however transparent they are.
-    pale = tuple(0.6 + 0.4 * part for part in to_rgb(series_style.colour))
+    pale = _style.tint(style.colour, 0.4)
+    look: dict[str, Any] = {"color": pale, "alpha": 0.5, "ms": 2, "zorder": 1}
     for nodes in arm.sizes:
         times = _select_finite_times(arm, nodes)
-        jitter = nodes * aside**2 * np.exp(rng.uniform(-0.03, 0.03, len(times)))
-        (dots,) = axes.plot(
-            jitter,
-            times,
-            series_style.marker,
-            color=series_style.colour,
-            mfc=pale,
-            mec=pale,
-            alpha=0.5,
-            ms=2,
-            zorder=1,
-            label=f"{name}, runs",
-        )
-        _numbers.record_true_x(dots, nodes)
-    if not (means := _estimate_complete_means(arm)):
-        return [(dots, f"{name}, runs")]
-    style = {"ls": "none", "zorder": 3}
-    bars = _style.draw_intervals(
-        axes, [n * aside for n in means], means.values(), series_style, **style
-    )
-    _numbers.record_true_x(bars.lines[0], [*means])
-    measured = (bars, f"{name}, measured mean")
-    if len(means) < LEAST_SIZES or np.isinf(arm.healthy["rounds_to_all"]).any():
-        return [measured]
-    smooth = np.geomspace(min(means), max(means), 50)
-    law = growth_fit.fit_laws(list(means), list(means.values()), with_power=False)["log N"]
-    (line,) = axes.plot(
-        smooth, law.predict(smooth), series_style.line, color=series_style.colour, zorder=2
-    )
-    constant, factor = law.coefficients
-    sign = "+" if constant >= 0 else "-"
-    return [
-        measured,
-        (line, f"fitted: {factor:.2f} ln N {sign} {abs(constant):.2f}"),
-    ]
-
-
-def _draw_reference(axes: Axes, arm: Arm) -> list[Any]:
-    """Draws the mean times of the reference simulation, and returns the lines."""
-    aware = arm.protocol == "topology_aware"
-    mean = [
-        _reference_means.predict_rounds_to_all(n, arm.conditions, aware=aware) for n in arm.sizes
-    ]
-    return axes.plot(arm.sizes, mean, "x:", color=_style.INK, zorder=4)
+        if nodes in sizes:
+            jitter = nodes * shift * np.exp(rng.uniform(-0.03, 0.03, len(times)))
+            (dots,) = axes.plot(jitter, times, style.marker, label=label, **look)
+            _numbers.record_true_x(dots, nodes)
+            _numbers.record_clock(axes, arm.cells)
+        else:
+            x = np.full(len(times), float(nodes))
+            _numbers.record_undrawn(axes, label, arm.cells, x=x, y=times)
 
 
 def _estimate_complete_means(arm: Arm) -> dict[int, estimates.Estimate]:

@@ -15,7 +15,6 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from testbed.analysis.queries import cell_conditions
-from testbed.analysis.stats import estimates
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts._fault_tolerance import (
     ADDED_LOSS,
@@ -26,7 +25,7 @@ from testbed.analysis.verdicts._fault_tolerance import (
 from testbed.analysis.verdicts.rules import mean_time
 from testbed.analysis.verdicts.selection import Arm
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _captions, _numbers, _style
+from testbed.reports.plots import _captions, _numbers, _size_series, _style
 
 TITLE = "half of the packets lost"
 NEEDS = "it needs push with and without 50% loss, such as the experiment half_the_packets_die"
@@ -60,14 +59,16 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     b = int(lossy.conditions["fan_out"])
     doubled = find_counterpart(lossy, arms, fan_out=2 * b)
     figure, axes = _style.make_canvas(width=7.8)
-    entries = [(draw_mean_times(axes, lossy, 1, 0), f"fan-out {b}, 50% loss")]
     unmet = assume.unmet(_DOUBLES, clean.cells)
+    # If there is a prediction, it is the line through these markers.
+    line: dict[str, Any] = {} if unmet else {"ls": "none"}
+    entries = [(draw_mean_times(axes, lossy, 1, 0, **line), f"fan-out {b}, 50% loss")]
     if not unmet:
-        entries.append(
-            (_draw_doubled_times(axes, clean), "the lecture's prediction: twice the time")
-        )
+        _draw_doubled_times(axes, clean)
     if doubled:
-        entries.append((draw_mean_times(axes, doubled, 2, 0.04), f"fan-out {2 * b}, 50% loss"))
+        entries.append(
+            (draw_mean_times(axes, doubled, 2, 0.1, ls="none"), f"fan-out {2 * b}, 50% loss")
+        )
     entries.append((draw_mean_times(axes, clean, 0, 0), f"fan-out {b}, no loss"))
     _style.set_up_size_axis(axes, sorted({*clean.sizes, *lossy.sizes}))
     axes.set_ylabel(_style.append_unit("time to reach all hosts", "rounds_to_all"))
@@ -76,13 +77,14 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         mean_time(lossy, n).value / mean_time(clean, n).value
         for n in _find_shared_sizes(lossy, clean)
     ]
-    factor = " to ".join(dict.fromkeys(f"{end(ratios):.1f}" for end in (min, max)))
+    factor = _size_series.format_factors(ratios)
     _style.set_title(figure, "" if unmet else "C5", f"{TITLE}: {factor} times the mean time")
     drawn = [arm for arm in (lossy, clean, doubled) if arm]
     lecture = unmet and f"The lecture's factor of 2 {unmet}. "
     _style.set_footnote(
         figure,
         f"Markers: means of {_format_run_counts(drawn)} runs per size; bars: {LEVEL:.0%} CI. "
+        f"With loss, the mean time is {factor} times as long. "
         f"{lecture}{_captions.describe_conditions(drawn)}"
         f"{_style.left_out(len(every) - len(drawn))}",
     )
@@ -106,23 +108,36 @@ def has_complete_times(arm: Arm) -> bool:
     return all(len(each) > 1 and bool(np.isfinite(each).all()) for each in values)
 
 
-def draw_mean_times(axes: Axes, arm: Arm, look: int, shift: float, *, at: float = 1.0) -> Any:
+def draw_mean_times(
+    axes: Axes, arm: Arm, look: int, shift: float, *, at: float = 1.0, **more: Any
+) -> Any:
     """Draws an arm's mean times to all hosts with their intervals, at `at` times each size. `look`
-    is the index of the style, and `shift` moves the points aside."""
-    means = [estimates.mean(arm.values("rounds_to_all", n)) for n in arm.sizes]
+    is the index of the style, and `shift` moves the points aside. `more` changes the style."""
+    means = _size_series.estimate_mean_times(arm).values()
     places = [n * at * 2**shift for n in arm.sizes]
-    bars = _style.draw_intervals(axes, places, means, _style.nth_style(look))
+    more["capsize"] = _style.scale_mark(3)
+    bars = _style.draw_intervals(axes, places, means, _style.nth_style(look), **more)
     _numbers.record_true_x(bars.lines[0], [n * at for n in arm.sizes])
     _numbers.record_clock(axes, arm.cells)
     return bars
 
 
-def _draw_doubled_times(axes: Axes, arm: Arm) -> Any:
-    means = [estimates.mean(arm.values("rounds_to_all", n)).value for n in arm.sizes]
-    (drawn,) = axes.plot(
-        arm.sizes, 2 * np.array(means), ":", color=_style.INK, linewidth=_style.scale_mark(1.6)
+def _draw_doubled_times(axes: Axes, arm: Arm) -> None:
+    """Draws the lecture's prediction, and names it above its middle."""
+    times = [2 * mean.value for mean in _size_series.estimate_mean_times(arm).values()]
+    label = "the lecture's prediction: twice the time"
+    axes.plot(arm.sizes, times, label=label, **_size_series.make_prediction_style())
+    middle, size = len(times) // 2, _style.text_size()
+    axes.annotate(
+        "predicted: twice the\ntime without loss",
+        (arm.sizes[middle], times[middle]),
+        (-size / 2, size / 2),
+        textcoords="offset points",
+        ha="right",
+        va="bottom",
+        color=_style.GREY,
+        fontsize="small",
     )
-    return drawn
 
 
 def _format_run_counts(arms: Sequence[Arm]) -> str:

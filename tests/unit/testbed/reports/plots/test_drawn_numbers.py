@@ -13,8 +13,10 @@ import pytest
 from matplotlib.colors import to_hex
 from pytest import approx
 
+from testbed.analysis.claims import node_failure
 from testbed.reports.plots import (
     View,
+    _numbers,
     _style,
     core_load,
     dissemination_time,
@@ -26,9 +28,9 @@ from testbed.reports.plots import (
 )
 from testbed.simulator.oracles.reference import Epidemic
 from tests import synthetic
-from tests.unit.testbed.reports.plots.small_runs import Runs
+from tests.unit.testbed.reports.plots.small_runs import Runs, on_hosts
 
-STUDENT_T = {3: 4.30265273, 30: 2.04522964}
+STUDENT_T = {3: 4.30265273, 12: 2.20098516, 30: 2.04522964}
 """For a 95% interval, by the number of runs."""
 HALF_WIDTH = STUDENT_T[3] / math.sqrt(3)
 """Of the runs m - 1, m and m + 1, whose standard deviation is 1."""
@@ -63,6 +65,10 @@ def lines(axes):
     return [line.get_xydata() for line in axes.lines if line not in in_bars]
 
 
+def legend(axes):
+    return [text.get_text() for text in axes.get_legend().get_texts()]
+
+
 def expected_bars(means, shift=1.0):
     rows = [(x * shift, mean - HALF_WIDTH, mean, mean + HALF_WIDTH) for x, mean in means.items()]
     return approx(np.array(rows))
@@ -90,16 +96,57 @@ def last_deliveries(tables):
     return [group for _, group in rounds.groupby(runs["cell"])]
 
 
-def test_dissemination_time_draws_runs_means_fit_and_prediction() -> None:
+def test_dissemination_time_draws_runs_means_and_prediction_and_states_the_fit() -> None:
     """The source first sends after 1/2 round. Of three hosts, it misses one half of the time. Two
     hosts then try in turn, every 1/2 round with the chance 3/4: 1/2 + 1/2 x 1/2 x 4/3 = 5/6."""
     means = {nodes: 3 + 2 * math.log(nodes) for nodes in (2, 3, 4)}
     (axes,) = panels(dissemination_time, three_runs(means))
-    *runs, fit, predicted = lines(axes)
-    assert bars(axes) == [expected_bars(means, shift=1 / 1.04)]
-    assert [[*each[:, 1]] for each in runs] == [approx([m - 1, m, m + 1]) for m in means.values()]
-    assert fit[:, 1] == approx(3 + 2 * np.log(fit[:, 0]))
+    predicted, *dots = lines(axes)
+    assert bars(axes) == [expected_bars(means)]
+    assert [[*each[:, 1]] for each in dots] == [approx([m - 1, m, m + 1]) for m in means.values()]
+    with _style.use_size("column"):
+        (axes,) = panels(dissemination_time, three_runs(means))
+    assert len(lines(axes)) == 1
+    runs = _numbers.read_table(axes.figure).query("series == 'push, runs'")
+    assert [*runs["y"]] == approx([mean + step for mean in means.values() for step in (-1, 0, 1)])
+    assert "fitted: 2.00 ln N + 3.00 for push." in _style.captions[axes.figure]
     assert predicted[:2] == approx(np.array([(2, 1 / 2), (3, 5 / 6)]), abs=SAMPLED)
+
+
+@pytest.mark.long
+def test_simulated_means_are_drawn_only_beyond_the_emulated_sizes(tmp_path) -> None:
+    simulate, settings = Runs(tmp_path), ("protocol=push", "repeats=3")
+    emulated = on_hosts(simulate("latency", *settings, "nodes=4,6,8"))
+    (axes,) = panels(dissemination_time, emulated, simulate("latency", *settings, "nodes=4,6,8,12"))
+    assert [[*each[:, 0]] for each in bars(axes)] == [[4, 6, 8], [12]]
+    assert axes.containers[1].lines[0].get_markerfacecolor() == "white"
+    assert legend(axes) == ["push", "lines: predicted"]
+    rows = _numbers.read_table(axes.figure).query("series == 'push (simulated), measured mean'")
+    assert sorted(rows["x"]) == [4, 6, 8, 12]
+
+    lossy = simulate("latency", *settings, "nodes=4,6,8", "loss_ratio=0.2")
+    (axes,) = panels(dissemination_time, emulated, lossy)
+    assert [len(each) for each in bars(axes)] == [3, 3]  # other conditions are another series
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("law", "entry"),
+    [
+        (lambda n: 20 * math.log(n), "push: grows like log N"),
+        (lambda n: 10 * n, "push: grows like N"),
+        (lambda n: 20 * n**0.5, "push: grows like a power of N"),
+        (lambda n: 40, "push: constant"),
+    ],
+)
+def test_the_legend_states_the_measured_growth_rate(law, entry) -> None:
+    def draw(nodes, fan_out, rng):
+        time = law(nodes) + rng.random()
+        return Epidemic([0, *[time] * (nodes - 1)], [-1] + [0] * (nodes - 1), [], [])
+
+    tables = synthetic.latency((4, 8, 16, 32, 64), 10, protocols={"push": draw})
+    (axes,) = panels(dissemination_time, tables)
+    assert legend(axes)[0] == entry
 
 
 def test_infection_curve_draws_median_band_and_predictions() -> None:
@@ -135,7 +182,7 @@ def test_half_the_packets_die_draws_means_and_twice_the_time_without_loss() -> N
     )
     assert bars(axes) == [
         expected_bars(lossy),
-        expected_bars(doubled, shift=2**0.04),
+        expected_bars(doubled, shift=2**0.1),
         expected_bars(clean),
     ]
     assert lines(axes) == [approx(np.array([(4, 6), (8, 8)]))]
@@ -151,13 +198,31 @@ def test_half_the_nodes_die_draws_means_and_half_the_group_with_loss(tmp_path) -
     small, large = map(interval_of, last_deliveries(dead))
     assert bars(axes) == [approx(np.array([(4, *small), (8, *large)]))]
     assert lines(axes)[0][0] == approx([4, 5 / 6], abs=SAMPLED)
+    assert legend(axes)[-1] == "N hosts, no failures (simulated)"
 
     lossy = simulate("half_the_packets_die", *settings, "loss_ratio=0.5")
     (axes,) = panels(half_the_nodes_die, dead, lossy)
     small, large = map(interval_of, last_deliveries(lossy))
-    whole, _, halved = bars(axes)
-    assert whole == approx(np.array([(4, *small), (8, *large)]))
+    _, halved = bars(axes)
     assert halved == approx(np.array([(8 * 2**0.05, *small)]))
+    whole = _numbers.read_table(axes.figure).query("series.str.endswith('packets lost')")
+    assert whole[["low", "y", "high"]].to_numpy() == approx(np.array([small, large]))
+
+
+@pytest.mark.long
+def test_half_the_nodes_die_draws_the_runs_without_failures_and_states_the_claims_factor(
+    tmp_path,
+) -> None:
+    simulate, settings = Runs(tmp_path), ("nodes=8,16", "repeats=12", "protocol=push", "fan_out=2")
+    dead = simulate("half_the_nodes_die", *settings)
+    clean = simulate("half_the_packets_die", *settings, "loss_ratio=0")
+    lossy = simulate("half_the_packets_die", *settings, "loss_ratio=0.5")
+    (axes,) = panels(half_the_nodes_die, dead, clean, lossy)
+    small, large = map(interval_of, last_deliveries(clean))
+    assert bars(axes)[-1] == approx(np.array([(8, *small), (16, *large)]))
+    findings = {each.part: each for each in node_failure.judge([dead, clean, lossy], {})}
+    factor = findings[node_failure.RELIABILITY].measured.value
+    assert f"takes {factor:.1f} times as many rounds" in _style.captions[axes.figure]
 
 
 @pytest.mark.long
@@ -221,7 +286,7 @@ def test_topology_aware_gossip_is_drawn_with_its_own_prediction(tmp_path) -> Non
     *_, rounds = last_deliveries(tables)
     mean = approx(rounds.mean(), abs=4 * rounds.sem())
     (axes,) = panels(dissemination_time, tables)
-    assert lines(axes)[-1][-1, 1] == mean
+    assert lines(axes)[0][-1, 1] == mean
     time, *_ = panels(overview, tables)
     assert lines(time)[-1][-1, 1] == mean
 

@@ -150,7 +150,7 @@ def figure_of(name: str, tables: list[RunTables]) -> Figure:
     ("name", "said"),
     [
         ("core_load", ["C11, C12", "Rounds measured", "95% CI", "predicted", "a = ", "per round"]),
-        ("dissemination_time", ["C1, C12", "n = 12", "95% CI", "predicted", "ln N"]),
+        ("dissemination_time", ["C1, C12", "12 runs", "95% CI", "predicted", "ln N"]),
         ("infection_curve", ["C1, C12", "N = 32", "n = 12", "80% of", "lecture's model"]),
         ("reliability", ["12 runs", "95% CI", "prediction", "3 at N = 16", "loss 50%"]),
     ],
@@ -217,6 +217,25 @@ def test_plots_are_written_as_png_and_svg_and_all_text_can_be_read(
     assert ("third_approach" in names) == ("third_approach_core" in names)
     with _style.style_context():
         assert [fault for figure in drawn.values() for fault in legibility.faults(figure)] == []
+
+
+def test_an_axis_of_sizes_names_each_size_and_is_not_linear_below_a_logarithmic_one(
+    drawn: dict[Path, Figure],
+) -> None:
+    for axes in (axes for figure in drawn.values() for axes in figure.axes):
+        if axes.get_xlabel().startswith(("number of hosts", "group size")):
+            assert (axes.get_xscale(), axes.get_yscale()) != ("linear", "log")
+            assert all(tick.label1.get_visible() for tick in axes.xaxis.get_major_ticks())
+
+
+@pytest.mark.parametrize("sizes", [(*(2**n for n in range(3, 11)), 4096), (10, 100, 128, 160, 200)])
+def test_each_size_keeps_its_label_in_a_column(sizes: tuple[int, ...]) -> None:
+    with _style.use_size("column"), _style.style_context():
+        figure, axes = _style.make_canvas()
+        _style.set_up_size_axis(axes, sizes)
+        _style.render(figure, ["svg"])
+        assert [label.get_text() for label in axes.get_xticklabels()] == [f"{n:,}" for n in sizes]
+        assert legibility.faults(figure) == []
 
 
 @pytest.mark.parametrize("name", plots.names())

@@ -5,7 +5,6 @@ from __future__ import annotations
 import dataclasses
 from pathlib import Path
 
-import numpy as np
 import pandas as pd
 import pytest
 from matplotlib.figure import Figure
@@ -162,8 +161,8 @@ def test_points_of_several_retentions_stand_apart(runs: Runs) -> None:
 def test_arms_of_one_protocol_look_different(runs: Runs) -> None:
     one = runs("latency", "nodes=4,8,16", "repeats=3", "protocol=push", "core_delay_ms=0,5")
     (axes,) = drawn("dissemination_time", one).axes
-    fitted = [line for line in axes.get_lines() if np.size(line.get_xdata()) == 50]
-    assert len({line.get_linestyle() for line in fitted}) == 2
+    means = [bars.lines[0] for bars in axes.containers]
+    assert len({line.get_marker() for line in means}) == len({x.get_color() for x in means}) == 2
     assert any("core_delay_ms = 5" in text for text in labels(drawn("dissemination_time", one)))
 
 
@@ -226,7 +225,8 @@ def test_directories_that_differ_in_a_setting_of_the_run_have_two_lines(
 ) -> None:
     settings = ("protocol=push", "nodes=4,6,8", "repeats=2", "core_delay_ms=5")
     figure = drawn(name, *(runs("latency", *settings, f"check_ms={ms}") for ms in (0, 2000)))
-    assert sum("check_ms = " in text for text in labels(figure)) == 2
+    names = {*labels(figure)} - {figure.get_supxlabel()}
+    assert sum("check_ms = " in text for text in names) == 2
 
 
 def test_overlaid_infection_curves_have_a_panel_for_each_other_setting(
