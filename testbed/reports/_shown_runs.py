@@ -10,7 +10,7 @@ from pathlib import Path
 
 from testbed._spelling import join_words, spell_entry
 from testbed.analysis.queries import _cell_choice
-from testbed.analysis.summaries._chosen import request_metrics
+from testbed.analysis.summaries._chosen import check_same_quantity, request_metrics
 from testbed.analysis.summaries._settings import format_value
 from testbed.errors import Notice, UsageError
 from testbed.records._code_changes import describe_code_changes
@@ -39,7 +39,9 @@ def prepare_results(
             for label, own in zip(_label_results(folders), results, strict=True)
         ]
     tables = [request_metrics(each, [view.x, *view.y]) for own in results for each in own]
-    return _filter_cells(tables, view.where) if view.where else tables, replace(view, note=note)
+    tables = _filter_cells(tables, view.where) if view.where else tables
+    check_same_quantity(tables, [view.x, *view.y])
+    return tables, replace(view, note=note)
 
 
 def _label_results(folders: Sequence[Path]) -> list[str]:

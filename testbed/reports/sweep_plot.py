@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
+from testbed.analysis.summaries._changed_settings import Manifest
 from testbed.analysis.summaries._row import Row
 from testbed.errors import warn_plugin_failed
 from testbed.records import atomic_files
 from testbed.records.tables import RunTables
 from testbed.reports import plots, redraw
-from testbed.reports.plots import overview
+from testbed.reports.plots import _scope, overview
 from testbed.reports.plots._general import cells
 from testbed.reports.plots._view import OVERVIEW, View
 
@@ -18,16 +19,20 @@ from testbed.reports.plots._view import OVERVIEW, View
 class SweepPlot:
     def __init__(self) -> None:
         self._cells: list[cells.PlotCell] = []
+        self._manifest: Manifest = {}
 
     def add(self, trial: RunTables, rows: Sequence[Row]) -> None:
         self._cells += cells.make_cells(trial, rows)
+        self._manifest = trial.manifest  # trials differ only in the swept settings
 
     def write(self, sweep_dir: Path) -> dict[str, Path]:
         """Draws and saves the overview plot, and returns its PNG file by name; empty if nothing
         varies. Raises `ResultsError`."""
         view = View(random=redraw.find_random_settings([sweep_dir]))
         try:
-            figure = overview.of_cells(cells.add_verdicts(self._cells), view)
+            conditions = [cell.conditions for cell in self._cells]
+            note = _scope.describe_changes([self._manifest], conditions)
+            figure = overview.of_cells(cells.add_verdicts(self._cells), view, note)
         except Exception as error:
             warn_plugin_failed(f"plot {OVERVIEW} is", error, overview.__file__)
             return {}

@@ -41,7 +41,7 @@ _SCALES = click.Choice(["linear", "log"], case_sensitive=False)
     default="",
     metavar="SETTING",
     help="Draw one line per value of this setting. With `router` or `level`, draw the load of each "
-    "router or level.",
+    "router or level. With `subnet`, draw when the hosts of each subnet receive the message.",
 )
 @click.option(
     "--col", default="", metavar="SETTING", help="Draw one panel per value of this setting."

@@ -116,7 +116,7 @@ def _draw_in_memory(
     of: Mapping[str, Collection[str]] | None,
     view: View | None,
 ) -> Iterator[PendingPlot]:
-    from testbed.reports.plots import _style
+    from testbed.reports.plots import _scope, _style
 
     modules = {name: load(name) for name in chosen} or every()
     for name, module in modules.items():
@@ -137,7 +137,8 @@ def _draw_in_memory(
             if _has_required_kind(module, shown_tables) and (
                 chosen or experiments or getattr(module, "fits", bool)(shown_tables)
             ):
-                with _style.style_context(), _style.use_texts(view or View()):
+                noted_view = _scope.add_note(view or View(), shown_tables)
+                with _style.style_context(), _style.use_texts(noted_view):
                     figures = (
                         module.draw(shown_tables, view)
                         if name in (OVERVIEW, *WITH_HUE)

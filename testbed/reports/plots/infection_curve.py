@@ -16,6 +16,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from numpy.typing import NDArray
 
+from testbed._spelling import spell_option
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.spread import select_correct_nodes, tabulate_delays
 from testbed.analysis.summaries import _settings
@@ -24,6 +25,7 @@ from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules
 from testbed.analysis.verdicts.assumptions import LOSS_RATIO_ONLY, NO_FAULTS
 from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
+from testbed.errors import UsageError
 from testbed.records import _computed
 from testbed.records.tables import RunTables
 from testbed.reports.plots import (
@@ -36,8 +38,8 @@ from testbed.reports.plots import (
     _style,
     _user_axes,
 )
-from testbed.reports.plots._general import labels, layout, scales
-from testbed.reports.plots._general.cells import PlotCell, group_cells, make_comparable
+from testbed.reports.plots._general import by_subnet, labels, layout, scales
+from testbed.reports.plots._general.cells import SUBNET, PlotCell, group_cells, make_comparable
 from testbed.reports.plots._renaming import rename
 from testbed.reports.plots._view import View
 
@@ -78,9 +80,13 @@ def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None
     series = _collect_series(tables, every, protocols, largest, hue)
     if not series:
         return None
-    groups = (
-        _group_into_panels(tables, series, hue) if hue else _assign_own_panels(series[: 2 * PANELS])
-    )
+    if by_subnet.is_requested(tables, view):
+        own_panels = _assign_own_panels(series[: 2 * PANELS])
+        groups = [(name, _split_by_subnet(tables, each)) for name, (each,) in own_panels]
+    elif hue:
+        groups = _group_into_panels(tables, series, hue)
+    else:
+        groups = _assign_own_panels(series[: 2 * PANELS])
     groups = groups[: 2 * PANELS]
     series = [each for _, own in groups for each in own]
     arms = [each.arm for each in series]
@@ -140,6 +146,7 @@ def _draw_panels(
     """Draws each group of series into its panel, all up to the same time. Returns the entries of
     the legend, by label."""
     finite = [each.curves[np.isfinite(each.curves)] for _, own in groups for each in own]
+    finite = [times for times in finite if len(times)]  # a subnet may never be reached
     end = 1.1 * max(float(np.quantile(c, 0.999)) for c in finite) or 1.0
     times = np.linspace(0, end, 300)
     if view.xscale == "log":
@@ -167,12 +174,14 @@ def _apply_user_axes(panels: Sequence[Axes], view: View, series: Sequence[_Serie
     """Gives the panels the user's scales and labels. Returns sentences for the footnote."""
     notes = []
     if view.xscale == "log":
-        notes.append(_user_axes.report_zero("x", "time", "starts after the multicast was sent"))
-    if view.yscale == "log" and any(0 in line.get_ydata() for p in panels for line in p.lines):
+        notes.append(_user_axes.report_zero("x", "time", "starts slightly later"))
+    curves = (line for panel in panels for line in panel.lines if line.get_label()[0] != "_")
+    if view.yscale == "log" and any(0 in np.asarray(line.get_ydata()) for line in curves):
         notes.append(_user_axes.report_zero("y", "infected hosts", "starts below one host"))
     one_host = 1 / max(each.curves.shape[1] for each in series)
     for panel in panels:
-        width, height = panel.bbox.size * 72 / panel.figure.dpi / _style.text_size()
+        font_pixels = _style.text_size() * panel.figure.dpi / 72
+        width, height = panel.bbox.width / font_pixels, panel.bbox.height / font_pixels
         if view.xscale == "log":
             scales.Scale(*panel.get_xlim(), log=True).apply(panel.xaxis, "x", width)
             panel.set_xlabel(panel.get_xlabel().replace(")", ", log scale)"))
@@ -259,22 +268,44 @@ def _group_into_panels(
     ]
 
 
-def compute_infection_times(tables: Sequence[RunTables], arm: Arm, nodes: int) -> Floats:
+def _split_by_subnet(tables: Sequence[RunTables], whole: _Series) -> list[_Series]:
+    """Returns a series for each subnet that has a reachable host in some run. Raises `UsageError`
+    if there are too many to tell apart."""
+    graph, series = whole.cell.graph, []
+    names = by_subnet.name_subnets(graph)
+    if len(names) > _style.STYLES:
+        raise UsageError(
+            f"{spell_option('hue', SUBNET)}: there are {len(names)} subnets, but this plot shows "
+            f"at most {_style.STYLES}; omit the plot's name, and use {spell_option('x', SUBNET)}"
+        )
+    for index, (subnet, name) in enumerate(names.items()):
+        curves = compute_infection_times(tables, whole.arm, whole.cell.nodes, graph.span(subnet))
+        if len(curves):
+            series.append(whole._replace(curves=curves, style=_style.nth_style(index), name=name))
+    return series
+
+
+def compute_infection_times(
+    tables: Sequence[RunTables], arm: Arm, nodes: int, hosts: range | None = None
+) -> Floats:
     """Returns a row for each healthy run, with the rounds after which 1, 2, .. nodes had the
-    multicast; infinite if never. nodes had the multicast, in periods; infinite if never. Nodes that
-    were dead or cut off at the end are left out: their places are NaN."""
+    multicast; infinite if never. Nodes that were dead or cut off at the end are left out: their
+    places are NaN. Only the nodes in `hosts` count, by default all."""
+    hosts = hosts or range(nodes)
     wanted = arm.healthy[arm.healthy["nodes"] == nodes]
     rows = []
     for place, of_directory in wanted.groupby("directory"):
         one = tables[int(str(place))]
         arrivals = select_correct_nodes(one, tabulate_delays(one))
-        survivors = of_directory.set_index("run")["survivors"]
+        faulty = one.runs.set_index("run")["faulty"]
         for run, group in arrivals[arrivals["run"].isin(of_directory["run"])].groupby("run"):
-            row = np.full(nodes, np.inf)
-            row[: len(group)] = np.sort(group["delay"].to_numpy())
-            row[int(survivors[run]) :] = np.nan
-            rows.append(row)
-    return np.array(rows).reshape(-1, nodes)
+            delays = group["delay"].to_numpy()[np.isin(group["host"].to_numpy(), hosts)]
+            if survivors := len({*hosts} - {*faulty[run]}):
+                row = np.full(len(hosts), np.inf)
+                row[: len(delays)] = np.sort(delays)
+                row[survivors:] = np.nan
+                rows.append(row)
+    return np.array(rows).reshape(-1, len(hosts))
 
 
 def compute_infected_share(curves: Floats, times: Floats) -> Floats:

@@ -9,7 +9,7 @@ from matplotlib.figure import Figure
 from testbed.analysis.summaries._chosen import request_metrics
 from testbed.records.tables import RunTables
 from testbed.reports.plots import _general
-from testbed.reports.plots._general import by_kind, by_router, layout, trade_off
+from testbed.reports.plots._general import by_kind, by_router, by_subnet, layout, trade_off
 
 TITLE = "time, hosts reached and load against the varied setting"
 NEEDS = "it needs runs that differ in a setting, or a metric that --y names"
@@ -21,6 +21,8 @@ def draw(tables: Sequence[RunTables], view: _general.View | None = None) -> Figu
     metrics and settings, if any. Returns None if there is nothing to compare."""
     view = view or _general.View()
     tables = [request_metrics(each, [view.x, *view.y]) for each in tables]
+    if by_subnet.is_requested(tables, view):
+        return of_cells(*by_subnet.split_cells(tables, view))
     return of_cells(*by_router.split_cells(tables, view))
 
 

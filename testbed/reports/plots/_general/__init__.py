@@ -4,9 +4,10 @@
 to the x axis, the lines or the panels. `points` computes the values to draw, using `predictions`
 for theory and `censoring` for unfinished runs. `drawing` makes the figure with the help of
 `scales`, `marks` and `labels`. `trade_off` is the plot with a metric on both axes, whose points
-`point_names` names. `by_router` splits a cell's load by router. If cells have different
-kinds of run, such as streams and single multicasts, `by_kind` decides which kind supplies each
-metric. `claimed_laws` draws the growth rates that a user claims.
+`point_names` names. `by_router` splits a cell's load by router, and `by_subnet` its arrival times
+by subnet. If cells have different kinds of run, such as streams and single multicasts, `by_kind`
+decides which kind supplies each metric. `comparable_parts` gives totals and partial costs separate
+panels. `claimed_laws` draws the growth rates that a user claims.
 """
 
 from testbed.reports.plots._general.cells import PlotCell, cells_of

@@ -29,6 +29,8 @@ _WITH_PLACES = ("links", "host_classes", "impaired_links")
 """The parameters that impair some links only, such as `r0-r1 delay_ms=5; r0-r2 delay_ms=5`."""
 RESULT = "result"
 """The setting that tells results apart if they have names or different code."""
+SUBNET = "subnet"
+"""The setting that `by_subnet` adds, unless the user has one of that name."""
 REPETITION = "repetition"
 """An extra setting that numbers cells whose other settings are equal, as when one command was run
 twice."""
@@ -56,6 +58,8 @@ class PlotCell:
     """If this is the cheapest cell that keeps all bounds, the sentence that says so."""
     has_final_verdicts: bool = False
     """Whether `claims` were evaluated together with cells that the plot leaves out."""
+    subnet: str = ""
+    """If `by_subnet` has split the cell, the subnet whose hosts this part shows."""
 
     def shows(self, metric: str) -> bool:
         return self.metrics is None or metric in self.metrics

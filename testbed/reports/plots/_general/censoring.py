@@ -17,6 +17,10 @@ from testbed.analysis.metrics._registry import traits
 from testbed.analysis.queries import outcomes
 from testbed.analysis.summaries import _equal_terms, _row, figures
 from testbed.analysis.summaries._row import Row
+from testbed.analysis.verdicts._expect.censoring import count_from_start
+
+_REPORTED_SHARES = {"seconds_to_last_notice": "noticed", "seconds_to_pause_notice": "pause_noticed"}
+"""For each time to the last failure report, the fraction of the due reports that were made."""
 
 
 class LowerBound(NamedTuple):
@@ -43,20 +47,23 @@ def compute_lower_bounds(row: Row, runs: pd.DataFrame) -> dict[str, LowerBound]:
             continue
         if name not in time_dependent_metrics and _equal_terms.is_lower_bound(name, row):
             bounds[name] = LowerBound(summary["mean"], min(row["runs_cut_short"], summary["n"]), 0)
+        elif _equal_terms.omits_backlog(name, row):
+            bounds[name] = LowerBound(summary["mean"], int((runs["backlog_bytes"] > 0).sum()), 0)
         if name not in runs or name in bounds:
             continue
         values = runs[name].to_numpy(float, copy=True)
         is_unfinished = np.isinf(values) | (is_stopped & (name in time_dependent_metrics))
         is_spread_time = traits(name).is_infinite_if_missed and is_single_multicast
         is_unfinished |= has_cut_off_hosts & (is_spread_time or name in outcomes.ARRIVAL_TIMES)
-        if name == "seconds_to_last_notice" and _row.is_detector(row):
-            is_unfinished |= runs["noticed"].to_numpy(float) < 1
+        if name in _REPORTED_SHARES:
+            is_unfinished |= runs[_REPORTED_SHARES[name]].to_numpy(float) < 1
         is_unfinished &= ~np.isnan(values)
         if not is_unfinished.any():
             continue
         if is_spread_time and (horizon := row.get("stopped_after_rounds")):
             round_length = row["round_s"] if _equal_terms.is_in_seconds(name) else 1
-            values[np.isinf(values) & is_stopped] = horizon * round_length
+            so_far = count_from_start(name, horizon * round_length, runs)
+            values = np.where(np.isinf(values) & is_stopped, so_far, values)
         finite_values = values[np.isfinite(values)]
         value = float(finite_values.mean()) if len(finite_values) else math.inf
         bounds[name] = LowerBound(value, int(is_unfinished.sum()), int(np.isinf(values).sum()))

@@ -19,6 +19,7 @@ from testbed.reports.plots import _captions
 from testbed.reports.plots._general.cells import (
     REPETITION,
     RESULT,
+    SUBNET,
     PlotCell,
     count_combinations,
     is_number,
@@ -69,6 +70,8 @@ _PERIOD_PHRASES = {
 """By kind of run, the phrase that says when a load was measured."""
 _NAME_DOT = re.compile(r"(?<!\d)\.|\.(?!\d)")
 """A dot between the parts of a setting's name, and not in a number."""
+_SUBNET_NAME = re.compile(r"s\d+( \(|$)")
+"""A label that `by_subnet` gives. A user's own setting `subnet` is shown with its name."""
 _MAX_LISTED_VALUES = 6
 """The maximum number of values that a footnote lists."""
 _SELF_EXPLAINING = ("protocol", "evidence", "router", RESULT)
@@ -114,6 +117,8 @@ def describe_metric(name: str, cells: Sequence[PlotCell] = ()) -> tuple[str, str
     label = display(name).words or default_label
     if name == _loads.CROSSINGS and cells and _loads.has_crossings([cell.row for cell in cells]):
         label = "core load"
+    if len(shares := _equal_terms.list_host_shares(name, [cell.row for cell in cells])) == 1:
+        label = label.replace("most hosts", f"{shares[0]} of the hosts")
     if any(figures.hosts("dead", cell.row) for cell in cells):
         label = re.sub(r"(?<=all )hosts|(?<=the )hosts|^hosts(?= missed)", "live hosts", label)
     return label, "%" if is_share else spell_out(get_unit(name))
@@ -186,7 +191,7 @@ def format_value(name: str, value: Any) -> str:
 
 def format_setting(name: str, value: Any) -> str:
     """Formats a setting with its value as the names in tables do: `fan_out = 2`, `32 hosts`."""
-    if name in _SELF_EXPLAINING:
+    if name in _SELF_EXPLAINING or (name == SUBNET and _SUBNET_NAME.match(str(value))):
         return format_value(name, value)
     if not name.startswith(("topology.", "protocol.")):
         name = _NAME_DOT.sub(" ", name.removesuffix(".ratio"))
@@ -276,6 +281,8 @@ def _name_by_one_setting(
 
 def make_title(cells: Sequence[PlotCell], layout: Layout) -> str:
     metrics_phrase = join_words([describe_metric(name, cells)[0] for name in layout.y])
+    if cells[0].subnet and SUBNET not in layout.x:
+        metrics_phrase += " in each subnet"
     if layout.kind == "dots":
         return f"{metrics_phrase} by {describe_setting(layout.x[0])[0]}"
     x_settings = (*layout.x, *find_paired_settings(cells, layout))

@@ -23,6 +23,7 @@ from testbed.errors import UsageError
 from testbed.reports.plots._general.cells import (
     REPETITION,
     RESULT,
+    SUBNET,
     PlotCell,
     count_combinations,
     is_numeric,
@@ -475,7 +476,9 @@ def resolve_setting(cells: Sequence[PlotCell], role: str, name: str) -> str:
         )
     if role == "x" and not any(setting.startswith(f"{name}_") for setting in varied_settings):
         _refuse_time_series(role, name)
-    setting_names = {setting for cell in cells for setting in cell.settings} | {"router", "level"}
+    setting_names = {setting for cell in cells for setting in cell.settings}
+    if role != "where":
+        setting_names |= {"router", "level", SUBNET}
     prefix_matches = [setting for setting in varied_settings if setting.startswith(name)]
     suggestion = (
         f" did you mean {' or '.join(prefix_matches)}?"

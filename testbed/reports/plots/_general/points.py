@@ -86,10 +86,19 @@ def make_point(cell: PlotCell, metric: str, predict: predictions.Predict | None)
     if bound := cell.lower_bounds.get(metric):
         value, unfinished = metric_format.factor * bound.value, bound.unfinished
         mean = figures.Mean(math.nan, math.nan, math.nan, mean.runs)
+    if agreed_on_outdated_data(cell, metric):
+        value, mean = math.nan, figures.Mean(math.nan, math.nan, math.nan, mean.runs)
     predicted = predict(cell, metric) if predict else math.nan
     if mean.low == mean.high == 0:  # an event that no run had is not impossible
         mean = replace(mean, low=math.nan, high=math.nan)
     return Point(cell, metric, mean, value, unfinished, metric_format.factor * predicted)
+
+
+def agreed_on_outdated_data(cell: PlotCell, metric: str) -> bool:
+    """Returns whether a metric is a time to agreement that the results table withholds, because the
+    replicas agreed on the wrong data."""
+    is_finished = metric == "rounds_to_agreement" and metric not in cell.lower_bounds
+    return is_finished and figures.figure("outdated").mean(cell.row).value > 0
 
 
 def make_table(points: Iterable[Point], settings: Sequence[str]) -> pd.DataFrame:

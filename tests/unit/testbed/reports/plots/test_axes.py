@@ -148,9 +148,10 @@ def test_a_figure_for_a_paper_comes_with_its_caption(
 
 @pytest.mark.long
 def test_other_results_and_scales_get_files_of_their_own(tmp_path: Path) -> None:
-    first, *unnamed = (simulate(tmp_path, seed=seed).run_dir for seed in (1, 2, 3))
+    tiny = {"protocols": "pull", "nodes": 4, "repeats": 1}
+    first, *unnamed = (simulate(tmp_path, seed=seed, **tiny).run_dir for seed in (1, 2, 3))
     for name in "bc":
-        simulate(tmp_path, name=name)
+        simulate(tmp_path, name=name, **tiny)
     command = ["plot", str(first), "--y", TIME, "--format", "svg", "--results", str(tmp_path)]
     for options in (*(["--with", str(each)] for each in (*"bc", *unnamed)), ["--xscale", "log"]):
         assert main(command + options) == 0

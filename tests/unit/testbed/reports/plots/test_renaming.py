@@ -82,5 +82,6 @@ def test_the_command_renames_the_picture_and_not_its_numbers(result: testbed.Res
 def test_an_axis_that_names_a_protocol_has_its_label(tmp_path: Any) -> None:
     grid: dict[str, Any] = {"nodes": [4, 8], "repeats": 2, "protocols": ["centralized", "pull"]}
     result = testbed.simulate("latency", results=tmp_path, plots=False, seed=1, **grid)
-    [axes] = result.plot(y="traffic", labels={"pull": "Ours"}).axes
+    axes = Figure().subplots()  # otherwise the partial cost gets a panel of its own
+    result.plot(y="traffic", labels={"pull": "Ours"}, ax=axes)
     assert "(Ours only" in " ".join(axes.get_ylabel().split())

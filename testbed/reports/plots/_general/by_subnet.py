@@ -1,0 +1,166 @@
+"""Splits the arrival times and the coverage of each cell by the subnet of the receivers. The plot
+treats `subnet` like a setting of the cells."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Any
+
+import numpy as np
+import pandas as pd
+
+from testbed._spelling import join_words, spell_option
+from testbed.analysis import metrics
+from testbed.analysis.metrics._registry import traits
+from testbed.analysis.queries import _independent_runs, _subnet_arrivals
+from testbed.analysis.summaries import _intervals, _row, cell_summary, figures
+from testbed.errors import UsageError
+from testbed.records.tables import RunTables
+from testbed.reports.plots._general import censoring, layout
+from testbed.reports.plots._general.cells import SUBNET, PlotCell, cells_of
+from testbed.reports.plots._view import View
+from topologies.graph import Graph
+
+
+def is_requested(tables: Sequence[RunTables], view: View) -> bool:
+    """Returns whether the view asks for the subnets, and not for a user's setting of that name."""
+    return SUBNET in (view.x, view.hue, view.col) and not layout.match_settings(
+        cells_of(tables), SUBNET
+    )
+
+
+def name_subnets(graph: Graph) -> dict[str, str]:
+    """Returns the label of each subnet that has hosts: `s2`, or `s2 (Berlin)` if the user's network
+    names its router."""
+    names = {}
+    for subnet in graph.subnets:
+        if graph.span(subnet.name):
+            router = graph.router(subnet.router).title
+            is_numbered = re.fullmatch(r"r\d+", router)
+            names[subnet.name] = subnet.name if is_numbered else f"{subnet.name} ({router})"
+    return names
+
+
+def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[PlotCell], View, str]:
+    """Returns a cell for each cell and subnet, the view with its metrics, and a footnote. Raises
+    `UsageError` if the runs or metrics do not allow that."""
+    role = next(name for name in ("x", "hue", "col") if getattr(view, name) == SUBNET)
+    option, whole_cells = spell_option(role, SUBNET), cells_of(tables)
+    _check_other_roles(whole_cells, view, option)
+    cells: list[PlotCell] = []
+    source_subnets, split_count = set(), 0
+    for each in tables:
+        for cell in cells_of([each]):
+            if (table := _tabulate_runs(each, cell)) is not None:
+                cells += _split_cell(each, cell, table)
+                source_subnets |= {*table[table["sources"] > 0].index.get_level_values(SUBNET)}
+                split_count += 1
+    if not cells:
+        raise UsageError(
+            f"{option}: these runs have no deliveries from a source, because they are void or "
+            "saturated, only detect failures, or come from a round-based model; run an experiment "
+            "such as latency"
+        )
+    available = [name for name in _subnet_arrivals.METRICS if any(name in c.row for c in cells)]
+    for name in view.y:
+        if name not in available:
+            raise UsageError(
+                f"{spell_option('y', name)}: {option} applies only to arrival times and coverage; "
+                f"choose one of {', '.join(available)}"
+            )
+    notes = ["Each point covers the hosts of one subnet."]
+    if len(source_subnets) == 1:
+        notes.append(f"The source is in {min(source_subnets)}.")
+    else:
+        notes.append("The sources are in different subnets.")
+    if not view.y:
+        names, note = _choose_metrics(cells)
+        view = replace(view, y=names)
+        notes.append(note)
+    has_misses = any(figures.hosts("missed", cell.row) > 0 for cell in whole_cells)
+    if has_misses and {*view.y} & {*_subnet_arrivals.TIMES_TO_RECEIVERS}:
+        notes.append("The times exclude hosts that were missed.")
+    if omitted := len(whole_cells) - split_count:
+        notes.append(f"Not drawn: {omitted} of {len(whole_cells)} cells, which lack deliveries.")
+    return cells, view, " ".join(filter(None, notes))
+
+
+def _check_other_roles(cells: Sequence[PlotCell], view: View, option: str) -> None:
+    for role, name in (("x", view.x), ("hue", view.hue), ("col", view.col)):
+        is_other_split = name in ("router", "level") or (role == "x" and name in metrics.names())
+        if is_other_split and not layout.match_settings(cells, name):
+            options = join_words([option, spell_option(role, name)])
+            raise UsageError(f"{options} cannot be combined; draw a plot for each")
+
+
+def _choose_metrics(cells: Sequence[PlotCell]) -> tuple[tuple[str, ...], str]:
+    """Returns the default metrics, and a sentence if the coverage needs no panel."""
+    rows = [cell.row for cell in cells]
+    time = figures.of(rows).time
+    is_in_rounds = all("t_ave" in row for row in rows) and not (time and time.unit == "ms")
+    names = ["t_ave" if is_in_rounds else "seconds_to_arrival"]
+    # Hosts that are down or cut off do not count as missed, so `reach` shows them.
+    for name, best in (("residue", 0), ("delivery_ratio", 1), ("reach", 1)):
+        if name == "reach" and not any(map(figures.removed, rows)):
+            continue
+        if any(figures.figure(name).mean(row).value != best for row in rows if name in row):
+            names.append(name)
+    return tuple(names), "" if names[1:] else "No host was missed in any run."
+
+
+def _tabulate_runs(tables: RunTables, cell: PlotCell) -> pd.DataFrame | None:
+    """Returns the metrics of a cell's valid runs by run and subnet, with the columns that say why a
+    run did not finish; None if the cell has no deliveries from a source."""
+    runs = metrics.per_run(tables)
+    runs = runs[(runs["cell"] == cell.row["cell"]) & ~runs["voided"].astype(bool)]
+    if "seconds_to_arrival" not in cell.row or not tables.deliveries["run"].isin(runs["run"]).any():
+        return None
+    table = _subnet_arrivals.tabulate_metrics(tables, runs, cell.conditions.graph)
+    whole = runs.set_index("run").reindex(table.index.get_level_values("run"))
+    is_incomplete = table["hosts_reached"] < table["correct"]
+    table["censored"] = is_incomplete & (whole["censored"].to_numpy() > 0)
+    table["backlog_bytes"] = whole["backlog_bytes"].to_numpy()
+    has_absent_hosts = table["correct"] < table["hosts"]
+    table["hosts_cut_off"] = has_absent_hosts & (whole["hosts_cut_off"].to_numpy() > 0)
+    return table
+
+
+def _split_cell(tables: RunTables, cell: PlotCell, table: pd.DataFrame) -> Iterator[PlotCell]:
+    for subnet, label in name_subnets(cell.conditions.graph).items():
+        runs = table.xs(subnet, level=SUBNET)
+        assert isinstance(runs, pd.DataFrame)
+        # The user's claims are about the whole network.
+        row: dict[str, Any] = {**cell.row, "bounds": [], "laws": [], "comparisons": []}
+        for name in _subnet_arrivals.METRICS:
+            if row.pop(name, None) and name in runs and runs[name].notna().any():
+                row[name] = _summarize(tables, cell, name, runs)
+        subnet_row = _row.merge(row)
+        yield replace(
+            cell,
+            row=subnet_row,
+            settings={**cell.settings, SUBNET: label},
+            lower_bounds=censoring.compute_lower_bounds(subnet_row, runs),
+            subnet=subnet,
+            claims={},
+            cheapest="",
+        )
+
+
+def _summarize(
+    tables: RunTables, cell: PlotCell, metric: str, runs: pd.DataFrame
+) -> dict[str, Any]:
+    """Returns the entry of a summary row for a metric in one subnet's `runs`."""
+    values, hosts = runs[metric].dropna(), int(runs["hosts"].iloc[0])
+    samples = _independent_runs.merge_draws(tables, values.index, values)
+    entry: dict[str, Any] = cell_summary.summarize_values(samples)
+    entry |= {"n": len(values), "infinite": int(np.isinf(values).sum())}
+    if len(samples) < len(values):
+        entry["draws"] = len(samples)
+    # The hosts of a subnet often miss a multicast together. In a row of one host, no delivery
+    # counts as a trial of its own, so the run remains the unit of the interval.
+    row = {**cell.row, metric: entry, "nodes": hosts if traits(metric).counts_hosts else 1}
+    return _intervals.fit_interval(
+        metric, row, np.asarray(values, float), cell_summary.LEVEL, cell.conditions
+    )
