@@ -62,7 +62,8 @@ def check_claims(names: Sequence[str], *, checks: bool = True) -> tuple[str, ...
     """Returns the ids of the claims that are named as `C1`, `c1` or by their file's name. Raises
     `UsageError` for an unknown one.
 
-    Without names, it returns all ids, or only the lecture's numbered claims if `checks` is false.
+    Without names, it returns all ids except `limits`, which runs only if it is named. If `checks`
+    is false, it then returns only the lecture's numbered claims.
     """
     listed = [
         {"name": path.stem, "id": _read_claim_id(path)}
@@ -78,6 +79,7 @@ def check_claims(names: Sequence[str], *, checks: bool = True) -> tuple[str, ...
             ids = ", ".join(entry["id"] for entry in listed)
             raise UsageError(f"unknown claim {name}; {guess}available: {ids}")
     numbered = [entry["id"] for entry in listed if checks or entry["id"][1:].isdigit()]
+    numbered = [name for name in numbered if name != "limits"]
     chosen = [known[name.casefold()] for name in names] or numbered
     return tuple(dict.fromkeys(chosen))
 

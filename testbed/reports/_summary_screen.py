@@ -11,6 +11,7 @@ from pathlib import Path
 from testbed import _sudo_command
 from testbed.records import run_directory
 from testbed.reports import _validation_screen
+from testbed.reports._limits_screen import lay_out_limits
 from testbed.reports._main_results import MainResults
 from testbed.reports._validation_screen import BLANK, MARGIN, ScreenLine
 from testbed.reports._validation_summary import Failure, Summary
@@ -34,13 +35,16 @@ def lay_out_summary(summary: Summary, warnings: Sequence[str]) -> list[ScreenLin
     method, table = _make_paragraphs(summary.table.method), [*_format_table(summary.table)]
     notes = [*_make_paragraphs(warnings, "yellow"), *_make_paragraphs(summary.notes)]
     scope = _make_paragraphs(summary.scope)
+    limits = lay_out_limits(summary.limits) if summary.limits else []
+    if limits and not summary.selected:
+        return [*limits, *notes]
     if not summary.selected:
         command = _format_command("validate", "limits")
         scope.append(ScreenLine(f"To see where the claims stop holding, run: {command}", indent=0))
     selected = [*_validation_screen.describe_selected_claims(summary.selected)]
     failures = [*_format_failures(summary.failures, every_reason=bool(summary.selected))]
     opening = [headline, failures, method] if failures else [headline + method]
-    blocks = [*opening, table, selected, notes, scope]
+    blocks = [*opening, table, selected, limits, notes, scope]
     lines = [line for block in blocks if block for line in (BLANK, *block)][1:]
     if summary.selected:
         return lines

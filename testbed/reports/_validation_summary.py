@@ -15,7 +15,9 @@ from typing import Any
 
 from testbed.analysis.claims import _registry
 from testbed.analysis.summaries import _changed_settings, _claim_lines, wording
+from testbed.analysis.summaries._limit_results import LimitResults, summarize_limits
 from testbed.analysis.verdicts import _relation, _standing
+from testbed.analysis.verdicts._limits import cases
 from testbed.analysis.verdicts._standing import Standing
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.experiment import plugin_index
@@ -59,10 +61,13 @@ class Summary:
     """Sentences on how many claims hold, and which were not fully tested."""
     relations: dict[str, _relation.Relation]
     """How each claim relates to the lecture, by its id."""
+    limits: LimitResults | None = None
+    """The results of the claim `limits`, which the other fields leave out."""
 
 
 def make_summary(verdicts: Sequence[Verdict], manifest: Mapping[str, Any]) -> Summary:
-    standings = _registry.standings(verdicts)
+    limits = summarize_limits(verdicts)
+    standings = [each for each in _registry.standings(verdicts) if each.id != cases.ID]
     table = tabulate_main_results(standings)
     # Older manifests do not record whether the user named the claims.
     is_selection = manifest.get(
@@ -74,7 +79,7 @@ def make_summary(verdicts: Sequence[Verdict], manifest: Mapping[str, Any]) -> Su
     if changed := _changed_settings.describe_changed_settings([manifest]):
         notes.insert(0, f"Changed settings: {changed}.")
     return Summary(
-        headline=_make_headline(standings, table),
+        headline=limits.headline if limits and not standings else _make_headline(standings, table),
         failures=[_describe_failure(each) for group in failed.values() for each in group],
         table=table,
         selected=[each for each in standings if is_selection or each.own],
@@ -84,6 +89,7 @@ def make_summary(verdicts: Sequence[Verdict], manifest: Mapping[str, Any]) -> Su
             *_suggest_longer_validation(standings, manifest),
         ],
         relations=_claim_evidence.get_relations(standings),
+        limits=limits,
     )
 
 

@@ -400,6 +400,7 @@ def _shipped() -> dict[str, str]:
         name: text
         for name, text in texts.items()
         if set(tomllib.loads(text)["grid"]["protocol"]) & set(registry.names())
+        if not name.startswith("limit_")  # these are `latency` and `core_load` with other settings
     }
 
 

@@ -168,6 +168,7 @@ ELSEWHERE = {
     "C4": "test_engine_claims.py -k C4",  # it has a model, and no runs
     "twins": "test_twins.py",  # these two need hosts, so their tests make up tables
     "usenet": "test_usenet.py",
+    "limits": "test_limits.py",
 }
 """The tests of the other claims, in tests/unit/testbed/analysis/claims."""
 

@@ -109,8 +109,10 @@ def judge(
 
 
 def files(chosen: Sequence[str]) -> list[str]:
-    """Returns the file names of these claims, each once. Without names, of all claims."""
-    return list(dict.fromkeys(load(n).__name__.rpartition(".")[2] for n in chosen or names()))
+    """Returns the file names of these claims, each once. Without names, of all claims except
+    `limits`, which is tested only if it is named."""
+    chosen = chosen or [name for name in names() if name != "limits"]
+    return list(dict.fromkeys(load(n).__name__.rpartition(".")[2] for n in chosen))
 
 
 def on_runs(

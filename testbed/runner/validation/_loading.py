@@ -15,6 +15,7 @@ from testbed import _spelling, experiment
 from testbed.analysis.queries._same_records import TWINS_SKIP
 from testbed.analysis.summaries._hierarchy_line import describe_hierarchies
 from testbed.analysis.verdicts import _three_levels
+from testbed.analysis.verdicts._limits import cases
 from testbed.analysis.verdicts.claim import Claim
 from testbed.errors import Notice, PluginWarning, UsageError, suggest_names
 from testbed.experiment import Cell, Experiment, experiment_file
@@ -51,6 +52,7 @@ class ExperimentLoader:
         self._keys = [*map(_get_setting_key, settings)]
         self._registered = [*dict.fromkeys(name for claim in claims for name in claim.experiments)]
         self.unmodelled = next((key for key in self._keys if key not in _EFFORT), "")
+        self._check_limits_are_unchanged()
         self.errors = self._explain_fixed_experiments()
         """Why experiments cannot run, by their names. Loading may add more."""
         names = [name for name in self._registered if name not in self.errors]
@@ -138,6 +140,17 @@ class ExperimentLoader:
             partial(self.load, name), shipped, self.claims, self._keys
         )
         return _missing_sizes.pool_runs(loaded, document, self.claims, self._keys, self.stand_ins)
+
+    def _check_limits_are_unchanged(self) -> None:
+        """Raises `UsageError` if the user changes what the limits' fixed predictions are about."""
+        key = self.unmodelled
+        if (key or self.stand_ins) and any(claim.id == cases.ID for claim in self.claims):
+            change = f"the setting {key}" if key else _spelling.spell_option("replace")
+            raise UsageError(
+                f"{cases.ID}: its predictions are for fixed conditions, so it does not accept "
+                f"{change}; remove it, or run one of its experiments, such as "
+                f"{cases.LIMITS[0].experiments[0]}"
+            )
 
     def _explain_fixed_experiments(self) -> dict[str, str]:
         """Returns, by name, why an experiment is left out if it cannot take the user's settings or

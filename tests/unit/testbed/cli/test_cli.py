@@ -148,9 +148,9 @@ def test_a_claim_is_listed_as_it_registers_itself() -> None:
     assert listed == {name: claims.load(name).CLAIM.id for name in claims.names()}
 
 
-def test_no_claim_named_means_all_of_them() -> None:
+def test_no_claim_named_means_all_but_the_limits() -> None:
     assert list(plugin_index.check_claims([])) == [
-        each["id"] for each in plugin_index.list_entries("claims")
+        each["id"] for each in plugin_index.list_entries("claims") if each["id"] != "limits"
     ]
 
 

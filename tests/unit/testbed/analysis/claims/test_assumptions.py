@@ -69,6 +69,7 @@ CLAIMS = [
     claim
     for claim in (claims.load(name).CLAIM for name in claims.names())
     if claim.experiments and claim.id != "twins"  # which compares any runs with their twins
+    if claim.id != "limits"  # which rejects all other settings
 ]
 
 

@@ -103,7 +103,7 @@ def test_a_trial_error_is_reported_with_its_own_or_the_default_remedy(
 
 def needs(variant: str) -> set[str]:
     """The abilities that validating all claims asks of the kernel, beside what every run does."""
-    plan = _plans.make(sorted(claims.names()), variant, [], {})
+    plan = _plans.make(sorted(claims.files([])), variant, [], {})
     cells = [cell for step in plan.steps if not step.simulated for cell in step.experiment.cells]
     # One size of each network tells what all of them ask.
     networks = {repr((c.topology, c.parameters, c.loss_ratio)): c for c in cells}.values()

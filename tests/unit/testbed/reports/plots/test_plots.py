@@ -88,6 +88,9 @@ class RunsByPlot(dict[str, list[RunTables]]):
     def __missing__(self, plot: str) -> list[RunTables]:
         if plot in OF_LATENCY:
             return [self._runs("latency", *OF_LATENCY[plot], "repeats=2")]
+        if plot == "limits":
+            names = "limit_synchronous_rounds", "limit_synchronous_rounds_control"
+            return [self._runs(name, "repeats=10") for name in names]
         name = {"overview": "fan_out", "beliefs": "membership"}.get(plot, plot)
         if name not in SMALL:
             return SYNTHETIC.get(plot, list)()

@@ -1,0 +1,119 @@
+"""Turns the verdicts of the claim `limits` into one row for each limit.
+
+The terminal, the HTML report and the published pages all show these rows. They say "reproduced"
+instead of "holds", which would read like a verdict on the lecture's claim.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from testbed.analysis.verdicts._limits.cases import CONTROL, FAILS, ID, LIMITS, PREDICTION, Limit
+from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED, Verdict
+
+REPRODUCED, NOT_REPRODUCED, OPEN = "reproduced", "not reproduced", "open"
+
+_IF_REFUTED = {
+    FAILS: "the measurement does not contradict the lecture",
+    PREDICTION: "the measurement differs from the expected value",
+    CONTROL: "the lecture's claim also fails in the control",
+}
+_IF_OPEN = {
+    FAILS: "the comparison with the lecture is inconclusive",
+    PREDICTION: "the comparison with the expected value is inconclusive",
+    CONTROL: "the control is inconclusive",
+}
+
+
+@dataclass(frozen=True)
+class LimitResult:
+    limit: Limit
+    status: str
+    figures: tuple[str, str, str, str]
+    reasons: tuple[str, ...]
+    """Why the limit is open or not reproduced."""
+
+
+@dataclass(frozen=True)
+class LimitResults:
+    headline: str
+    method: list[str]
+    rows: list[LimitResult]
+    headings = ("Lecture", "Measured (95% CI)", "Expected", "Control")
+    """The headings of `LimitResult.figures`."""
+
+    @property
+    def caveats(self) -> list[str]:
+        return [row.limit.caveat for row in self.rows if row.limit.caveat]
+
+
+def summarize_limits(verdicts: Sequence[Verdict]) -> LimitResults | None:
+    """Returns None if there are no verdicts on the limits."""
+    by_part = {row.part: row for row in verdicts if row.claim == ID}
+    rows = []
+    for limit in LIMITS:
+        parts = {test: limit.name_part(test) for test in (FAILS, PREDICTION, CONTROL)}
+        if by_part.keys() >= {*parts.values()}:
+            rows.append(_make_result(limit, {test: by_part[name] for test, name in parts.items()}))
+    if not rows:
+        return None
+    is_simulated = any(row.evidence == "simulated" for row in by_part.values())
+    method = "Simulated: the protocols' code runs without a real network."
+    if not is_simulated:
+        has_virtual_time = any(row.clock == "skip" for row in by_part.values())
+        clock = "virtual time (bursts: real time)" if has_virtual_time else "real time"
+        method = f"Emulated: real packets via Linux routers, in {clock}."
+    return LimitResults(
+        headline=_make_headline(rows, " in simulation" if is_simulated else ""),
+        method=[
+            "Each condition lies outside the lecture's model, and its control omits it.",
+            method,
+        ],
+        rows=rows,
+    )
+
+
+def _make_result(limit: Limit, tests: Mapping[str, Verdict]) -> LimitResult:
+    refuted, undecided = [], []
+    for test, row in tests.items():
+        if row.verdict == REFUTED:
+            refuted.append(_IF_REFUTED[test])
+        elif row.verdict not in (SUPPORTED, VERIFIED):
+            is_obstructed = row.blocked or not row.runs
+            undecided.append(row.reasons[0] if is_obstructed else _IF_OPEN[test])
+    status = REPRODUCED
+    if refuted:
+        status = NOT_REPRODUCED
+    elif undecided:
+        status = OPEN
+    measured = expected = "-"
+    # If only one of these parts needed further runs, that part has the better estimate.
+    latest = max(tests[FAILS], tests[PREDICTION], key=lambda row: row.runs)
+    for figures in latest.details:
+        value, low, high = (_format(figures[name]) for name in ("measured", "low", "high"))
+        measured, expected = f"{value} ({low} to {high})", _format(figures["expected"])
+    return LimitResult(
+        limit,
+        status,
+        (limit.lecture_text, measured, expected, _format(tests[CONTROL].measured)),
+        tuple(dict.fromkeys(refuted or undecided)),
+    )
+
+
+def _format(value: float | None) -> str:
+    if value is None or not math.isfinite(value):
+        return "-"
+    return f"{value:.2f}" if value < 2 else f"{value:.1f}"
+
+
+def _make_headline(rows: Sequence[LimitResult], where: str) -> str:
+    statuses = [row.status for row in rows]
+    if {*statuses} == {REPRODUCED}:
+        return f"All {len(rows)} limits were reproduced{where}: the lecture's claims fail here."
+    clauses = [f"{statuses.count(REPRODUCED)} of {len(rows)} limits reproduced{where}"]
+    for status, words in ((NOT_REPRODUCED, NOT_REPRODUCED), (OPEN, "open (inconclusive)")):
+        if status in statuses:
+            clauses.append(f"{statuses.count(status)} {words}")
+    return f"{', '.join(clauses)}."

@@ -1,0 +1,170 @@
+"""A limit is reproduced only with its condition, a matching prediction and a passing control."""
+
+import math
+import re
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import cache
+from typing import Any
+
+import pytest
+
+from testbed import experiment
+from testbed.analysis import claims
+from testbed.analysis.claims import _registry
+from testbed.analysis.summaries._limit_results import LimitResult, summarize_limits
+from testbed.analysis.theory import _burst_loss
+from testbed.analysis.verdicts import _standing
+from testbed.analysis.verdicts._limits.cases import CONTROL, FAILS, LIMITS, PREDICTION, Limit
+from testbed.analysis.verdicts.verdict import INCONCLUSIVE, REFUTED, SUPPORTED, VERIFIED, Verdict
+from testbed.errors import UsageError
+from testbed.experiment import plugin_index
+from testbed.progress import Progress
+from testbed.records import run_directory
+from testbed.records.tables import RunTables
+from testbed.reports import _summary_screen, plots
+from testbed.reports._validation_summary import make_summary
+from testbed.runner import simulation
+from testbed.runner.validation import _plans
+
+BY_NAME = {limit.name: limit for limit in LIMITS}
+REMOVED = {
+    "synchronous_rounds": ["timing=free", "repeats=100"],
+    "burst_loss": ["access=", "repeats=150"],
+    "pull_with_loss": ["loss_ratio=0", "nodes=256", "repeats=10"],
+    "more_subnets": ["subnets=2", "hosts_per_subnet=[[8,8],[128,128]]", "rounds=250"],
+    "small_subnet": ["hosts_per_subnet=[[5,5,6],[85,85,86]]", "repeats=20"],
+}
+"""The settings that remove each condition from its experiment."""
+Simulate = Callable[..., RunTables]
+
+
+@pytest.fixture(scope="module")
+def simulate(tmp_path_factory) -> Simulate:
+    folder = tmp_path_factory.mktemp("limits")
+
+    @cache
+    def run(name: str, *settings: str) -> RunTables:
+        loaded = experiment.load(name, settings=settings)
+        return run_directory.load(
+            simulation.simulate(loaded, seed=1, folder=folder, progress=Progress())
+        )
+
+    return run
+
+
+def evaluate(limit: Limit, tables: Sequence[RunTables]) -> tuple[LimitResult, dict[str, Any], int]:
+    """Returns a limit's row, the verdicts of its tests, and the exit status."""
+    verdicts = claims.judge(["limits"], tables)
+    by_part = {row.part: row.verdict for row in verdicts}
+    tests = {test: by_part[limit.name_part(test)] for test in (FAILS, PREDICTION, CONTROL)}
+    return find_row(limit, verdicts), tests, _registry.standing(verdicts).status
+
+
+def find_row(limit: Limit, verdicts: Sequence[Verdict]) -> LimitResult:
+    return next(row for row in summarize_limits(verdicts).rows if row.limit == limit)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", BY_NAME)
+def test_a_limit_is_not_reproduced_without_its_condition(name: str, simulate: Simulate) -> None:
+    limit = BY_NAME[name]
+    condition, control = limit.experiments
+    row, tests, status = evaluate(limit, [simulate(condition, *REMOVED[name]), simulate(control)])
+    assert tests == {FAILS: REFUTED, PREDICTION: REFUTED, CONTROL: VERIFIED}
+    assert (row.status, status) == ("not reproduced", _standing.FAILED)
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        pytest.param(name, marks=pytest.mark.long if place < 2 else pytest.mark.seeds)
+        for place, name in enumerate(BY_NAME)
+    ],
+)
+def test_a_limit_is_reproduced_and_drawn_with_its_condition(name: str, simulate: Simulate) -> None:
+    limit = BY_NAME[name]
+    tables = [simulate(each) for each in limit.experiments]
+    row, _, status = evaluate(limit, tables)
+    assert (row.status, row.reasons) == ("reproduced", ())
+    assert status == _standing.UNDECIDED  # the other four limits have no runs
+    (figure,) = plots.load("limits").draw(tables).values()
+    labels = [text.get_text() for text in figure.axes[0].get_legend().get_texts()]
+    assert {limit.condition, f"control: {limit.control}", "expected"} < {*labels}
+    assert any(label.startswith("lecture: ") for label in labels)
+
+
+@pytest.mark.long
+def test_a_limit_is_not_reproduced_if_its_control_fails_too(simulate: Simulate) -> None:
+    limit = BY_NAME["synchronous_rounds"]
+    condition, control = limit.experiments
+    tables = [simulate(condition), simulate(control, "timing=sync", "repeats=20")]
+    row, tests, status = evaluate(limit, tables)
+    assert tests == {FAILS: VERIFIED, PREDICTION: VERIFIED, CONTROL: REFUTED}
+    assert row.reasons == ("the lecture's claim also fails in the control",)
+    assert status == _standing.FAILED
+
+
+@pytest.mark.long
+def test_a_failure_of_another_size_is_not_reproduced(simulate: Simulate) -> None:
+    limit = BY_NAME["burst_loss"]
+    condition, control = limit.experiments
+    tables = [simulate(condition, "access=burst_packets=5"), simulate(control)]
+    row, tests, _ = evaluate(limit, tables)
+    assert tests == {FAILS: VERIFIED, PREDICTION: REFUTED, CONTROL: VERIFIED}
+    assert row.status == "not reproduced"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("setting", "reason"), [("horizon_rounds=8", "ended too early"), ("repeats=3", "fewer than 10")]
+)
+def test_unusable_runs_leave_a_limit_open(setting: str, reason: str, simulate: Simulate) -> None:
+    limit = BY_NAME["burst_loss"]
+    condition, control = limit.experiments
+    row, tests, _ = evaluate(limit, [simulate(condition, setting), simulate(control)])
+    assert (tests[FAILS], tests[PREDICTION], row.status) == (INCONCLUSIVE, INCONCLUSIVE, "open")
+    assert reason in row.reasons[0] and row.figures[1] == "-"
+
+
+def test_the_burst_model_matches_a_calculation_for_two_hosts() -> None:
+    # The first packet comes after half a round. Half of the links begin in a burst, and lose 10
+    # packets on average.
+    times = _burst_loss.sample_infection_times(2, 1, 0.5, 10, 5000)[:, 1]
+    assert times.mean() == pytest.approx(0.5 + 10 / 2, abs=0.4)  # 3 standard errors
+
+
+def test_the_limits_run_only_if_they_are_named() -> None:
+    assert "limits" not in (*plugin_index.check_claims([], checks=True), *claims.files([]))
+    assert plugin_index.check_claims(["limits"], checks=False) == ("limits",)
+
+
+@pytest.mark.parametrize(
+    ("settings", "stand_ins", "named"),
+    [(["fan_out=3"], {}, "the setting fan_out"), ([], {"push": "rumor"}, "--replace")],
+)
+def test_other_conditions_are_rejected(settings, stand_ins, named: str) -> None:
+    with pytest.raises(UsageError, match=f"fixed conditions, so it does not accept {named};"):
+        _plans.make(["limits"], "default", settings, stand_ins, named=True)
+
+
+def test_the_summary_shows_the_part_with_more_runs() -> None:
+    limit = LIMITS[0]
+    verdicts = claims.judge(["limits"], [])
+    for place, (runs, value) in enumerate([(100, 5.0), (200, 6.0)]):
+        figures = {"measured": value, "low": 4.0, "high": 7.0, "expected": 5.5}
+        verdicts[place] = replace(verdicts[place], runs=runs, details=(figures,))
+    assert find_row(limit, verdicts).figures[1] == "6.0 (4.0 to 7.0)"
+
+
+def test_the_summary_fits_one_screen_and_never_says_holds() -> None:
+    figures = {"measured": 15.94, "low": 14.8, "high": 17.1, "expected": 16.0}
+    passed = {"verdict": SUPPORTED, "runs": 40, "clock": "skip", "measured": 0.98, "reasons": ()}
+    verdicts = [replace(row, details=(figures,), **passed) for row in claims.judge(["limits"], [])]
+    summary = make_summary(verdicts, {"named": True})
+    lines = [line.text for line in _summary_screen.lay_out_summary(summary, [])]
+    assert lines[0].startswith("All 5 limits were reproduced")
+    assert sum(max(1, math.ceil(len(line) / 80)) for line in lines) <= _summary_screen.HEIGHT
+    rows = [line.split() for line in lines if line.endswith(" reproduced")]
+    assert [row[-7:-1] for row in rows] == [["15.9", "(14.8", "to", "17.1)", "16.0", "0.98"]] * 5
+    assert not re.search(r"\bholds?\b", " ".join(lines))
