@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from difflib import get_close_matches
 from typing import Any
 
 from testbed._spelling import join_words
-from testbed.errors import UsageError, suggest_names
+from testbed.errors import UsageError
 from testbed.experiment import plugin_index
 from testbed.experiment._metric_traits import Traits, make_traits
 
@@ -26,6 +27,9 @@ _FORMER_LABELS = {
 """Axis labels of earlier versions, which claims may still use."""
 _SYNONYMS = {"a": "per", "an": "per", "and": "per", "node": "host", "period": "round"}
 _SYNONYMS |= {"s": "second", "sec": "second", "datagram": "packet", "msg": "message"}
+_TIME_WORDS = ("time", "latency", "delay", "duration", "ms")
+"""Users write these where a metric's name has `seconds`."""
+_MOST_GUESSES = 3
 _FILLERS = ("the", "live", "remaining")
 
 
@@ -41,8 +45,30 @@ def parse_names(typed: Sequence[str], place: str = "") -> tuple[str, ...]:
     known = [entry["name"] for entry in plugin_index.list_entries("metrics")] if names else []
     for name in names:
         if name not in known:
-            raise UsageError(f"{place}unknown metric {name!r}; {suggest_names(name, known)}")
+            raise UsageError(f"{place}unknown metric {name!r}; {suggest_metrics(name, known)}")
     return names
+
+
+def suggest_metrics(name: str, known: Collection[str]) -> str:
+    """Returns the remedy for an unknown metric: the `known` metrics that it may mean, and the
+    command that lists all of them."""
+    guesses = _guess_by_meaning(name, known)
+    guesses = guesses or get_close_matches(name.casefold(), known)
+    question = f"did you mean {' or '.join(guesses)}? " if guesses else ""
+    return f"{question}`testbed list metrics` describes all metrics"
+
+
+def _guess_by_meaning(name: str, known: Collection[str]) -> list[str]:
+    """Returns the metrics that have every word of a name, after replacing common synonyms. So
+    `time_to_95` and `p95_latency` both give `seconds_to_p95`."""
+
+    def list_meanings(text: str) -> set[str]:
+        words = split_words(re.sub(r"(?<![a-z])[pt](?=\d)", "", text.lower()).replace("%", ""))
+        return {"second" if word in _TIME_WORDS else word for word in words} - {"to"}
+
+    wanted = list_meanings(name)
+    matches = [each for each in sorted(known) if wanted and wanted <= list_meanings(each)]
+    return sorted(matches, key=lambda each: len(list_meanings(each)))[:_MOST_GUESSES]
 
 
 def read_declarations() -> dict[str, dict[str, Any]]:
@@ -81,8 +107,8 @@ def find_metric(text: str, place: str) -> str:
 def describe_unknown(name: str) -> str:
     """Returns the error for a claim on a metric that does not exist."""
     return (
-        f"no such metric; {suggest_names(name, read_declarations(), most=3)}, such as "
-        "rounds_to_all and core_packets_per_round; `testbed list metrics` describes them"
+        f"no such metric; {suggest_metrics(name, read_declarations())}, such as rounds_to_all and "
+        "core_packets_per_round"
     )
 
 

@@ -37,6 +37,12 @@ _TOPICS = (
         "depth or branches sets the levels of topology = hierarchy, and level1, level2, ... impair "
         "their links",
     ),
+    (
+        r"(^|_)(ttl|hops?|lifetime|time_to_live|stop|expir[a-z]*)(_|$)",
+        "retention sets when hosts stop gossiping: after a number of rounds (rounds or age, with "
+        "c), after a number of sends (counter or coin, with k_counter), after one round "
+        "(infect_and_die) or never (forever)",
+    ),
     (r"^(n|num_?)?hosts$", "nodes sets the number of hosts"),
 )
 """Guesses whose spelling is far from the setting's, each as a pattern with its hint."""

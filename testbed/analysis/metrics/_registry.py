@@ -14,7 +14,8 @@ import pandas as pd
 from testbed.analysis.metrics._definition import Metric, always
 from testbed.analysis.metrics._display import Display
 from testbed.analysis.queries import program_runs
-from testbed.errors import UsageError, suggest_names, warn_plugin_failed
+from testbed.errors import UsageError, warn_plugin_failed
+from testbed.experiment._metric_names import suggest_metrics
 from testbed.experiment._metric_traits import Traits, make_traits
 from testbed.records import _computed
 from testbed.records.tables import RunTables, cached_frame
@@ -35,7 +36,7 @@ def load(name: str) -> Metric:
     """Returns the metric of that name. If there is none, raises a `UsageError` that suggests
     similar names."""
     if name not in _METRICS:
-        raise UsageError(f"unknown metric {name!r}; {suggest_names(name, names())}")
+        raise UsageError(f"unknown metric {name!r}; {suggest_metrics(name, names())}")
     return _METRICS[name]
 
 

@@ -78,3 +78,23 @@ def test_a_file_takes_percentages(tmp_path):
 def test_a_percentage_that_is_no_ratio_is_refused(setting):
     with pytest.raises(UsageError, match="give a number"):
         load(setting)
+
+
+@pytest.mark.parametrize("key", ["ttl", "max_hops", "stop_after"])
+def test_a_time_to_live_leads_to_the_stopping_rules(key):
+    with pytest.raises(UsageError, match=r"retention sets when hosts stop.*k_counter"):
+        load(f"{key}=5")
+
+
+@pytest.mark.parametrize(
+    ("guess", "right"),
+    [
+        ("time_to_95", "seconds_to_p95"),
+        ("p99_latency", "seconds_to_p99"),
+        ("time_to_all", "seconds_to_all"),
+        ("trafic", "traffic"),
+    ],
+)
+def test_a_guessed_metric_leads_to_the_real_one(guess, right):
+    with pytest.raises(UsageError, match=rf"did you mean {right}\b"):
+        experiment.load("latency", metrics=[guess])
