@@ -433,6 +433,7 @@ def _add_program(sources: Sources, program: str, description: Path) -> None:
     private |= {file: HIDDEN for file in others if file.name[0] == "." and file.is_file()}
     sources.environments |= {*map(str, environments)}
     files = {file for file in files if os.path.isfile(file)}
+    code |= _program_files.find_outside_modules(files) - private.keys()
     code = {file for file in code if os.path.isfile(file) and environments.isdisjoint(file.parents)}
     is_small = sum(file.stat().st_size for file in files) <= MAX_PROGRAM_BYTES
     if files and is_small:

@@ -3,7 +3,8 @@
 A description may lie in a home folder, so its folder is not sent as a whole. The files and folders
 that it names with `{here}` are sent. So is each file beside them whose name stands in a file that
 is sent, as in `import settings` or `source ./lib.sh`. That works for any language, but misses names
-that a program computes. Therefore a notice names the files that stay. Private files and virtual
+that a program computes. Python modules that are imported from a folder above are sent
+too. A notice names the files that stay. Private files and virtual
 environments always stay, see `testbed.experiment._private_files`.
 """
 
@@ -11,7 +12,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 
@@ -21,7 +22,7 @@ from testbed.experiment._private_files import (
     find_environment,
     is_user_file,
 )
-from testbed.experiment.programs import catalog
+from testbed.experiment.programs import _user_modules, catalog
 
 _MODULES = {".py", ".js", ".mjs", ".cjs", ".ts", ".rb", ".lua", ".pm", ".class", ".beam", ".so"}
 """Code names these files without their suffix."""
@@ -33,6 +34,9 @@ _NEVER_NEEDED = {"__pycache__", ".git", ".gitignore", ".DS_Store", ".mypy_cache"
 
 _LARGEST_SOURCE = 2**20
 """A larger file is data or a compiled program, in which short names occur by chance."""
+
+_MOST_LEVELS_ABOVE = 2
+"""A shared library may lie this many folders above a script, as for `challenges/3b/main.py`."""
 
 _NAMED = 10
 """So many names fit into a notice."""
@@ -76,6 +80,8 @@ def classify_files(description: Path) -> tuple[set[Path], dict[Path, str], set[P
         return explain_private(file, [Path(os.path.commonpath([description.parent, file]))])
 
     files, left = _add_mentioned_files({description, *_list_named_files(description)})
+    files |= _find_shared_python_modules(files)
+    left -= files
     private = {file: why for file in files - {description} if (why := explain_private_file(file))}
     return files - private.keys(), private, left
 
@@ -86,7 +92,56 @@ def classify_command_files(named: set[Path]) -> tuple[set[Path], dict[Path, str]
     files, left = _add_mentioned_files(named)
     folders = {file.parent for file in named}
     private = {file: why for file in files if (why := explain_private(file, folders))}
+    for module in _find_shared_python_modules(files) - files:
+        files.add(module)
+        above = [Path(os.path.commonpath([folder, module])) for folder in folders]
+        if why := explain_private(module, above):
+            private[module] = why
     return files - private.keys(), private, left
+
+
+def find_outside_modules(files: Collection[Path]) -> set[Path]:
+    """Returns the modules that `files` name in a form such as `../common/util`, and that are not
+    among them."""
+    paths = {path for file in files for path in _find_parent_references(file)} - {*files}
+    return {path for path in paths if path.suffix in (*_MODULES, ".sh") and os.path.isfile(path)}
+
+
+def _find_shared_python_modules(files: Iterable[Path]) -> set[Path]:
+    """Returns the modules that Python files import from outside their own folders, as several
+    programs with one library do after extending `sys.path`."""
+    found: set[Path] = set()
+    for script in (file for file in files if file.suffix == ".py"):
+        roots = _list_import_roots(script)
+        waiting = [(script, "")]
+        while waiting:
+            for name in _user_modules.list_imported_names(*waiting.pop()):
+                module = _locate_module(name, roots)
+                if module and module not in found and not module.is_relative_to(script.parent):
+                    found.add(module)
+                    package = name if module.stem == "__init__" else name.rpartition(".")[0]
+                    waiting.append((module, package))
+    return found
+
+
+def _list_import_roots(script: Path) -> list[Path]:
+    """Returns the folders from which a script may import: its own, those above it, and their
+    subfolders that it names in a string."""
+    text = os.fsdecode(_concatenate_small_files([script]))
+    words = dict.fromkeys(re.findall(r"""["'/](\w[\w.-]*)/?(?=["'])""", text))
+    roots = [script.parent]
+    for folder in script.parents[:-1][1 : 1 + _MOST_LEVELS_ABOVE]:
+        roots += [folder, *(folder / word for word in words if os.path.isdir(folder / word))]
+    return [root for root in roots if is_user_file(root)]
+
+
+def _locate_module(name: str, roots: Iterable[Path]) -> Path | None:
+    for root in roots:
+        path = root.joinpath(*name.split("."))
+        for file in (path / "__init__.py", path.with_suffix(".py")):
+            if os.path.isfile(file):
+                return file
+    return None
 
 
 def find_environments(description: Path) -> set[Path]:

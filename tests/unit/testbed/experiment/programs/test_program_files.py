@@ -88,3 +88,34 @@ def test_private_files_and_virtual_environments_are_named_and_stay(tmp_path: Pat
         **dict.fromkeys(["app/tls.key", "app/closed/a.txt"], "others may not read it"),
         "app/link/b.txt": "outside your folder",
     }
+
+
+@pytest.mark.parametrize("has_description", [False, True])
+def test_a_shared_python_library_is_copied_unless_it_is_private(tmp_path, has_description) -> None:
+    files = {
+        "node/main.py": "sys.path += ['..', '../lib']; import common.wire, common.keys, util",
+        "common/__init__.py": "",
+        "common/wire.py": "from . import codec",
+        "common/codec.py": "",
+        "common/keys.py": "",
+        "common/unused.py": "",
+        "lib/util.py": "",
+    }
+    chosen(tmp_path, "{here}/node/main.py", files)
+    (tmp_path / "node/main.py").chmod(0o755)
+    (tmp_path / "common/keys.py").chmod(0o600)
+    (tmp_path / "node/my.toml").write_text('start = ["python3", "{here}/main.py"]')
+    program = (
+        f"{tmp_path}/node/my.toml" if has_description else f"maelstrom:{tmp_path}/node/main.py"
+    )
+    sources = experiment.load("latency", protocols=[program]).sources
+    copied = {*sources.contents} - {"node/my.toml"}
+    assert copied == {*files} - {"common/keys.py", "common/unused.py"}
+    assert sources.reasons == {"common/keys.py": "others may not read it"}
+
+
+def test_a_result_names_a_module_above_the_program_as_needed(tmp_path: Path) -> None:
+    folder = tmp_path.resolve() / "mine"
+    chosen(folder, "{here}/node.js", {"node.js": "require('../util')", "../util.js": ""})
+    sources = experiment.load("latency", protocols=[str(folder / "my.toml")]).sources
+    assert sources.reasons == {str(folder.parent / "util.js"): "outside your folder"}
