@@ -16,11 +16,12 @@ from testbed.errors import Notice, UsageError
 from testbed.experiment import Experiment
 from testbed.experiment._sources import Sources
 from testbed.experiment.programs import catalog
-from testbed.records import run_directory, schema_checks, unfinished
+from testbed.records import _result_names, run_directory, schema_checks, unfinished
 from testbed.records._merging import merge_stored_run
 from testbed.records._repeat_command import format_repeat_command
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.run_directory import KeptElsewhere, RunDirectory
+from testbed.records.schema_checks import RunError
 from testbed.runner import _repetition
 from testbed.runner._stored_result import StoredResult
 
@@ -77,7 +78,39 @@ def write_run_directory(checkpoints: Checkpoints, folder: Path, experiment: Expe
             unfinished.remove(checkpoints)
             raise
     unfinished.remove(checkpoints)
+    _warn_of_concurrent_extensions(run_dir, checkpoints)
     return run_dir
+
+
+def _warn_of_concurrent_extensions(run_dir: Path, checkpoints: Checkpoints) -> None:
+    """Warns if another command extended the same result, under the same name, while these runs were
+    in progress. Each new result then lacks the other's runs. The command that finishes last always
+    sees the other result, because it looks only after saving its own."""
+    if "extends" not in checkpoints.header:
+        return
+    stored_name = Path(checkpoints.header["extends"]["run"]).name
+    name, begun_s = _result_names.read_name(run_dir), _read_start_time(checkpoints)
+    for path in sorted(run_dir.parent.glob(f"[0-9]*/{run_directory.MANIFEST}")):
+        with suppress(OSError, RunError):  # a damaged result must not hide this one
+            if path.parent.name == run_dir.name or path.stat().st_mtime < begun_s:
+                continue
+            other = schema_checks.read_document(path)
+            extended = Path(other.get("extends", {}).get("run", "")).name
+            if extended == stored_name and other.get("name", "") == name:
+                older, newer = sorted([path.parent, run_dir], key=lambda each: each.name)
+                warnings.warn(
+                    f"warning: two commands extended {name or stored_name} at the same time, so "
+                    f"{newer} lacks the runs that were added in {older}; to combine them, extend "
+                    "one of these results with the other command's options",
+                    Notice,
+                    stacklevel=1,
+                )
+
+
+def _read_start_time(checkpoints: Checkpoints) -> float:
+    """Returns the time at which the runs first began, in seconds since the epoch."""
+    begun_text = (unfinished.final_name(checkpoints) or "").partition("-")[0]
+    return datetime.fromisoformat(begun_text).timestamp()
 
 
 def _complete_sources(experiment: Experiment, checkpoints: Checkpoints) -> Sources:
@@ -100,10 +133,9 @@ def _complete_sources(experiment: Experiment, checkpoints: Checkpoints) -> Sourc
 def _warn_of_edited_data(sources: Sources, checkpoints: Checkpoints) -> None:
     """Warns of data files that were edited after the runs first began, because a protocol may
     reopen them in each run."""
-    begun_text = (unfinished.final_name(checkpoints) or "").partition("-")[0]
     for path, name in sources.list_opened().items():
         with suppress(OSError):
-            if path.stat().st_mtime > datetime.fromisoformat(begun_text).timestamp():
+            if path.stat().st_mtime > _read_start_time(checkpoints):
                 warnings.warn(
                     f"warning: {name} was edited after the runs began, so they may have read two "
                     "versions; run the experiment again",
