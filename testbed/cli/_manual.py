@@ -29,7 +29,7 @@ _STATUSES = {
         "the command failed, or all runs of a cell (one combination of settings) are void (invalid)"
     ),
     2: "an argument or an input file is invalid",
-    3: "a claim is refuted, a bound is broken, or `check` failed",
+    3: "a claim is refuted, or `check` failed",
     4: (
         "no claim is refuted, but a claim or bound is open (inconclusive), or a claim that you "
         "named could not be tested"

@@ -1,4 +1,4 @@
-"""The few lines on an experiment's bounds and claims. `--details` prints tables in their place."""
+"""The few lines on an experiment's health and claims. `--details` prints tables in their place."""
 
 from __future__ import annotations
 
@@ -7,14 +7,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from testbed import _spelling
 from testbed.analysis.claims import _registry
-from testbed.analysis.queries import _costs
-from testbed.analysis.summaries import _claim_lines, _remarks, wording
-from testbed.analysis.summaries._expect.user_claims import select_numeric_bounds
-from testbed.analysis.summaries._row import Row
+from testbed.analysis.summaries import _claim_lines, wording
 from testbed.analysis.verdicts import _standing
 from testbed.analysis.verdicts._standing import Standing
-from testbed.analysis.verdicts.verdict import BOUND, INCONCLUSIVE, NOT_RUN, Verdict
-from testbed.experiment import _timers
+from testbed.analysis.verdicts.verdict import BOUND, Verdict
 from testbed.reports._validation_screen import ScreenLine
 
 INDENT = len("results: ")
@@ -44,22 +40,6 @@ def describe_health(reasons: Sequence[str], limit: int | None) -> Iterator[str]:
         yield f"{len(reasons) - len(shown)} more, in health.json"
 
 
-def describe_open_bounds(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
-    """Yields a line that counts the open bounds which have a measured value but no remedy. It gives
-    their reason if they all share one."""
-    all_open = [row for row in select_numeric_bounds(verdicts) if row.verdict == INCONCLUSIVE]
-    undecided = [
-        row for row in all_open if not (row.blocked or row.remedy or {*row.reasons} & {*row.notes})
-    ]
-    if undecided:
-        remedies = {reason for row in undecided for reason in row.reasons[-1:]}
-        why = remedies.pop() if len(remedies) == 1 else _point_to_details()
-        # The lines above this one have a warning or a command for the other open bounds.
-        more = " more" if len(undecided) < len(all_open) else ""
-        count = f"{len(undecided)}{more} {'are' if len(undecided) > 1 else 'is'}"
-        yield ScreenLine(f"bounds:  {count} open; {why}", indent=INDENT)
-
-
 def describe_claims(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
     """Yields a line for each claim that holds or is refuted, and one for all others that were
     judged."""
@@ -78,14 +58,6 @@ def describe_claims(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
         yield ScreenLine(("claims:" if at == 1 else "").ljust(INDENT) + text, style, INDENT)
 
 
-def list_bound_warnings(verdicts: Sequence[Verdict], rows: Sequence[Row]) -> Iterator[str]:
-    """Yields warnings on bounds: why one has no measured value, or what its value leaves out. A
-    warning on a timer is skipped if the remarks on `rows` have it."""
-    bounds, timer = select_numeric_bounds(verdicts), _remarks.find_slowest_timer(rows)
-    said = "; ".join(_timers.describe_bias(timer)) if timer else ""
-    return group_reasons(bounds, bounds, lambda row: [w for w in _list_warnings(row) if w != said])
-
-
 def group_reasons(
     rows: Sequence[Verdict],
     among: Sequence[Verdict],
@@ -100,20 +72,13 @@ def group_reasons(
         yield f"{', '.join(_list_verdict_names(claim_by_name))}: {reason}"
 
 
-def _list_warnings(bound: Verdict) -> Sequence[str]:
-    """Returns why a bound has no figure, and what its figure leaves out. The answer has already
-    said until when a cost was counted."""
-    notes = (note for note in bound.notes if not note.startswith(_costs.COUNTED))
-    return (*(bound.reasons if bound.blocked or bound.verdict == NOT_RUN else ()), *notes)
-
-
 def _list_verdict_names(claim_by_name: Mapping[str, str]) -> list[str]:
     """Returns the names of verdicts for a message. If there are more than four, returns the ids of
     their claims and the number of bounds instead, to keep the message short."""
     if len(claim_by_name) <= 4:
         return list(claim_by_name)
     counts = Counter(claim_by_name.values())
-    return [f"{counts[claim]} of the bounds" if claim == BOUND else claim for claim in counts]
+    return [f"{counts[claim]} of the thresholds" if claim == BOUND else claim for claim in counts]
 
 
 def _summarize_standings(standings: Sequence[Standing]) -> str:

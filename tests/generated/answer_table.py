@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from statistics import fmean
 
-from tests.generated import bounds, comparisons, tables
+from tests.generated import comparisons, tables
 from tests.generated.comparisons import Effect
 from tests.generated.figures import FAILURES, check_numbers, check_range, is_below
 from tests.generated.recount import Cell
@@ -64,14 +64,6 @@ def check(
                     errors.append(f"{metric}: {error}")
             else:
                 raise Untrue(f"column {title!r}: {errors or 'not understood'}")
-    keepers = bounds.keepers(screen, cells)
-    for row, cell in own.items():
-        texts = [text for (_, head), text in row.entries.items() if head == "bound"]
-        bounds.check_shares(screen, cells, cell, texts)
-        words = [re.match(r"\w*", text)[0] for text in texts]
-        broken = sum(cell in each for each in bounds.breakers(screen, cells).values())
-        require(words.count("broken") == broken, f"{cell} broke {broken} bounds, not {words}")
-        require(({*words} == {"kept"}) <= (cell in keepers), f"{cell} did not meet the bounds")
 
 
 def check_choice(screen: Screen, cells: Sequence[Cell], chosen: Sequence[str]) -> None:
@@ -221,7 +213,7 @@ class _Column:
                 yield row.entries[self.title, "mean"], series[labels[0]], series[labels[-1]]
                 continue
             for (title, head), text in row.entries.items():
-                if title == self.title and head not in ("mean", "bound"):
+                if title == self.title and head != "mean":
                     yield text, self._find_base(head, self.own[row]), self.own[row]
 
     def _find_base(self, head: str, cell: Cell) -> Cell:

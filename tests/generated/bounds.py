@@ -20,7 +20,6 @@ SUM = (
     rf"(?:, with a cost counted {tables.UNTIL})?\."
 )
 ALPHA = 0.05
-WORDS = {"kept": "holds", "broken": "refuted"}
 
 
 def check(screen: Screen, sentence: str, cells: Sequence[Cell], goes_on: tables.GoesOn) -> int:
@@ -39,6 +38,7 @@ def check(screen: Screen, sentence: str, cells: Sequence[Cell], goes_on: tables.
     is_partial = not all(cell.has_totals for cell in cells)
     is_partial &= any(row[HEAD].split()[0] in tables.COSTS.split() for row in rows)
     require(all_open or is_partial == ("counted" in sentence), f"partial costs: {is_partial}")
+    check_lines(screen, cells)
     breaches = {_check_row(row, cells, goes_on) for row in rows}
     told = re.findall(r"\d+ of \d+ runs broke it", screen.text)
     require(len(told) >= bool(words["refuted"]), "no line says how many runs broke a bound")
@@ -47,21 +47,35 @@ def check(screen: Screen, sentence: str, cells: Sequence[Cell], goes_on: tables.
     return 3 if words["refuted"] else 4 if words["open"] else 0
 
 
-def count_cells(screen: Screen) -> list[str]:
-    """Patterns of the lines that are due above the table, from the verdicts of `check`."""
-    verdicts: dict[str, list[str]] = {}
+def check_lines(screen: Screen, cells: Sequence[Cell]) -> None:
+    """The lines above the table agree with the table of verdicts, which `check` recounts."""
+    rows_by_bound: dict[str, list[dict[str, str]]] = {}
     for row in (row for row in screen.verdicts if HEAD in row):
-        verdicts.setdefault(row[HEAD].partition(" (")[0], []).append(row["verdict"])
-    require(verdicts, "there is no table of bounds")
-    lines = []
-    for own in verdicts.values():
-        counts = {word: own.count(WORDS.get(word, word)) for word in ("broken", "kept", "open")}
-        first, *others = (f"{word} in {count}" for word, count in counts.items() if count)
-        count = (
-            ", ".join([f"{first} of {len(own)} cells", *others]) if own[1:] else first.split()[0]
-        )
-        lines.append(f"% of the runs[^:]*: {count}")
-    return lines
+        rows_by_bound.setdefault(row[HEAD].partition(" (")[0], []).append(row)
+    require(rows_by_bound, "there is no table of bounds")
+    require(len(screen.thresholds) == len(rows_by_bound), f"{[*rows_by_bound]} need a block each")
+    for lines, rows in zip(screen.thresholds, rows_by_bound.values(), strict=True):
+        rows.sort(key=lambda row: cells.index(_cell_of(row, cells)))
+        require(len({label for label, _, _ in lines}) == len(rows), f"{lines} are not {rows}")
+        for line, row in zip(lines, rows, strict=True):
+            _check_line(*line, row, _cell_of(row, cells))
+
+
+def _check_line(label: str, word: str, text: str, row: dict[str, str], cell: Cell) -> None:
+    protocol, _, conditions = label.partition(" ")
+    require(protocol == cell.protocol and word == row["verdict"], f"{label} {word} for {row}")
+    if hosts := re.search(r"(\d+) hosts", conditions):
+        require(int(hosts[1]) == cell.nodes, f"{label} is not {cell}")
+    if loss := re.search(rf"(?:no|({NUMBER})%) (?:added )?loss", conditions):
+        require(shows(loss[1] or "0", 100 * cell.stated["loss_ratio"], 0), f"{label} is not {cell}")
+    found = re.match(r"(met by|happened in) (?:at \w+ )?(\d+) of (\d+) runs?", text)
+    require(found or word == "open", f"{text!r} lacks the count that decided")
+    require(text, f"{label} is open without a reason")
+    if found:
+        share = int(found[2]) / int(found[3])
+        if found[1] == "happened in" and re.search(r"(at most|=) 0\b", row[HEAD]):
+            share = 1 - share
+        require(shows(row["measured"].split()[0], share, 0.005), f"{text!r} for {row}")
 
 
 def keepers(screen: Screen, cells: Sequence[Cell]) -> list[Cell]:
@@ -77,21 +91,6 @@ def breakers(screen: Screen, cells: Sequence[Cell]) -> dict[str, set[Cell]]:
         if HEAD in row and row["verdict"] == "refuted":
             found.setdefault(row[HEAD].partition(" (")[0], set()).add(_cell_of(row, cells))
     return found
-
-
-def check_shares(screen: Screen, cells: Sequence[Cell], cell: Cell, texts: Sequence[str]) -> None:
-    """The `texts` in a cell's columns of bounds ("kept by 9 of 9 runs") agree with it."""
-    rows = [row for row in screen.verdicts if HEAD in row and _cell_of(row, cells) is cell]
-    for text, row in zip(filter(None, texts), rows, strict=True):
-        found = re.fullmatch(r"(\w+)(?:(?: by|,) (\d+) of (\d+) runs?(?: in bound)?)?", text)
-        require(found, f"{text!r} is not understood")
-        word, count, runs = found.groups()
-        require(WORDS.get(word, word) == row["verdict"], f"{text!r} for {row}")
-        require(count or word == "open", f"{text!r} lacks the count that decided")
-        if count:
-            kept = int(runs) - int(count) if word == "broken" else int(count)
-            measured = row["measured"].split()[0]
-            require(shows(measured, kept / int(runs), 0.005), f"{text!r} for {row}")
 
 
 def _cell_of(row: dict[str, str], cells: Sequence[Cell]) -> Cell:

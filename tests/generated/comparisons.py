@@ -10,7 +10,7 @@ from itertools import pairwise, product
 from statistics import fmean
 from typing import Any
 
-from tests.generated import bounds, tables
+from tests.generated import tables
 from tests.generated.figures import (
     FAILURES,
     check_numbers,
@@ -45,8 +45,8 @@ COSTS = {
     "packets? per multicast through the core": ("core_packets_per_multicast", 1),
     "bytes? per second per host": ("sent_bytes_per_second", 1),
     "messages? per operation": ("msgs_per_op", 1),
-    "false convictions? per run": ("false_convictions", 1),
-    "false convictions? per host-hour": ("false_conviction_rate", 1),
+    "(?:false convictions? )?per run": ("false_convictions", 1),
+    "(?:false convictions? )?per host-hour": ("false_conviction_rate", 1),
 }
 LOADS = {
     ("the core", "round"): ("core_packets_per_round", "core_crossings_per_round"),
@@ -109,7 +109,7 @@ def samples(kind: str, text: str, topic: str, cells: Sequence[Cell]) -> list[Sam
     if (
         has_unit
         and (kind == "cost" or ("multicast" in text and kind == "the core"))
-        and not re.search("conviction|per second", text)
+        and not re.search("per run|host-hour|per second", text)
     ):
         partial_cells = [cell for cell in cells if not cell.has_totals]
         require(len(partial_cells) in (0, len(cells)), "totals and partial costs are mixed")
@@ -156,15 +156,17 @@ def check_printed(sentences: Sequence[str], effects: Sequence[Effect], screen: S
         due = sentence[1:]  # a footnote has no capital letter
         if re.match("The experiment (also )?has the fault", sentence):
             due = "faults: "
-        elif breach := re.match(r".(.+): (\d+ of \d+) runs broke it", sentence):
-            due = f": broken by {breach[2]} run"
+        elif re.search(r": \d+ of \d+ runs broke it| broke the bound ", sentence):
+            due = " refuted "  # `bounds.check_lines` checks the lines that replace it
+        elif choice := re.search(r"he cheapest that meets .+? (is .+?), with ", sentence):
+            due = choice[1]
+            require("he cheapest configuration that meets" in screen.text, "there is no advice")
+        elif choice := re.search(r"[Oo](nly .+ (?:meets|is shown to meet)) ", sentence):
+            due = choice[1]
         elif screen.table and sentence.startswith("The comparison excludes"):
             due = sentence.replace("The comparison excludes", "No ratio for")
         elif re.match(r"((\d+ of|The) \d+ bounds|The bound is) ", sentence):
-            *others, due = bounds.count_cells(screen)
-            for each in others:
-                require(re.search(each, screen.text), f"the screen lacks {each!r}")
-            due = found[0] if (found := re.search(due, screen.text)) else due
+            due = "% of the runs"
             require("counted" not in sentence or "counted" in screen.text, "a cost seems a total")
         elif screen.table and (hosts := re.fullmatch(WITH_MISSED, sentence)):
             title, _ = next(iter(screen.table[0].entries))

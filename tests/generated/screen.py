@@ -10,7 +10,7 @@ COLUMNS = 80
 BAR = "│"
 """Marks the border between two columns. With a space there, heads of several words would be
 ambiguous."""
-LAST_HEAD = r"\b(mean( +(vs .+|ratio))?|bound(: .+)?)$"
+LAST_HEAD = r"\bmean( +(vs .+|ratio))?$"
 MARKS = "†‡§¶"
 RULE = "─"
 NUMBER = r"\d+(?:,\d{3})*(?:\.\d+)?"
@@ -58,6 +58,8 @@ class Screen:
     """The line `settings`, with the settings that come with a protocol or a topology."""
     verdicts: list[dict[str, str]] = field(default_factory=list)
     """The rows of the tables of bounds and of claims."""
+    thresholds: list[list[tuple[str, str, str]]] = field(default_factory=list)
+    """For each threshold, the label, the verdict and the text of each of its lines."""
     text: str = ""
     """All other text, in one line."""
 
@@ -83,6 +85,7 @@ def read(output: str, rows: list[dict[str, str]], legend: str) -> Screen:
             _add_block(screen, block, footnotes)
         else:
             screen.text = _joined([screen.text, *block])
+            _add_threshold(screen, block)
     if screen.table:
         _check_marks(blocks)
         named = re.findall(r"(?:^|\n\n)([^\n]+), (?:means of|single )", output)
@@ -90,6 +93,15 @@ def read(output: str, rows: list[dict[str, str]], legend: str) -> Screen:
             require(named, "nothing names the protocol")
             row.keys["protocol"] = named[0][0].lower() + named[0][1:]
     return screen
+
+
+def _add_threshold(screen: Screen, block: Sequence[str]) -> None:
+    """A line of a threshold is indented by two spaces, and its continuation by more."""
+    paragraphs = re.split(r"\n(?! {3})", "\n".join(block))
+    pattern = r"  (\S.*?)\s+(holds|refuted|open)\b(.*)"
+    lines = filter(None, (re.fullmatch(pattern, each, re.DOTALL) for each in paragraphs[1:]))
+    if found := [(_joined([each[1]]), each[2], _joined([each[3]])) for each in lines]:
+        screen.thresholds.append(found)
 
 
 def _check_marks(blocks: Sequence[Sequence[str]]) -> None:
@@ -116,7 +128,7 @@ def _add_block(screen: Screen, block: Sequence[str], footnotes: dict[str, str]) 
         return [name, *rest.rjust(len(line)).split(BAR)]
 
     heads = [("protocol",), *[*zip(*map(split, block[:height]), strict=True)][1:]]
-    count = sum(not re.match(r" *(mean|bound)\b", head[-1]) for head in heads)
+    count = sum(not re.match(r" *mean\b", head[-1]) for head in heads)
     settings = [_joined(head).replace("_ ", "_") for head in heads]
     rows, names, above = [], [], [""] * count
     for line in block[height:]:

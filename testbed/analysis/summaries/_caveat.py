@@ -11,6 +11,9 @@ from collections.abc import Iterable
 from enum import Enum, auto
 from typing import Self
 
+from testbed.analysis.metrics._display import spell_out
+from testbed.analysis.verdicts.verdict import Verdict
+
 GAPS, PARENTHESES, PARTIAL_COSTS, ROUND_LENGTH = "gaps", "parentheses", "partial", "round length"
 """Subjects that are no columns: the dashes of the cells that missed hosts, the factors that may be
 chance, the costs with a star, and the length of a round in the caption."""
@@ -40,6 +43,15 @@ class Caveat(str):
         caveat = super().__new__(cls, text)
         caveat.about, caveat.otherwise = about, otherwise
         return caveat
+
+
+def find_count_note(bound: Verdict) -> str:
+    """Returns the note that says until when a bound's cost was counted; "" if it has none."""
+    about = bound.details[0] if bound.details else {}
+    if "window" not in about:  # older versions stored only the note
+        return next((note for note in bound.notes if note.startswith("counted ")), "")
+    window = spell_out(about["window"])
+    return window if window in bound.notes else ""
 
 
 def as_caveat(text: str) -> Caveat:

@@ -64,6 +64,8 @@ def format_changed_line(
         shown = [*_ALWAYS_SHOWN, *swept]
         for own in _settings.find_all_differences(rows, swept) if rows else ():
             shown += own
+        if any("clock" in row.get("settings", ()) for row in rows):  # emulation has a line on it
+            shown.append("clock")
     text = describe_changed_settings(manifests, shown)
     return f"changed: {text}" if text else ""
 
@@ -122,7 +124,9 @@ def _compare_with_defaults(manifest: Manifest) -> Iterator[tuple[str, Any]]:
         cell = parse_conditions(stored, manifest["evidence"])
         defaults = manifest.get("option_defaults", {}).get(cell.protocol, {})
         for name, value in cell.options.items():
-            if value != defaults.get(name, value):
+            # The testbed itself lowers a default fan-out that exceeds the number of peers.
+            is_lowered = name == "fan_out" and value == cell.nodes - 1 < defaults.get(name, 0)
+            if value != defaults.get(name, value) and not is_lowered:
                 yield name, value
         if cell.timing not in ("", Conditions.timing):
             yield "timing", cell.timing

@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from testbed.analysis import metrics
+from testbed.analysis.metrics._display import spell_out
 from testbed.analysis.summaries import _equal_terms, _loads, _row, figures
 from testbed.analysis.summaries._axes import Grid, TableCell, group_by
 from testbed.analysis.summaries._measures import CLEAR, COST, Measure, make_load_measure
@@ -28,6 +29,15 @@ class Choice(NamedTuple):
     rivals: Sequence[TableCell]
     row: Row
     text: str
+    """The sentence of the headline, which programs may parse."""
+    advice: str
+    """The sentence on the screen, which follows the thresholds."""
+
+
+class Cheapest(NamedTuple):
+    row: Row
+    text: str
+    advice: str
 
 
 def keeps_bounds(row: Row) -> bool:
@@ -68,7 +78,7 @@ def choose_cheapest_cell(grid: Grid, shown: Figures) -> Choice | None:
         rivals = dict(zip(grid.names(cells), (cell.row for cell in cells), strict=True))
         is_choice = len(cells) > 1 and any(map(keeps_bounds, rivals.values()))
         if found := is_choice and find_cheapest(rivals, shown):
-            return Choice(cells, found[0], prefix + found[1])
+            return Choice(cells, found.row, prefix + found.text, prefix + found.advice)
     return None
 
 
@@ -78,16 +88,18 @@ def _make_rivalry_key(row: Row) -> tuple[object, ...]:
     return row["nodes"], row["loss_ratio"], row.get("faults"), *bounds
 
 
-def find_cheapest(rivals: Mapping[str, Row], shown: Figures) -> tuple[Row, str] | None:
+def find_cheapest(rivals: Mapping[str, Row], shown: Figures) -> Cheapest | None:
     """Returns the cheapest of these rows that keeps all bounds, and a sentence that names it; None
     if costs are not comparable."""
     keepers = {name: row for name, row in rivals.items() if keeps_bounds(row)}
     undecided = [row for row in rivals.values() if _has_undecided_bounds(row)]
     first, *others = next(iter(keepers.values()))["bounds"]
     bound = "all bounds" if others else first["bound"]
+    threshold = "all thresholds" if others else "the threshold"
     if len(keepers) == 1:
         [(name, row)] = keepers.items()
-        return row, f"only {name} {'is shown to meet' if undecided else 'meets'} {bound}"
+        only = f"only {name} {'is shown to meet' if undecided else 'meets'}"
+        return Cheapest(row, f"{only} {bound}", f"{only} {threshold}")
     if (cost := _choose_cost([*keepers.values()], shown)) is None:
         return None
     name, *dearer = sorted(keepers, key=lambda name: cost.value(keepers[name]))
@@ -100,17 +112,25 @@ def find_cheapest(rivals: Mapping[str, Row], shown: Figures) -> tuple[Row, str] 
             name, ties, measures = lightest, alike, [cost, load]
     row = keepers[name]
     amount = " and ".join(each.describe(row) for each in measures)
+    advice = f"the cheapest configuration that meets {threshold} is {name}"
+    advice += f", with {spell_out(amount)}"
     if cost.figure.metric == MBIT and PEAK_MBIT in row:
         peak = figures.number(figures.figure(PEAK_MBIT).mean(row).value)
         amount += f" ({peak} sent at the peak)"
     doubt = (
         "; load breaks the tie where costs do not differ significantly" if len(measures) > 1 else ""
     )
+    reservations = []
     if ties:
-        doubt += f"; {ties[0] if len(ties) == 1 else f'{len(ties)} others'} may be as cheap"
+        reservations.append(
+            f"{ties[0] if len(ties) == 1 else f'{len(ties)} others'} may be as cheap"
+        )
     if any(cost.value(other) < cost.value(row) for other in undecided):
-        doubt += "; the verdict on a cheaper one is still open"
-    return row, f"the cheapest that meets {bound} is {name}, with {amount}{doubt}"
+        reservations.append("the verdict on a cheaper one is still open")
+    if reservations:
+        doubt += f"; {'; '.join(reservations)}"
+        advice += f", although {' and '.join(reservations)}"
+    return Cheapest(row, f"the cheapest that meets {bound} is {name}, with {amount}{doubt}", advice)
 
 
 def _choose_load(rows: Sequence[Row], shown: Figures) -> Measure | None:

@@ -11,6 +11,7 @@ from testbed.analysis.claims import _registry
 from testbed.analysis.metrics._display import spell_out
 from testbed.analysis.queries import _costs
 from testbed.analysis.stats.estimates import Interval
+from testbed.analysis.summaries import _caveat
 from testbed.analysis.verdicts import _standing
 from testbed.analysis.verdicts._standing import Standing
 from testbed.analysis.verdicts._unit_labels import label_unit
@@ -352,7 +353,7 @@ def _summarize_bounds(bounds: Sequence[Verdict]) -> str:
     else:
         clauses = [f"{kept} of {len(bounds)} bounds {'is' if kept == 1 else 'are'} kept"]
         clauses += [f"{n} {'is' if n == 1 else 'are'} {word}" for word, n in counts.items() if n]
-    if terms := {note for row in bounds for note in row.notes if note.startswith(_costs.COUNTED)}:
+    if terms := {*map(_caveat.find_count_note, bounds)} - {""}:
         until = terms.pop() if len(terms) == 1 else _costs.COUNTED + _costs.UNTIL_END
         clauses.append(f"with a cost {spell_out(until)}")
     return ", ".join(clauses)

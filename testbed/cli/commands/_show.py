@@ -43,15 +43,15 @@ def show(
     RUN is a name given with --name, the folder of a run or sweep, an experiment's name (for its
     newest result), `validation` or `latest`. The default is the newest result of any kind.
 
-    The table shows means. To find the worst runs, test a bound with --details, as in --expect
-    "rounds_to_all <= 5" --details. Where the bound is broken, this prints the range of the values
-    beyond it.
+    The table shows means. To find the worst runs, test a threshold with --details, as in --expect
+    "rounds_to_all <= 5" --details. Where it is refuted, this prints the range of the values beyond
+    the limit.
 
     With three or more sizes, `testbed plot RUN dissemination_time` draws single runs as
     dots. In Python, `testbed.load(RUN).runs` has one row per run.
 
-    Nothing is run again, and no stored file changes. The exit status is 3 if a claim is refuted or
-    a bound is broken, and 4 if one is open (inconclusive).
+    Nothing is run again, and no stored file changes. The exit status is 3 if a claim is refuted,
+    and 4 if one is open (inconclusive).
     """
     from testbed.experiment._metric_names import parse_names
     from testbed.records import _named_result, run_directory, schema_checks

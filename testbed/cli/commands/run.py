@@ -47,8 +47,8 @@ def run(
 
     EXPERIMENT is the name of a built-in experiment or the path of a TOML file.
 
-    With --expect or [expect], the command exits with 3 if a claim is refuted or a bound is broken,
-    and with 4 if one is open.
+    With --expect or [expect], the command exits with 3 if a claim is refuted, and with 4 if one is
+    open.
     """
     from testbed.runner import tasks
 

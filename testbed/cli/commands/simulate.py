@@ -61,8 +61,8 @@ def simulate(
 
     EXPERIMENT is the name of a built-in experiment or the path of a TOML file.
 
-    With --expect or [expect], the command exits with 3 if a claim is refuted or a bound is broken,
-    and with 4 if one is open.
+    With --expect or [expect], the command exits with 3 if a claim is refuted, and with 4 if one is
+    open.
 
     The `event` engine runs the same protocol code as emulation. `rounds` stores the state of every
     node. `counts` stores only the number of infected nodes, for up to 2^32 nodes. These two engines

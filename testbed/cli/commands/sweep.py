@@ -71,8 +71,8 @@ def sweep(
     Repeat the command to resume an interrupted sweep; finished trials are not run again.
 
     With --expect, or with a growth rate or comparison in [expect], the command exits with 3 if a
-    claim is refuted or a bound is broken, and with 4 if one is open. Otherwise, the bounds in
-    [expect] only mark cells, and do not affect the exit status.
+    claim is refuted, and with 4 if one is open. Otherwise, the thresholds in [expect] do not affect
+    the exit status.
     """
     from testbed.emulator import lab
     from testbed.runner import tasks

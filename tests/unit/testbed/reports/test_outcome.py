@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
@@ -179,15 +180,8 @@ def test_warnings_on_bounds_need_no_details(capsys) -> None:
         verdict(part="a", blocked=True, reasons=("ended too early",), **bound),
         verdict(part="b", reasons=("not shown", "9 more runs"), notes=("2 are left out",), **bound),
     ]
-    assert of_experiment(capsys, [summary_row()], rows).endswith(
-        "a: ended too early b: 2 are left out bounds: 1 more is open; 9 more runs results: results"
-    )
-
-
-def test_an_open_bound_is_counted_beside_one_with_a_remedy(capsys) -> None:
-    bound = {"claim": "expect", "evidence": "simulated", "verdict": INCONCLUSIVE}
-    rows = [verdict(part="a", remedy="Add runs", **bound), verdict(part="b", **bound)]
-    assert "bounds: 1 more is open" in of_experiment(capsys, [summary_row()], rows)
+    text = of_experiment(capsys, [summary_row()], rows)
+    assert re.match(r"A open ended too early B open .*9 more runs; 2 are left out ", text), text
 
 
 def test_void_cells_have_no_table_and_their_remedy_stands_once(capsys) -> None:
@@ -219,4 +213,4 @@ def test_a_shortened_table_is_not_followed_by_the_bounds_of_all_cells(capsys, ce
     Outcome(Path("results"), "mine", 1, health, rows, bounds, details=True).show_verdicts()
     text = capsys.readouterr().out
     assert ("holds if" in text) == (cells == 40)
-    assert f"{cells} of the bounds: too few runs" in text
+    assert f"{cells} of the thresholds: too few runs" in text

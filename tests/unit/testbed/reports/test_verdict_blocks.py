@@ -1,7 +1,11 @@
-"""The verdicts above the table state their units, and print each command once."""
+"""The verdicts above the table have one layout, state their units, and print each command once."""
+
+import re
+import warnings
 
 import pytest
 
+import testbed
 from testbed import cli
 
 
@@ -13,5 +17,62 @@ def test_a_mean_has_its_unit_and_a_shared_command_appears_once(tmp_path, monkeyp
     cli.main([*command.split(), "--seed=1", "--no-plots", *(f"--expect={c}" for c in claims)])
     output = capfd.readouterr().out
     assert output.count("--set protocol.push.retention=rounds") == 1, output
-    means = [line for line in output.splitlines() if "kept by a mean of" in line]
-    assert means and all(line.rstrip().endswith(" s") for line in means), output
+    means = output.partition("Mean seconds to all <= 9")[2].splitlines()[1:3]
+    assert all(re.fullmatch(r"  \w+ +holds +[\d.±]+ s", line) for line in means), output
+    assert len(means) == 2
+
+
+@pytest.fixture(scope="module")
+def result(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("thresholds")
+    settings = {"nodes": 16, "loss_ratio": [0, 0.4], "repeats": 20, "seed": 1, "plots": False}
+    return testbed.simulate("latency", results=folder, **settings)
+
+
+def show_blocks(result, capsys, *claims, details=False):
+    """Returns the lines of the first claim."""
+    with warnings.catch_warnings(action="ignore"):
+        result.expect([*claims]).show(details=details)
+    return capsys.readouterr().out.partition("\n\n")[0].splitlines()
+
+
+def test_a_threshold_has_a_line_for_each_configuration(result, capsys):
+    met = (result.runs["rounds_to_all"] <= 5.5).groupby(result.runs["cell"]).sum()
+    assert met[0] == 20 and met[1] < 17
+    assert show_blocks(result, capsys, "rounds_to_all(push) <= 5.5")[:3] == [
+        "Rounds to all <= 5.5, in 95% of the runs, for push",
+        "  push  no loss   open     met by 20 of 20 runs, but 59 are needed",
+        f"  push  40% loss  refuted  met by {met[1]} of 20 runs",
+    ]
+
+
+def test_a_mean_has_its_interval_and_the_title_has_what_all_lines_share(result, capsys):
+    times = result.runs[result.runs["loss_ratio"] == 0.4].groupby("protocol")["rounds_to_all"]
+    means = times.mean().map("{:.1f}".format) + (2.093 * times.sem()).map("±{:.1f}".format)
+    assert show_blocks(result, capsys, "mean rounds_to_all(loss_ratio=0.4) <= 12") == [
+        "Mean rounds to all <= 12, at 40% loss",
+        f"  push            holds    {means['push']}",
+        f"  topology_aware  holds    {means['topology_aware']}",
+    ]
+
+
+@pytest.mark.long
+def test_of_many_configurations_only_the_failures_are_listed(tmp_path, capsys):
+    many = testbed.simulate(
+        "latency", protocols="push", nodes=14, fan_out=[1, *range(4, 13)], repeats=8, seed=1,
+        results=tmp_path, plots=False,
+    )  # fmt: skip
+    _, failure, others = show_blocks(many, capsys, "mean rounds_to_all <= 2.5")
+    assert failure.startswith("  push  fan_out = 1  refuted  ")
+    assert re.fullmatch(r"  9 others +holds +[\d.]+ to [\d.]+", others)
+    assert len(show_blocks(many, capsys, "mean rounds_to_all <= 2.5", details=True)) == 11
+
+
+@pytest.mark.long
+def test_each_trial_of_a_sweep_gets_its_own_reason(tmp_path, monkeypatch, capfd):
+    monkeypatch.chdir(tmp_path)
+    command = "sweep latency --simulate --protocol push --set nodes=16 --repeats 5 --no-plots"
+    cli.main([*command.split(), "--over=horizon_rounds=1,30", "--expect=mean rounds_to_all <= 20"])
+    text = " ".join(capfd.readouterr().out.split())
+    assert re.search(r"horizon_rounds = 1 open 5 of 5 runs ended too early", text), text
+    assert re.search(r"horizon_rounds = 30 holds [\d.]+±", text), text

@@ -30,6 +30,7 @@ def typed(*steps):
             ["access delay_ms"],
             "level1.delay_ms = 5",
         ),
+        ({"settings": ["protocol.push.c=3"]}, ["c"], ""),
         ({"settings": ["level1.loss_ratio=0.5"]}, ["loss_ratio"], "level1.loss_ratio = 0.5"),
         ({"command": "testbed sweep latency --set=c=3 --set 'a=b c'"}, (), "c = 3; a = b c"),
         ({"command": "python3 mine.py --set c=3", "script": {}}, (), ""),

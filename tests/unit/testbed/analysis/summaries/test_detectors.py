@@ -142,7 +142,7 @@ def test_figures_have_the_order_of_the_setting() -> None:
     ]
     assert headline.make_headline(rows) == (
         "Swim from 9 to 10 hosts: the time to detect a failure rose from 4.5 to 5 seconds (1.1 "
-        "times), and the false positive rate fell from 152 to 12 false convictions per host-hour "
+        "times), and the false positive rate fell from 152 to 12 per host-hour "
         "(0.079 times)."
     )
 
@@ -154,4 +154,7 @@ def test_mistakes_stand_beside_the_cost_of_avoiding_them() -> None:
         for helpers, mistakes, cost in ((0, 98, 188), (3, 16, 419))
     ]
     said = headline.make_headline(rows, swept=["helpers"])
-    assert "false positives fell from 98 to 16 " in said and "cost rose from 188 to 419 " in said
+    assert (
+        "false positives fell from 98 to 16 per run " in said
+        and "cost rose from 188 to 419 " in said
+    )

@@ -154,7 +154,7 @@ def test_too_few_runs_give_the_command_that_decides_the_claim(command) -> None:
     suggested = text.partition("Add runs: testbed ")[2].splitlines()[0]
     assert status == 4 and "--extend" in suggested
     status, text, _ = command(f"{suggested} --no-plots")
-    assert status == 0 and "kept in 2 of 2 cells" in text
+    assert status == 0 and text.count("holds    met by") == 2
 
 
 @pytest.mark.short

@@ -75,9 +75,8 @@ def test_each_bound_has_a_panel_with_its_line_and_verdicts(bounded, size) -> Non
     figure = bounded.plot("overview", size=size)
     traffic, reach, time = (axes for axes in figure.axes if read_claims(axes))
     assert "14 messages per host" in read_claims(traffic)
-    assert read_claims(traffic).endswith(
-        "broken for k_counter = 16 kept for k_counter = 10 and k_counter = 12"
-    )
+    assert "refuted for k_counter = 16" in read_claims(traffic)
+    assert "holds for k_counter = 10 and k_counter = 12" in read_claims(traffic)
     for axes, limit in ((traffic, 14), (reach, 0.4), (time, 20_000)):
         assert read_heights(axes, "bound") == [limit]
         assert axes.get_ylim()[0] < limit < axes.get_ylim()[1]
@@ -104,7 +103,7 @@ def test_results_with_other_bounds_keep_their_own_cheapest_cells(bounded, tmp_pa
 @pytest.mark.long
 def test_a_claim_without_a_panel_is_in_the_footnote(bounded) -> None:
     footnote = " ".join(bounded.plot(y="rounds_to_half").get_supxlabel().split())
-    assert re.search(r"14 messages per host[^.]*: broken for k_counter = 16", footnote)
+    assert re.search(r"14 messages per host[^.]* refuted for k_counter = 16", footnote)
 
 
 @pytest.mark.long
