@@ -33,12 +33,6 @@ def read_manifest(folder: Path) -> Mapping[str, Any]:
     return {}
 
 
-def list_cells(manifest: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    """Returns the stored cells of a run. The manifests of validations and sweeps have none."""
-    experiment = manifest.get("experiment")
-    return [*experiment["cells"]] if isinstance(experiment, Mapping) else []
-
-
 def find_command(manifest: Mapping[str, Any]) -> str:
     """Returns the command that repeats a result, with its seed; "" if no known command made it."""
     if command := format_repeat_command(manifest):

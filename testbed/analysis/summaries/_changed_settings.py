@@ -17,9 +17,7 @@ from agents.options import describe
 from testbed.analysis.queries.cell_conditions import EFFORT, Conditions, parse_conditions
 from testbed.analysis.summaries import _settings
 from testbed.analysis.summaries._row import Row
-from testbed.experiment._sources import PLACEHOLDER
 from testbed.experiment.settings import RunSettings
-from testbed.records import _origin
 from topologies import catalog
 
 Manifest = Mapping[str, Any]
@@ -29,6 +27,9 @@ _ALWAYS_SHOWN = ("protocol", "topology", "nodes", "loss_ratio", "repeats", "faul
 """The table of an experiment, its caption and the lines on its network and faults state these."""
 _TABLES = ("grid", "run", "protocol", "topology")
 """The tables of an experiment file, whose names may precede a key."""
+_COPIES = "{sources}/"
+"""Begins the path of a copied file in stored arguments. Plots must not import `_sources`, which
+defines it, because that module reads files."""
 _MAX_VALUE_CHARS = 60
 """A longer value, such as a list of links, would bury the other settings."""
 
@@ -81,7 +82,7 @@ def _make_name(key: str) -> str:
 
 
 def _shorten_value(text: str) -> str:
-    text = " ".join(text.replace(f"{PLACEHOLDER}/", "").split())
+    text = " ".join(text.replace(_COPIES, "").split())
     return text if len(text) <= _MAX_VALUE_CHARS else f"{text[:_MAX_VALUE_CHARS]}..."
 
 
@@ -120,7 +121,8 @@ def _list_typed_settings(manifest: Manifest) -> list[Sequence[str]]:
 
 def _compare_with_defaults(manifest: Manifest) -> Iterator[tuple[str, Any]]:
     """Yields each setting of the manifest's cells that differs from its default."""
-    for stored in _origin.list_cells(manifest):
+    experiment = manifest.get("experiment")  # a validation or a sweep has no cells of its own
+    for stored in experiment["cells"] if isinstance(experiment, Mapping) else ():
         cell = parse_conditions(stored, manifest["evidence"])
         defaults = manifest.get("option_defaults", {}).get(cell.protocol, {})
         for name, value in cell.options.items():

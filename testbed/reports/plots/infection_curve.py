@@ -175,7 +175,7 @@ def _apply_user_axes(panels: Sequence[Axes], view: View, series: Sequence[_Serie
     notes = []
     if view.xscale == "log":
         notes.append(_user_axes.report_zero("x", "time", "starts slightly later"))
-    curves = (line for panel in panels for line in panel.lines if line.get_label()[0] != "_")
+    curves = (line for panel in panels for line in panel.lines if str(line.get_label())[0] != "_")
     if view.yscale == "log" and any(0 in np.asarray(line.get_ydata()) for line in curves):
         notes.append(_user_axes.report_zero("y", "infected hosts", "starts below one host"))
     one_host = 1 / max(each.curves.shape[1] for each in series)

@@ -15,6 +15,7 @@ from testbed._spelling import join_words, spell_option
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import traits
 from testbed.analysis.queries import _independent_runs, _subnet_arrivals
+from testbed.analysis.stats.estimates import Proportion
 from testbed.analysis.summaries import _intervals, _row, cell_summary, figures
 from testbed.errors import UsageError
 from testbed.records.tables import RunTables
@@ -60,8 +61,8 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[PlotCell]
     if not cells:
         raise UsageError(
             f"{option}: these runs have no deliveries from a source, because they are void or "
-            "saturated, only detect failures, or come from a round-based model; run an experiment "
-            "such as latency"
+            "saturated, only detect failures, or stored no deliveries; run an experiment such as "
+            "latency in emulation or in the event simulator"
         )
     available = [name for name in _subnet_arrivals.METRICS if any(name in c.row for c in cells)]
     for name in view.y:
@@ -72,7 +73,7 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[PlotCell]
             )
     notes = ["Each point covers the hosts of one subnet."]
     if len(source_subnets) == 1:
-        notes.append(f"The source is in {min(source_subnets)}.")
+        notes.append(f"The source is in {min(source_subnets)}, and counts as one of its hosts.")
     else:
         notes.append("The sources are in different subnets.")
     if not view.y:
@@ -83,7 +84,9 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[PlotCell]
     if has_misses and {*view.y} & {*_subnet_arrivals.TIMES_TO_RECEIVERS}:
         notes.append("The times exclude hosts that were missed.")
     if omitted := len(whole_cells) - split_count:
-        notes.append(f"Not drawn: {omitted} of {len(whole_cells)} cells, which lack deliveries.")
+        notes.append(
+            f"Not drawn: {omitted} of {len(whole_cells)} cells, which have no arrival times."
+        )
     return cells, view, " ".join(filter(None, notes))
 
 
@@ -161,6 +164,14 @@ def _summarize(
     # The hosts of a subnet often miss a multicast together. In a row of one host, no delivery
     # counts as a trial of its own, so the run remains the unit of the interval.
     row = {**cell.row, metric: entry, "nodes": hosts if traits(metric).counts_hosts else 1}
-    return _intervals.fit_interval(
+    entry = _intervals.fit_interval(
         metric, row, np.asarray(values, float), cell_summary.LEVEL, cell.conditions
     )
+    if traits(metric).is_share and "binomial_trials" in entry:
+        # A few stray misses must not give a narrower interval than none at all.
+        unseen = Proportion(0, len(samples)).interval(cell_summary.LEVEL).high
+        if entry["low"] == 0:
+            entry["high"] = max(entry["high"], unseen)
+        elif entry["high"] == 1:
+            entry["low"] = min(entry["low"], 1 - unseen)
+    return entry

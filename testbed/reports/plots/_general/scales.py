@@ -105,7 +105,8 @@ class Scale:
     def _list_tick_candidates(self, low: float, high: float) -> list[list[float]]:
         """Returns possible lists of ticks between `low` and `high`, the densest first."""
         candidates = [[*self.ticks]] if 0 < len(self.ticks) <= 12 else []
-        if self.log:
+        # A narrow range has too few multiples of 1, 2 and 5, and so gets evenly spaced ticks.
+        if self.log and (self.linear_below or self.high >= 4 * self.low):
             candidates += [[*self.ticks[::2]]] if 4 < len(self.ticks) <= 12 else []
             lowest = self.linear_below or self.low
             powers = range(math.floor(math.log10(lowest)), math.ceil(math.log10(self.high)) + 1)

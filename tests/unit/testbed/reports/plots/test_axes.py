@@ -81,6 +81,11 @@ def test_every_size_has_a_label_in_one_column(result: testbed.Result, sizes: lis
     assert legibility.faults(figure) == []
 
 
+def test_a_narrow_logarithmic_axis_has_round_ticks(result: testbed.Result) -> None:
+    (axes,) = draw_growth(result, EVEN, [lambda n: 5.7 + n / 30], yscale="log").axes
+    assert {7, 8, 9} <= {*axes.get_yticks()}
+
+
 def test_a_logarithmic_axis_reports_zero_and_rejects_less(result: testbed.Result) -> None:
     with pytest.warns(Notice, match="cannot show 0.*packet loss is linear from 0 to 10%"):
         figure = result.plot(y=TIME, xscale="log")

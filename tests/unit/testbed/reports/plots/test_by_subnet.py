@@ -47,6 +47,8 @@ def test_means_and_intervals_are_over_the_runs(lossy: testbed.Result, role: str)
         assert [*drawn] == pytest.approx([means.mean(), *interval, 12])
         missed = rounds[[*hosts]].isna().mean(axis=None)
         assert table.loc["residue", subnet]["mean"] == pytest.approx(missed)
+    near_zero = table.loc["residue"].query("low == 0")
+    assert len(near_zero) and (near_zero["high"] > 0.26).all()  # as for 12 runs without a miss
 
 
 @pytest.mark.parametrize(
