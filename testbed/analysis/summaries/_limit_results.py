@@ -15,6 +15,7 @@ from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED, Verd
 
 REPRODUCED, NOT_REPRODUCED, OPEN = "reproduced", "not reproduced", "open"
 
+_FIGURES = ("measured", "low", "high", "expected")
 _IF_REFUTED = {
     FAILS: "the measurement does not contradict the lecture",
     PREDICTION: "the measurement differs from the expected value",
@@ -92,20 +93,21 @@ def _make_result(limit: Limit, tests: Mapping[str, Verdict]) -> LimitResult:
     # If only one of these parts needed further runs, that part has the better estimate.
     latest = max(tests[FAILS], tests[PREDICTION], key=lambda row: row.runs)
     for figures in latest.details:
-        value, low, high = (_format(figures[name]) for name in ("measured", "low", "high"))
-        measured, expected = f"{value} ({low} to {high})", _format(figures["expected"])
+        digits = _choose_digits(figures["measured"])
+        value, low, high, expected = (f"{figures[name]:.{digits}f}" for name in _FIGURES)
+        measured = f"{value} ({low} to {high})"
+    control = tests[CONTROL].measured
+    of_control = f"{control:.{_choose_digits(control)}f}" if math.isfinite(control) else "-"
     return LimitResult(
         limit,
         status,
-        (limit.lecture_text, measured, expected, _format(tests[CONTROL].measured)),
+        (limit.lecture_text, measured, expected, of_control),
         tuple(dict.fromkeys(refuted or undecided)),
     )
 
 
-def _format(value: float | None) -> str:
-    if value is None or not math.isfinite(value):
-        return "-"
-    return f"{value:.2f}" if value < 2 else f"{value:.1f}"
+def _choose_digits(value: float) -> int:
+    return 2 if value < 2 else 1
 
 
 def _make_headline(rows: Sequence[LimitResult], where: str) -> str:

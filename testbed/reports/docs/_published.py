@@ -11,15 +11,17 @@ import tempfile
 from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 from testbed.analysis import claims
+from testbed.analysis.verdicts._limits import cases
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.errors import UsageError
 from testbed.experiment.files import spreadsheet
 from testbed.records import atomic_files, run_directory, schema_checks
 from testbed.reports import frames, plots, redraw
 from testbed.reports._validation_summary import Summary, count_relations, make_summary
-from testbed.reports.docs import _verdicts_page, markdown
+from testbed.reports.docs import _published_limits, _verdicts_page, markdown
 from testbed.reports.plots import _style
 
 FOLDER = Path("results", "published")
@@ -33,21 +35,32 @@ PLOTS = {
 }
 """The published plots, with their headings. The README shows the first two."""
 _IMAGES = Path("docs", "images")
+_VERDICTS = Path("docs", "reference", "verdicts.md")
 _PROVENANCE = ("command", "variant", "seed", "commit", "modified", "machine", "kernel", "python")
 
 
 def publish(runs: Sequence[Path], root: Path) -> None:
     """Publishes validations in the repository at `root`. If several tested a claim, the last one
-    counts. No file changes until all are prepared. Raises `UsageError` or `RunError` if a directory
-    is not a complete validation."""
+    counts. The published limits stay unless a validation tested them, and so do the other claims.
+    No file changes until all are prepared. Raises `UsageError` or `RunError` if a directory is not
+    a complete validation."""
+    tested = {run.resolve(): _verdicts_page.read_verdicts_by_claim([run]) for run in runs}
+    of_claims = [run for run, by_claim in tested.items() if {*by_claim} != {cases.ID}]
+    of_limits = [run for run, by_claim in tested.items() if cases.ID in by_claim]
     with tempfile.TemporaryDirectory() as name:
         staged = Path(name)
-        _write_files([run.resolve() for run in runs], root, staged)
+        for folder in (FOLDER, _IMAGES, _VERDICTS.parent):
+            (staged / folder).mkdir(parents=True)
+        if of_claims:
+            _write_files(of_claims, root, staged)
+        if of_limits:
+            _, rows = tested[of_limits[-1]][cases.ID]
+            _write_limits(of_limits[-1], [*map(Verdict.of_row, rows)], root, staged)
         for file in filter(Path.is_file, staged.rglob("*")):
             target = root / file.relative_to(staged)
             target.parent.mkdir(parents=True, exist_ok=True)
             atomic_files.write_atomically_by(target, partial(shutil.copyfile, file))
-        for plot in PLOTS:
+        for plot in PLOTS if of_claims else ():
             for path in (FOLDER / f"{plot}.png", FOLDER / f"{plot}.csv", _IMAGES / f"{plot}.png"):
                 if not (staged / path).exists():  # it belongs to an earlier validation
                     (root / path).unlink(missing_ok=True)
@@ -55,14 +68,13 @@ def publish(runs: Sequence[Path], root: Path) -> None:
 
 def _write_files(runs: Sequence[Path], root: Path, staged: Path) -> None:
     by_claim = _verdicts_page.read_verdicts_by_claim(runs)
+    by_claim.pop(cases.ID, None)
     verdicts = [Verdict.of_row(row) for _, rows in by_claim.values() for row in rows]
     manifests = [schema_checks.read_document(run / run_directory.MANIFEST) for run in runs]
-    for folder in (FOLDER, _IMAGES, "docs/reference"):
-        (staged / folder).mkdir(parents=True)
     captions = {name: text for run in runs for name, text in _draw_plots(run, staged).items()}
     spreadsheet.write(frames.make_verdicts_frame(verdicts), staged / FOLDER / "verdicts.csv")
     summary = make_summary(verdicts, manifests[-1])
-    provenance = [{key: manifest.get(key) for key in _PROVENANCE} for manifest in manifests]
+    _, heading, limits = _read_page(root / _VERDICTS).partition(_published_limits.HEADING)
     variants = " and ".join(dict.fromkeys(each.get("variant", "default") for each in manifests))
     readme = [
         *_format_table(summary),
@@ -77,14 +89,42 @@ def _write_files(runs: Sequence[Path], root: Path, staged: Path) -> None:
         *(f"![{plots.load(name).TITLE}](published/{name}.png)" for name in captions),
     ]
     texts = {
-        f"{FOLDER}/provenance.json": json.dumps({"validations": provenance}, indent=2) + "\n",
+        f"{FOLDER}/provenance.json": _format_provenance(manifests),
         "README.md": _replace_results(root / "README.md", readme),
         "results/README.md": _replace_results(root / "results/README.md", results),
-        "docs/reference/verdicts.md": _verdicts_page.make_verdicts_page(by_claim)
-        + _format_plot_section(captions),
+        str(_VERDICTS): _verdicts_page.make_verdicts_page(by_claim)
+        + _format_plot_section(captions)
+        + heading
+        + limits,
     }
     for path, text in texts.items():
         (staged / path).write_text(text, encoding="utf-8")
+
+
+def _write_limits(run: Path, verdicts: Sequence[Verdict], root: Path, staged: Path) -> None:
+    """Stages the limits, on top of the pages that are already staged."""
+    readme, section = _published_limits.write_files(
+        run, verdicts, staged / FOLDER, staged / _IMAGES
+    )
+    manifest = schema_checks.read_document(run / run_directory.MANIFEST)
+    base = staged if (staged / _VERDICTS).exists() else root
+    markers = _published_limits.BEGIN, _published_limits.END
+    texts = {
+        FOLDER / "limits_provenance.json": _format_provenance([manifest]),
+        Path("README.md"): _replace_results(base / "README.md", readme, *markers),
+        _VERDICTS: _read_page(base / _VERDICTS).partition(_published_limits.HEADING)[0] + section,
+    }
+    for path, text in texts.items():
+        (staged / path).write_text(text, encoding="utf-8")
+
+
+def _read_page(page: Path) -> str:
+    return page.read_text(encoding="utf-8") if page.exists() else ""
+
+
+def _format_provenance(manifests: Sequence[Mapping[str, Any]]) -> str:
+    validations = [{key: manifest.get(key) for key in _PROVENANCE} for manifest in manifests]
+    return json.dumps({"validations": validations}, indent=2) + "\n"
 
 
 def _draw_plots(run: Path, staged: Path) -> dict[str, str]:
@@ -141,10 +181,12 @@ def _format_plot_section(captions: Mapping[str, str]) -> str:
     return "\n".join(["\n## Plots\n", *tables]) if tables else ""
 
 
-def _replace_results(page: Path, paragraphs: Sequence[str]) -> str:
+def _replace_results(
+    page: Path, paragraphs: Sequence[str], begin: str = BEGIN, end: str = END
+) -> str:
     """Returns the text of a page with new paragraphs between its two markers."""
-    before, _, rest = page.read_text(encoding="utf-8").partition(BEGIN)
-    _, found, after = rest.partition(END)
+    before, _, rest = page.read_text(encoding="utf-8").partition(begin)
+    _, found, after = rest.partition(end)
     if not found:
-        raise UsageError(f"{page}: no place for the results; add the lines {BEGIN} and {END}")
-    return "\n\n".join([before + BEGIN, *filter(None, map(str.strip, paragraphs)), END + after])
+        raise UsageError(f"{page}: no place for the results; add the lines {begin} and {end}")
+    return "\n\n".join([before + begin, *filter(None, map(str.strip, paragraphs)), end + after])

@@ -154,7 +154,7 @@ LIMITS = (
         measure=measurements.measure_load_growth,
         predict=predictions.predict_load_growth,
         model="a count of b packets per subnet",
-        cause="The lecture considers two subnets. Each subnet sends b packets per round through "
+        cause="The lecture shows two subnets. Each subnet sends b packets per round through "
         "the core, whatever its size. If the network grows by adding subnets of a fixed size, the "
         "core load therefore grows like N.",
         remedy="Arrange the subnets in a hierarchy with few branches below the core, which then "
@@ -176,7 +176,7 @@ LIMITS = (
         measure=measurements.measure_latency_growth,
         predict=predictions.predict_latency_growth,
         model="the reference model",
-        cause="The lecture considers subnets of equal size. Only b packets per round leave each "
+        cause="The lecture shows subnets of equal size. Only b packets per round leave each "
         "large subnet, and few of them hit one of the two hosts. With b = 2, the small subnet "
         "waits about N/16 rounds.",
         remedy="Use topology-aware gossip only if the subnets have similar sizes. Otherwise use "
