@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -11,7 +11,9 @@ from testbed.records.tables import COLUMNS, RunTables
 
 def label_cells(tables: RunTables, result: str) -> RunTables:
     """Returns the tables with the setting `result` in each cell."""
-    return _replace_cells(tables, [{**cell, "result": result} for cell in _get_cells(tables)])
+    return _replace_cells(
+        tables, [{**cell, "result": result} for cell in list_cells(tables.manifest)]
+    )
 
 
 def select_cells(tables: RunTables, cells: set[int]) -> RunTables:
@@ -25,11 +27,15 @@ def select_cells(tables: RunTables, cells: set[int]) -> RunTables:
             selected[name] = table[table[key].isin(kept[key])].reset_index(drop=True)
     timelines = [each for each in tables.manifest.get("timelines", ()) if each["cell"] in cells]
     tables = replace(tables, manifest={**tables.manifest, "timelines": timelines}, **selected)
-    return _replace_cells(tables, [cell for cell in _get_cells(tables) if cell["index"] in cells])
+    return _replace_cells(
+        tables, [cell for cell in list_cells(tables.manifest) if cell["index"] in cells]
+    )
 
 
-def _get_cells(tables: RunTables) -> list[dict[str, Any]]:
-    return [*tables.manifest["experiment"]["cells"]]
+def list_cells(manifest: Mapping[str, Any]) -> list[dict[str, Any]]:
+    """Returns the stored cells of a run. The manifests of validations and sweeps have none."""
+    experiment = manifest.get("experiment")
+    return [*experiment["cells"]] if isinstance(experiment, Mapping) else []
 
 
 def _replace_cells(tables: RunTables, cells: Sequence[dict[str, Any]]) -> RunTables:

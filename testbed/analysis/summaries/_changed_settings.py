@@ -18,6 +18,7 @@ from testbed.analysis.queries.cell_conditions import EFFORT, Conditions, parse_c
 from testbed.analysis.summaries import _settings
 from testbed.analysis.summaries._row import Row
 from testbed.experiment.settings import RunSettings
+from testbed.records._derived_tables import list_cells
 from topologies import catalog
 
 Manifest = Mapping[str, Any]
@@ -121,8 +122,7 @@ def _list_typed_settings(manifest: Manifest) -> list[Sequence[str]]:
 
 def _compare_with_defaults(manifest: Manifest) -> Iterator[tuple[str, Any]]:
     """Yields each setting of the manifest's cells that differs from its default."""
-    experiment = manifest.get("experiment")  # a validation or a sweep has no cells of its own
-    for stored in experiment["cells"] if isinstance(experiment, Mapping) else ():
+    for stored in list_cells(manifest):
         cell = parse_conditions(stored, manifest["evidence"])
         defaults = manifest.get("option_defaults", {}).get(cell.protocol, {})
         for name, value in cell.options.items():

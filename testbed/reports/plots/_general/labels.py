@@ -253,12 +253,12 @@ def list_verdicts(claim: Claim, cells: Sequence[PlotCell]) -> Iterator[str]:
     """Yields the verdicts on a claim in these cells, such as `refuted for pull`. If no short list
     of values names the cells of a verdict, they are counted."""
     judged = [cell for cell in cells if claim in cell.claims]
-    words = sorted({cell.claims[claim] for cell in judged})
+    words = sorted({cell.claims[claim] for cell in judged}, reverse=True)
     for word in words:
         own = [cell.settings for cell in judged if cell.claims[claim] == word]
         others = [cell.settings for cell in cells if cell.claims.get(claim) != word]
         which = _name_by_one_setting(own, others) if others else ""
-        count = f" in {len(own)} of {len(judged)} cells" if words[1:] else ""
+        count = f" in {len(own)} of {len(judged)} configurations" if words[1:] else ""
         yield f"{word} for {which}" if which else word + count
 
 

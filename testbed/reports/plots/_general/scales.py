@@ -88,7 +88,8 @@ class Scale:
         limits = np.array([low - MARGIN * span, high + self.headroom * span])
         axis.axes.set(**{f"{name}lim": tuple(transform.inverted().transform(limits))})
         if self.has_sizes and 0 < len(self.ticks) <= MAX_LABELLED_SIZES:
-            _ticks.label_sizes(axis.axes, self.ticks, length)
+            # `length` is an estimate for a y label of one line, but that label may have three.
+            _ticks.label_sizes(axis.axes, self.ticks, length - 2.4)
             return
         for ticks in self._list_tick_candidates(*axis.get_view_interval()):
             gaps = np.diff(transform.transform(np.array(ticks, float))) * length / np.ptp(limits)
