@@ -6,7 +6,9 @@ that value is z(alpha) + z(power) standard errors inside its margin. Alpha is th
 that Holm's procedure can use at the first analysis, so the calculation is conservative. A test that
 is still open then gets a second analysis with twice the runs.
 
-    python benchmarks/limits_power.py [--seed 1] [--power 0.9]
+The error of a pilot with 40 runs is itself uncertain by about a quarter, so compare several seeds.
+
+    python benchmarks/limits_power.py [--seed 1] [--power 0.8]
 """
 
 from __future__ import annotations
@@ -33,7 +35,7 @@ from testbed.runner import simulation
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--power", type=float, default=0.9)
+    parser.add_argument("--power", type=float, default=0.8)
     given = parser.parse_args()
     claim, normal = claims.load(ID).CLAIM, NormalDist()
     tables = []

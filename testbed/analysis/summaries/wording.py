@@ -12,7 +12,9 @@ from testbed.analysis.metrics._display import spell_out
 from testbed.analysis.queries import _costs
 from testbed.analysis.stats.estimates import Interval
 from testbed.analysis.summaries import _caveat
+from testbed.analysis.summaries._limit_results import summarize_limits
 from testbed.analysis.verdicts import _standing
+from testbed.analysis.verdicts._limits import cases
 from testbed.analysis.verdicts._standing import Standing
 from testbed.analysis.verdicts._unit_labels import label_unit
 from testbed.analysis.verdicts.claim import Part
@@ -305,6 +307,8 @@ def summarize_claims(rows: Sequence[Verdict]) -> str:
 def summarize_validation(rows: Sequence[Verdict]) -> str:
     """Returns the answer of a validation: `Of 23 claims about gossip, 20 hold, none is refuted, and
     3 were not run.` A few claims, or a user's protocols, are named as in `summarize_claims`."""
+    if {row.claim for row in rows} == {cases.ID} and (limits := summarize_limits(rows)):
+        return limits.headline
     standings = _registry.standings(rows)
     if len(standings) <= NAMED or any(row.own or row.claim == BOUND for row in rows):
         return summarize_claims(rows)

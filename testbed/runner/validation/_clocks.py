@@ -12,6 +12,7 @@ from testbed.analysis.queries import _host_clock
 from testbed.analysis.queries._same_records import is_twins_skip
 from testbed.analysis.queries.cell_conditions import parse_conditions
 from testbed.analysis.verdicts import _real_time, _three_levels
+from testbed.analysis.verdicts._limits.cases import LIMITS
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, Finding, Verdict
 from testbed.experiment import Cell, Experiment, _skipping
 from testbed.experiment._protocol_traits import runs_until_quiet
@@ -163,8 +164,11 @@ def _describe_disagreement(tables: Sequence[RunTables]) -> str:
 
 def _describe_unchecked_skipping(tables: Sequence[RunTables]) -> list[str]:
     """Returns a note if hosts used `clock = "skip"`, for a validation without a real-time
-    cross-check; otherwise an empty list."""
-    clock = _host_clock.name_run_clocks(each for each in tables if not is_twins_skip(each))
+    cross-check; otherwise an empty list. The limits choose other clocks, and name them
+    in their own summary."""
+    of_limits = {name for limit in LIMITS for name in limit.experiments}
+    others = [t for t in tables if t.manifest.get("experiment", {}).get("name") not in of_limits]
+    clock = _host_clock.name_run_clocks(each for each in others if not is_twins_skip(each))
     if clock == "skip":
         return ["The hosts ran in virtual time (clock = skip)."]
     line = "Counts were measured in virtual time (clock = skip), and times in real time."

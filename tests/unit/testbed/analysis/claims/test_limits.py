@@ -12,6 +12,7 @@ import pytest
 from testbed import experiment
 from testbed.analysis import claims
 from testbed.analysis.claims import _registry
+from testbed.analysis.summaries import wording
 from testbed.analysis.summaries._limit_results import LimitResult, summarize_limits
 from testbed.analysis.theory import _burst_loss
 from testbed.analysis.verdicts import _standing
@@ -164,6 +165,7 @@ def test_the_summary_fits_one_screen_and_never_says_holds() -> None:
     summary = make_summary(verdicts, {"named": True})
     lines = [line.text for line in _summary_screen.lay_out_summary(summary, [])]
     assert lines[0].startswith("All 5 limits were reproduced")
+    assert wording.summarize_validation(verdicts) == lines[0]
     assert sum(max(1, math.ceil(len(line) / 80)) for line in lines) <= _summary_screen.HEIGHT
     rows = [line.split() for line in lines if line.endswith(" reproduced")]
     assert [row[-7:-1] for row in rows] == [["15.9", "(14.8", "to", "17.1)", "16.0", "0.98"]] * 5
