@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Sequence
-from difflib import get_close_matches
+from collections.abc import Sequence
 from typing import Any
 
 from testbed._spelling import join_words
 from testbed.errors import UsageError
 from testbed.experiment import plugin_index
 from testbed.experiment._metric_traits import Traits, make_traits
+from testbed.experiment._metric_words import split_words as split_words
+from testbed.experiment._metric_words import suggest_metrics
 
 _PREFERRED = {"messages a host": "traffic", "messages sent a host": "traffic"}
 """Heads that tables also give to a rarer metric."""
@@ -25,12 +26,6 @@ _FORMER_LABELS = {
     "time to convict a paused host": "seconds_to_pause_notice",
 }
 """Axis labels of earlier versions, which claims may still use."""
-_SYNONYMS = {"a": "per", "an": "per", "and": "per", "node": "host", "period": "round"}
-_SYNONYMS |= {"s": "second", "sec": "second", "datagram": "packet", "msg": "message"}
-_TIME_WORDS = ("time", "latency", "delay", "duration", "ms")
-"""Users write these where a metric's name has `seconds`."""
-_MOST_GUESSES = 3
-_FILLERS = ("the", "live", "remaining")
 
 
 def parse_names(typed: Sequence[str], place: str = "") -> tuple[str, ...]:
@@ -47,28 +42,6 @@ def parse_names(typed: Sequence[str], place: str = "") -> tuple[str, ...]:
         if name not in known:
             raise UsageError(f"{place}unknown metric {name!r}; {suggest_metrics(name, known)}")
     return names
-
-
-def suggest_metrics(name: str, known: Collection[str]) -> str:
-    """Returns the remedy for an unknown metric: the `known` metrics that it may mean, and the
-    command that lists all of them."""
-    guesses = _guess_by_meaning(name, known)
-    guesses = guesses or get_close_matches(name.casefold(), known)
-    question = f"did you mean {' or '.join(guesses)}? " if guesses else ""
-    return f"{question}`testbed list metrics` describes all metrics"
-
-
-def _guess_by_meaning(name: str, known: Collection[str]) -> list[str]:
-    """Returns the metrics that have every word of a name, after replacing common synonyms. So
-    `time_to_95` and `p95_latency` both give `seconds_to_p95`."""
-
-    def list_meanings(text: str) -> set[str]:
-        words = split_words(re.sub(r"(?<![a-z])[pt](?=\d)", "", text.lower()).replace("%", ""))
-        return {"second" if word in _TIME_WORDS else word for word in words} - {"to"}
-
-    wanted = list_meanings(name)
-    matches = [each for each in sorted(known) if wanted and wanted <= list_meanings(each)]
-    return sorted(matches, key=lambda each: len(list_meanings(each)))[:_MOST_GUESSES]
 
 
 def read_declarations() -> dict[str, dict[str, Any]]:
@@ -110,14 +83,6 @@ def describe_unknown(name: str) -> str:
         f"no such metric; {suggest_metrics(name, read_declarations())}, such as rounds_to_all and "
         "core_packets_per_round"
     )
-
-
-def split_words(text: str) -> list[str]:
-    """Returns the words of a name or a unit, in the singular and with one spelling each: "Messages
-    a node" and "message/host" both give message, per, host."""
-    words = re.findall(r"[^\s_*]+", text.lower().replace("{s}", "").replace("/", " per "))
-    singulars = (word.removesuffix("s") if len(word) > 3 else word for word in words)
-    return [_SYNONYMS.get(word, word) for word in singulars if word not in _FILLERS]
 
 
 def _normalize_name(text: str) -> str:

@@ -15,8 +15,8 @@ from testbed.analysis.metrics._definition import Metric, always
 from testbed.analysis.metrics._display import Display
 from testbed.analysis.queries import program_runs
 from testbed.errors import UsageError, warn_plugin_failed
-from testbed.experiment._metric_names import suggest_metrics
 from testbed.experiment._metric_traits import Traits, make_traits
+from testbed.experiment._metric_words import suggest_metrics
 from testbed.records import _computed
 from testbed.records.tables import RunTables, cached_frame
 
