@@ -80,6 +80,8 @@ def _add_varied_settings(runs: pd.DataFrame, rows: Sequence[Row]) -> pd.DataFram
                 columns[key] = column
             elif owner and not (owner == "protocol" and key in _OPTION_COLUMNS):
                 columns[f"{owner}.{key}"] = column
+    if not columns:
+        return runs
     frame = ResultFrame(pd.concat([runs, pd.DataFrame(columns, index=runs.index)], axis=1))
     frame.added_settings = tuple(columns)
     return frame
@@ -341,11 +343,11 @@ class Result(_Judged):
         from testbed.api._merged_runs import ResultFrame
         from testbed.reports import frames
 
-        cells = ResultFrame(frames.make_cells_frame(self.summary))
+        cells = frames.make_cells_frame(self.summary)
         variants = self.tables.manifest.get("script", {}).get("variants")
         if variants and "variant" not in cells:
             cells["variant"] = [variants[row["cell"]] for row in self.summary]
-        return cells
+        return ResultFrame(cells) if len(cells) > 1 else cells
 
     @property
     def runs(self) -> pd.DataFrame:

@@ -28,6 +28,26 @@ def test_a_merge_has_the_plain_and_the_suffixed_names(result):
     pd.testing.assert_frame_equal(pd.DataFrame(former), merged.iloc[:, :-1])
 
 
+@pytest.mark.parametrize(
+    "workaround",
+    [
+        lambda table, _: table.rename(columns={"dead_ratio_x": "dead_ratio"}),
+        lambda table, _: table.rename(columns=lambda name: name.removesuffix("_y"), inplace=True),
+        lambda table, _: table.insert(0, "dead_ratio", table.dead_ratio_x),
+        lambda table, cells: table.merge(cells, on="cell"),
+    ],
+)
+@pytest.mark.filterwarnings("ignore:The inplace keyword")
+def test_a_script_may_restore_the_plain_name_itself(result, workaround):
+    cells = result.cells[["cell", "dead_ratio"]]
+    ours = result.runs.merge(cells, on="cell")
+    former = pd.DataFrame(result.runs).merge(cells, on="cell")
+    changed, expected = workaround(ours, cells), workaround(former, cells)
+    if expected is None:
+        changed, expected = ours, former
+    pd.testing.assert_frame_equal(changed, expected)
+
+
 def test_the_plain_column_comes_from_the_other_table(result):
     merged = result.runs.merge(result.cells[["cell", "dead_ratio"]].iloc[1:], "left", "cell")
     assert merged.dead_ratio.isna().tolist() == [True, True, False, False]
@@ -55,6 +75,9 @@ def test_a_setting_is_still_a_key(result):
 
 
 def test_a_pickle_holds_a_plain_table(result):
-    loaded = pickle.loads(pickle.dumps(result.runs))
-    assert type(loaded) is pd.DataFrame
+    runs = result.runs
+    runs.attrs["by"] = "me"
+    loaded = pickle.loads(pickle.dumps(runs))
+    assert type(loaded) is pd.DataFrame and loaded.attrs == {"by": "me"}
+    assert runs[["run"]].compare(loaded[["run"]]).empty
     pd.testing.assert_frame_equal(loaded, result.runs)
