@@ -36,6 +36,7 @@ class DriverProcess:
     def __init__(self, command: Sequence[str], log: Path) -> None:
         self.channel, child_end = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         self.nodes: set[int] = set()
+        self._has_exited = False
         with child_end, log.open("ab") as output:
             self.process = subprocess.Popen(
                 command,
@@ -85,7 +86,7 @@ class DriverProcess:
 
     def close(self) -> None:
         """Ends the process and its descendants, and waits until all of them have exited."""
-        if self.channel.fileno() < 0:
+        if self._has_exited:
             return
         self.channel.close()
         timeout = _process_exit.ExitTimeout([self.process.pid], EXIT_S)
@@ -96,6 +97,7 @@ class DriverProcess:
                 if timeout.has_expired():  # a protocol does not return
                     self.process.kill()
         _process_exit.kill_group(self.process.pid)
+        self._has_exited = True
 
 
 class SharedProcesses:

@@ -19,7 +19,9 @@ POLL_S = 0.1
 _LONGEST_EXTENSION_S = 30.0
 """Limits the wait for a process that never gets a CPU, or whose disk does not answer."""
 
-_STATE, _GROUP, _USER_TICKS, _SYSTEM_TICKS = 0, 2, 11, 12
+_STATE, _GROUP = 0, 2
+_TICKS = slice(11, 15)
+"""The CPU time of a process's threads, and of the children that it has reaped."""
 
 
 class ExitTimeout:
@@ -39,7 +41,7 @@ class ExitTimeout:
         if not is_busy:
             self._used_s += now_s - self._polled_s
         elif self._cpu_s is not None:
-            self._used_s += max(0.0, cpu_s - self._cpu_s)  # the sum falls when a thread exits
+            self._used_s += max(0.0, cpu_s - self._cpu_s)  # the sum falls if an orphan exits
         self._polled_s, self._cpu_s = now_s, cpu_s
         overdue_s = now_s - self._start_s - self._limit_s
         if overdue_s < 0:
@@ -49,12 +51,18 @@ class ExitTimeout:
 
 def kill_group(group: int) -> None:
     """Kills the processes of a process group, and waits until they have exited."""
-    with suppress(ProcessLookupError):
+    deadline_s = time.monotonic() + _LONGEST_EXTENSION_S
+    with suppress(ProcessLookupError, FileNotFoundError):
         os.killpg(group, signal.SIGKILL)
         # Their parent is gone, and the process that adopts them may never reap them.
         for pid in filter(str.isdecimal, os.listdir("/proc")):
-            while (stat := _read_stat(pid)) and int(stat[_GROUP]) == group and stat[_STATE] != "Z":
+            while _lives_in_group(pid, group) and time.monotonic() < deadline_s:
                 time.sleep(0.002)
+
+
+def _lives_in_group(pid: str, group: int) -> bool:
+    stat = _read_stat(pid)
+    return bool(stat) and int(stat[_GROUP]) == group and stat[_STATE] != "Z"
 
 
 def list_children(pid: int) -> list[int]:
@@ -68,16 +76,16 @@ def list_children(pid: int) -> list[int]:
 
 def _read_activity(pids: Iterable[int]) -> tuple[bool, float]:
     """Returns whether any thread of these processes or their descendants is runnable or waits for
-    a disk, and the CPU seconds that the threads have used."""
+    a disk, and the CPU seconds that they have used."""
     is_busy, ticks = False, 0
     waiting = list(pids)
     while waiting:
         pid = waiting.pop()
         waiting += list_children(pid)
+        ticks += sum(map(int, _read_stat(str(pid))[_TICKS]))
         for thread in _list_threads(pid):
             if stat := _read_stat(thread):
                 is_busy = is_busy or stat[_STATE] in "RD"
-                ticks += int(stat[_USER_TICKS]) + int(stat[_SYSTEM_TICKS])
     return is_busy, ticks / os.sysconf("SC_CLK_TCK")
 
 

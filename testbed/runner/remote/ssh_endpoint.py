@@ -41,8 +41,8 @@ BEAT = b"\0"
 
 BEAT_S = 2.0
 
-END_S = 16.0
-"""The time that a job has to end after Ctrl-C. It is longer than testbed.emulator.lab.GRACE_S."""
+END_S = 60.0
+"""The time that a job has to end after Ctrl-C. Its lab may take up to 45 s on a busy machine."""
 
 FREE_MB = {"install": 1500, "start": 100}
 """The free disk space that a request needs. The libraries of a set-up take some 900 MB."""
@@ -188,6 +188,8 @@ def end(name: str, keep: str = "") -> None:
         while _is_job_alive(name):
             if time.monotonic() > deadline:
                 raise Refused(f"{name} did not stop; kill its process on that machine")
+            with suppress(OSError):  # the client ignores this line, but would not accept silence
+                os.write(1, b"\n")
             time.sleep(0.1)
         with suppress(FileNotFoundError):  # another command may end the same job
             if keep and _has_results(folder):
