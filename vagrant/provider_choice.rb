@@ -51,6 +51,8 @@ module ProviderChoice
 
     super(**options, exclude: [*options[:exclude], :libvirt])
   rescue Vagrant::Errors::NoDefaultProvider
+    return chosen if chosen && !ARGV.include?("up") # `vagrant validate` needs no working provider
+
     raise NoProvider, problem: problem
   end
 end

@@ -24,7 +24,7 @@ FIND_MACHINE = """
 require "vagrant"
 command = Vagrant.plugin("2", :command).new([], Vagrant::Environment.new)
 begin
-  command.send(:with_target_vms, [], provider: ARGV[0]) { |machine| puts machine.provider_name }
+  command.send(:with_target_vms, [], provider: ARGV[1]) { |machine| puts machine.provider_name }
 rescue Vagrant::Errors::VagrantError => error
   puts error.message
 end
@@ -40,7 +40,7 @@ def choose(tmp_path):
     shutil.copy(ROOT / "Vagrantfile", tmp_path)
     (tmp_path / ".vagrant.d").mkdir()
 
-    def run(*arguments, virtualbox=VIRTUALBOX, docker="exit 0", own="", **variables):
+    def run(*arguments, virtualbox=VIRTUALBOX, docker="exit 0", own="", verb="up", **variables):
         for name, script in ("VBoxManage", virtualbox), ("docker", docker):
             (tmp_path / name).write_text(f"#!/bin/sh\n{script}\n")
             (tmp_path / name).chmod(0o755)
@@ -52,7 +52,7 @@ def choose(tmp_path):
             "LIBVIRT_DEFAULT_URI": f"qemu:///system?socket={tmp_path}/missing",
             **variables,
         }
-        command = ["ruby", "-e", FIND_MACHINE, *arguments]
+        command = ["ruby", "-e", FIND_MACHINE, verb, *arguments]
         options = {"cwd": tmp_path, "env": environment, "text": True, "stderr": subprocess.STDOUT}
         return lab.call(lambda: subprocess.check_output(command, **options)).strip()
 
@@ -66,6 +66,7 @@ def choose(tmp_path):
         ({"LIBVIRT_DEFAULT_URI": LIBVIRT}, "virtualbox"),  # it connects, but has no KVM
         ({}, "virtualbox"),
         ({"virtualbox": NO_MODULE}, "docker"),
+        ({"virtualbox": NO_MODULE, "docker": "exit 1", "verb": "validate"}, "libvirt"),
         ({"VAGRANT_DEFAULT_PROVIDER": "libvirt"}, "libvirt"),
         ({"VAGRANT_DEFAULT_PROVIDER": "docker"}, "docker"),
     ],
