@@ -11,6 +11,7 @@ from testbed.analysis.summaries import _claim_lines, wording
 from testbed.analysis.verdicts import _standing
 from testbed.analysis.verdicts._standing import Standing
 from testbed.analysis.verdicts.verdict import BOUND, Verdict
+from testbed.records.fidelity._remedies import read_problem
 from testbed.reports._validation_screen import ScreenLine
 
 INDENT = len("results: ")
@@ -26,16 +27,15 @@ _UNJUDGED = (_standing.NOT_JUDGED, _standing.WAS_NOT_RUN)
 """Only `--details` names claims with these standings."""
 MOST_REASONS = 3
 """Of the reasons why an experiment is not healthy, so many are printed."""
-_REMEDY = "; the remedy is "
 
 
 def describe_health(reasons: Sequence[str], limit: int | None) -> Iterator[str]:
     """Yields the first reasons why runs cannot be trusted, and each of their remedies once."""
     shown, remedies = reasons[:limit], set()
     for reason in shown:
-        problem, _, remedy = reason.partition(_REMEDY)
-        yield problem if remedy in remedies else reason
-        remedies.add(remedy)
+        problem = read_problem(reason)
+        yield problem.description if problem.remedy in remedies else reason
+        remedies.add(problem.remedy)
     if len(reasons) > len(shown):
         yield f"{len(reasons) - len(shown)} more, in health.json"
 

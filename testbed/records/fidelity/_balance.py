@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 
 from testbed.experiment import void_reasons
+from testbed.records.fidelity._remedies import Problem
 
 NOT_CHECKED = "not checked"
 """Begins an entry of the health's `unexplained` if no balance could be drawn. It voids nothing."""
@@ -89,11 +90,12 @@ def unplanned_loss_reason(balance: Balance, packets: int) -> str:
     """Returns the error message for datagrams that the network lost although the experiment did not
     ask for it."""
     kinds = {how for (how, _), most in balance.unasked.items() if most}
-    return (
+    description = (
         f"{balance.place}: {packets} datagrams were lost unexpectedly (at most "
-        f"{_format_sum(_label_losses(balance.unasked))}); the remedy is "
-        + " and ".join(remedy for how, remedy in REMEDIES.items() if how in kinds)
+        f"{_format_sum(_label_losses(balance.unasked))})"
     )
+    remedies = [remedy for how, remedy in REMEDIES.items() if how in kinds]
+    return str(Problem(description, " and ".join(remedies)))
 
 
 def _label_losses(unasked: Mapping[tuple[str, str], int]) -> list[tuple[str, int]]:

@@ -30,6 +30,7 @@ from agents.wire import Reason
 from testbed.experiment import void_reasons
 from testbed.experiment.void_reasons import VoidReason
 from testbed.records.fidelity._balance import NOT_CHECKED
+from testbed.records.fidelity._remedies import Problem
 from testbed.records.tables import CELL
 
 MAX_LATE_SHARE = 0.10
@@ -276,11 +277,11 @@ def summarize(
             remedy = void_reasons.suggest_remedy(void_example.get("causes", ""), program=program)
             if could_skip and void_example.get("causes") == void_reasons.LATE:
                 remedy += "; virtual time (--set clock=skip) avoids late runs"
-            reasons.append(
+            description = (
                 f"{_name_cell(cell.iloc[0], runs)}: "
-                f"{share:.0%} of {len(cell)} runs voided, e.g. {shorten_reasons(why)}; "
-                f"the remedy is {remedy}"
+                f"{share:.0%} of {len(cell)} runs voided, e.g. {shorten_reasons(why)}"
             )
+            reasons.append(str(Problem(description, remedy)))
     return {
         "ok": not reasons,
         "reasons": reasons,
