@@ -60,6 +60,8 @@ def list_bound_figures(rows: Sequence[Row]) -> list[Figure]:
     for metric, share in hosts.items():
         figure = figures.figure(metric)
         head = f"{figure.plural} to {100 * share:.10g}%" if share else figure.head
+        if len(shares := _equal_terms.list_host_shares(metric, rows)) > 1:
+            head = f"{figure.plural} to {' or '.join(shares)}"
         found.append(replace(figure, head=head))
     return [figure for figure in found if any(figure.metric in row for row in rows)]
 

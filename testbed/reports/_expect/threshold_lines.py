@@ -16,7 +16,7 @@ from testbed.analysis.metrics._registry import traits
 from testbed.analysis.summaries import _caveat, _remarks, _settings, figures, wording
 from testbed.analysis.summaries._axes import group_by
 from testbed.analysis.summaries._expect import claim_text
-from testbed.analysis.summaries._expect.bound_claims import BoundSummary, CellVerdict
+from testbed.analysis.summaries._expect.bound_claims import WORST_FIRST, BoundSummary, CellVerdict
 from testbed.analysis.summaries._row import Row
 from testbed.analysis.verdicts.verdict import ALPHA, INCONCLUSIVE, NOT_RUN, REFUTED
 from testbed.experiment import _timers
@@ -25,7 +25,6 @@ from testbed.reports import text_tables
 
 MAX_LINES = 8
 """A threshold on more configurations lists only this many failures, and summarizes the rest."""
-_ORDER = ("refuted", "open", "holds")
 
 
 class VerdictLine(NamedTuple):
@@ -53,7 +52,7 @@ def make_lines(summary: BoundSummary, max_lines: int | None) -> list[VerdictLine
         lines.append(VerdictLine(cell.name, cell.word, text, _name_conditions(cell, differing)))
     if max_lines is None or len(lines) <= max_lines:
         return lines
-    ranked = sorted(range(len(lines)), key=lambda at: _ORDER.index(lines[at].word))
+    ranked = sorted(range(len(lines)), key=lambda at: WORST_FIRST.index(lines[at].word))
     listed = [at for at in ranked[:max_lines] if lines[at].word != "holds"]
     shortened = [lines[at] for at in listed]
     for alike in group_by(ranked[len(listed) :], lambda at: lines[at].word):
@@ -141,7 +140,9 @@ def _describe_count(cell: CellVerdict) -> str:
     text = f"{'happened in' if is_event else 'met by'} {limit}{count:,} {of_runs}"
     if needed := _count_advised_runs(entry):
         is_exact = met == runs and needed == count_needed_runs(Bound(**entry["claim"]))
-        text += f", but {'' if is_exact else 'about '}{needed:,} are needed"
+        text += (
+            f", but {needed:,} are needed" if is_exact else f"; a verdict needs about {needed:,}"
+        )
     return text
 
 

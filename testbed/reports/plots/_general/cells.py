@@ -104,10 +104,11 @@ def add_verdicts(cells: Sequence[PlotCell]) -> list[PlotCell]:
     has_claims = any(row.get(key) for row in rows for key in ("laws", "comparisons", "bounds"))
     if not has_claims or any(cell.has_final_verdicts for cell in cells):
         return [*cells]
+    judged = verdicts.judge_rows(rows, [cell.conditions for cell in cells])
     cheapest = dict(verdicts.find_cheapest(rows))
     return [
         replace(cell, claims=claims, cheapest=cheapest.get(at, ""))
-        for at, (cell, claims) in enumerate(zip(cells, verdicts.judge_rows(rows), strict=True))
+        for at, (cell, claims) in enumerate(zip(cells, judged, strict=True))
     ]
 
 

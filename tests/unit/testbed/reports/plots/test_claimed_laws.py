@@ -124,3 +124,15 @@ def test_a_comparison_has_a_verdict_but_no_line(tmp_path: Path) -> None:
     (axes,) = sweep.plot(y="traffic").axes
     assert read_claims(axes).endswith(": refuted for k_counter = 20")
     assert not read_heights(axes, "bound")
+
+
+@pytest.mark.long
+def test_a_plot_says_that_a_named_configuration_has_no_runs(tmp_path: Path) -> None:
+    common = {"results": tmp_path, **QUIET}
+    testbed.simulate("latency", protocol="push", nodes=4, loss_ratio=[0, 0.5], repeats=5, **common)
+    claim = "mean rounds_to_all(push, pull, loss_ratio=0.5) <= 30"
+    result = testbed.simulate(
+        "latency", extend="latest", protocol="pull", loss_ratio=0, expect=claim, **common
+    )
+    claims = " ".join(" ".join(map(read_claims, result.plot("overview").axes)).split())
+    assert "(open without runs of pull, loss_ratio=0.5)" in claims
