@@ -3,8 +3,8 @@
     python benchmarks/known_means.py [--trials N] [--runs N] [--seed N] [CASE ...]
 
 The mean of all simulated runs of a case counts as its true mean. Each trial evaluates three claims
-on a small sample of these runs: two that miss the true mean by a hair, and a true one with loose
-limits. The exit status is 1 if a false claim holds in over 5% of the trials.
+on a small sample of these runs: two that miss this mean by just twice its own standard error, and a
+true one with loose limits. The exit status is 1 if a false claim holds in over 5% of the trials.
 """
 
 from __future__ import annotations

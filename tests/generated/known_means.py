@@ -96,15 +96,15 @@ def count_verdicts(
     case: Case, pool: RunTables, trials: int, rng: np.random.Generator
 ) -> dict[str, Counter[str]]:
     """Counts the verdicts on random samples of the pool. The claims "false <=" and "false >=" miss
-    the true mean by a hair, so they are wrong if they hold. Refuting their opposites is the same
-    error. The claims "loose" are true."""
+    the pool's mean by two of its standard errors, so they are wrong if they hold. Refuting their
+    opposites is the same error. The claim "loose" is true."""
     runs = metrics.per_run(pool)
-    mean = runs[case.metric].mean()
+    mean, error = runs[case.metric].mean(), 2 * runs[case.metric].sem()
     unused = [name for name in metrics.names() if name in runs and name not in _NEEDED]
     runs = runs.assign(**{name: np.nan for name in unused if name != case.metric})  # saves time
     claims = {
-        "false <=": Bound(case.metric, most=mean * (1 - 1e-6), mean=True),
-        "false >=": Bound(case.metric, least=mean * (1 + 1e-6), mean=True),
+        "false <=": Bound(case.metric, most=mean - error, mean=True),
+        "false >=": Bound(case.metric, least=mean + error, mean=True),
         "loose": Bound(case.metric, *case.loose, mean=True),
     }
     experiment = pool.manifest["experiment"] | {"expect": [*map(to_fields, claims.values())]}

@@ -83,6 +83,26 @@ def test_a_comparison_needs_each_baseline_that_it_names():
 # 2. Cutting runs short never reverses a verdict.
 
 
+def test_the_second_half_of_a_stopped_run_is_not_as_long_as_the_run():
+    settings = {"protocols": "push", "nodes": 24, "fan_out": 1, "loss_ratio": 0.3, "seed": 1}
+    short = simulate(**settings, repeats=12, horizon_rounds=8)
+    verdicts = short.expect("median rounds_second_half <= 7.9").verdicts
+    assert [*read_verdicts(verdicts).values()] in (["open"], ["holds"])
+    column = text_tables.make_metric_column(figures.figure("rounds_second_half"), short.summary)
+    assert column.cells[0].startswith("not yet")
+
+
+def test_a_percentile_of_a_stopped_stream_may_be_too_high():
+    settings = {"protocols": "push", "nodes": 12, "fan_out": 1, "repeats": 8, "seed": 1}
+    settings |= {"kind": "stream", "messages": 3, "interval_s": 1}
+    complete, short = (simulate(**settings, horizon_rounds=rounds) for rounds in (100, 1))
+    final, early = (claims.collect_values(each, "seconds_to_p50") for each in (complete, short))
+    assert (early > final).any()
+    # No run is known to take longer than its horizon of 0.5 s.
+    texts = [f"median seconds_to_p50 <= {limit}" for limit in (0.6, 0.4)]
+    assert [*read_verdicts(short.expect(texts).verdicts).values()] == ["open", "refuted"]
+
+
 def simulate_complete_and_short(rng):
     settings = claims.draw_experiment(rng)
     complete = simulate(**settings, horizon_rounds=150)
@@ -108,6 +128,8 @@ def test_a_short_run_has_the_complete_value_or_a_lower_bound_of_it(seed):
             bound = Bound(metric)
             rows = censoring.mark_unfinished_runs(bound, early, short.tables)
             least = censoring.find_lower_limits(bound, rows, short.tables)
+            excess = censoring.find_overestimates(metric, rows, short.tables)
+            least = least.mask(excess > 0, rows[metric] - excess)
             assert not (least > final[metric] + 1e-5).any(), metric
             is_final = least.isna() & rows[metric].notna() & final[metric].notna()
             assert np.allclose(rows[metric][is_final], final[metric][is_final]), metric

@@ -34,6 +34,7 @@ _TO_LAST_DELIVERY = (
     *("traffic_to_last", "busiest_node", "last_hop", "most_hops", "longest_silence"),
 )
 """Metrics that can grow until the last host is reached."""
+_MEANS_OF_DELIVERIES = ("t_ave", "seconds_to_arrival")
 _FURTHER_TOTALS = ("status_per_message", "source_status_per_message")
 """Counts that can grow as long as hosts send, besides the metrics that are declared as costs."""
 
@@ -86,10 +87,8 @@ def find_lower_limits(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd
         waiting = waited_s.notna() & (rows["noticed"] < 1)
         early = values.where(waiting & run.map(outcomes.ended_before_horizon(tables)))
         return early.mask(values == math.inf, waited_s)
-    watched = run.map(outcomes.count_watched_rounds(tables))
-    if metrics.load(bound.metric).UNIT == "seconds":
-        watched = watched * rows["round_s"]
-    elif bound.metric == SENDS_TO_ALL:
+    watched = _count_watched_time(bound.metric, rows, tables)
+    if bound.metric == SENDS_TO_ALL:
         watched = rows["traffic_to_last"] * rows["nodes"]
     grows = (rows["censored"] > 0) & (bound.metric in _TO_LAST_DELIVERY)
     grows |= _costs.is_cut_short(rows) & _is_total(bound.metric)
@@ -105,6 +104,23 @@ def count_from_start(
     each row of `metrics.per_run`."""
     start = rows[STARTS[metric]] if metric in STARTS else pd.Series(0.0, rows.index)
     return (elapsed - start).clip(lower=0)
+
+
+def find_overestimates(metric: str, rows: pd.DataFrame, tables: RunTables) -> pd.Series[float]:
+    """Returns by how much a finite time may exceed that of the complete run. The horizon of a
+    stream leaves its last multicast the least time, so a missing delivery may still be faster than
+    the counted ones."""
+    if not (metric in _MEANS_OF_DELIVERIES or traits(metric).is_infinite_if_missed):
+        return pd.Series(0.0, rows.index)
+    excess = rows[metric] - _count_watched_time(metric, rows, tables)
+    is_stopped_stream = (rows["kind"] == "stream") & (rows["censored"] > 0)
+    return excess.where(is_stopped_stream & (excess > 0) & (excess < math.inf), 0.0)
+
+
+def _count_watched_time(metric: str, rows: pd.DataFrame, tables: RunTables) -> pd.Series[float]:
+    """Returns how long each run went on after its last multicast, in the unit of a time."""
+    rounds = rows["run"].map(outcomes.count_watched_rounds(tables))
+    return rounds * rows["round_s"] if metrics.load(metric).UNIT == "seconds" else rounds
 
 
 def _is_total(metric: str) -> bool:
