@@ -337,7 +337,11 @@ class Headline:
         values = self._time(time, topic, cell) if time else cell.values(topic)
         if interval:
             mean, half = fmean(values), tables.half_width(values)
-            check_numbers(numbers_in(interval), [max(0, mean - half), mean + half], "the interval")
+            ends = (max(0, mean - half), mean + half)
+            if time:
+                told = [*map(number, numbers_in(interval))]
+                ends = tables.nearest_interval("rounds_to_all", values, cell, told)
+            check_numbers(numbers_in(interval), ends, "the interval")
         amounts, _, shared_terms = (cost or "").partition(", each counted")
         for each in re.findall(COST, amounts):
             self._cost(each + shared_terms, topic, cell)

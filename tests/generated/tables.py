@@ -95,6 +95,38 @@ def interval(metric: str, values: Sequence[float], cell: Cell) -> tuple[float, f
     return low, high
 
 
+def nearest_interval(
+    metric: str, values: Sequence[float], cell: Cell, told: Sequence[float]
+) -> tuple[float, float]:
+    """The permitted interval that is closest to the `told` one. The allowance for unseen events
+    depends on a model, so it may be anything up to the limit that the manual gives."""
+    low, high = interval(metric, values, cell)
+    lowest, highest = _allow_for_unseen_events(metric, values, cell)
+    return min(low, max(lowest, told[0])), max(high, min(highest, told[1]))
+
+
+def _allow_for_unseen_events(
+    metric: str, values: Sequence[float], cell: Cell
+) -> tuple[float, float]:
+    mean, runs = fmean(values), len(values)
+    unseen = _binomial(0, runs)[1]
+    if metric in ("residue", "reach", "delivery_ratio"):
+        return (mean, unseen) if metric == "residue" else (1 - unseen, mean)
+    if metric in ("hosts_missed", "hosts_reached"):
+        return mean - cell.nodes * unseen, mean + cell.nodes * unseen
+    has_steps = cell.stated["timing"] == "sync"
+    has_steps |= any(way.delay_ms for way in cell.graph.impairments())
+    if metric in SHARES.split() or not has_steps:
+        return mean, mean
+    # A step is a round or a hop. Neither exceeds the larger of one round and the highest value.
+    in_seconds = metric.startswith(("seconds", "median_", "longest_"))
+    step = max(*values, cell.runs[0].row.round_s if in_seconds else 1)
+    if max(values) - min(values) > 0.05 * step:
+        higher = fmean(value > (min(values) + max(values)) / 2 for value in values)
+        unseen = max(abs(end - higher) for end in _binomial(higher, runs))
+    return max(0, mean - step * unseen), mean + step * unseen
+
+
 def _convert_residue_interval(metric: str, cell: Cell) -> list[float]:
     """How far a binomial interval of the residue extends from the mean of a count of hosts."""
     sign = {"hosts_missed": 1, "hosts_reached": -1}.get(metric)
@@ -360,6 +392,10 @@ def check_mean(text: str, metric: str, factor: float, cell: Cell, label: str = "
     elif half or all(ends):
         require(len(values) > 1, "a single run has no interval")
         low, high = interval(metric, values, cell)
+        if not half:
+            told = [number(end) / factor for end in ends]
+            unscaled = [each / factor for each in values]
+            low, high = (factor * x for x in nearest_interval(metric, unscaled, cell, told))
         is_spread_right = (
             shows(half, (high - low) / 2) if half else all(map(shows, ends, (low, high)))
         )

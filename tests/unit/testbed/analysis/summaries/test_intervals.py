@@ -3,8 +3,10 @@
 import numpy as np
 import pytest
 
+from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.summaries import _intervals, cell_summary, figures
+from testbed.analysis.summaries._early_failure import estimate_failure_ratio
 from testbed.reports import text_tables
 
 
@@ -44,6 +46,36 @@ def test_the_table_has_an_interval_that_is_possible(metric, values, text):
 def test_hosts_that_may_fail_together_are_no_independent_trials(fields):
     row = summarise("residue", [0] * 25, **fields)
     assert row["residue"]["high"] == pytest.approx(1 - 0.025 ** (1 / 25))
+
+
+@pytest.mark.parametrize(
+    ("values", "ends"),
+    [
+        ([3] * 8, (3 - 0.3694, 3 + 0.3694)),  # 1 - 0.025 ** (1 / 8)
+        ([3] * 19 + [4], (2.9453, 3.2487)),  # Student's low end, and that of 1 in 20
+        ([3.001, 3.002] * 4, (3.0015 - 0.3694, 3.0015 + 0.3694)),  # late timers in emulation
+    ],
+)
+def test_runs_within_one_synchronous_round_are_counted_like_a_share(values, ends):
+    row = {"rounds_to_all": cell_summary.summarize_values(values), "t_ave": {"sd": 0.2}}
+    samples, cell = np.array(values, float), Conditions(timing="sync")
+    entry = _intervals.fit_interval("rounds_to_all", row, samples, 0.95, cell)
+    assert (entry["low"], entry["high"]) == pytest.approx(ends, abs=1e-4)
+
+
+@pytest.mark.parametrize(
+    ("options", "ratio"),
+    [
+        ({"retention": "infect_and_die"}, 1 / 16),  # q = (0.2 + 0.8 q)^2
+        ({"retention": "counter"}, 0.0016),  # about 0.2^4
+        ({"retention": "coin"}, 1 / 12),  # q = f / (4 - 3 f), with f = 0.2 + 0.8 q
+        ({"retention": "forever"}, 0),
+    ],
+)
+def test_a_multicast_dies_early_as_often_as_a_branching_process(options, ratio):
+    options = {"fan_out": 2, "k_counter": 4, "c": 2.0} | options
+    cell = Conditions(options=options, nodes=100_000, loss_ratio=0.2)
+    assert estimate_failure_ratio(cell) == pytest.approx(ratio, abs=1e-4)
 
 
 def test_counts_of_hosts_are_as_uncertain_as_the_residue():

@@ -60,7 +60,7 @@ CLAIMS = {
     ),
     "timers": (
         "latency",
-        {"nodes": 8, "repeats": 5, "protocols": ["push", "tree"]},
+        {"nodes": 8, "repeats": 5, "protocols": ["push", "tree"], "linger_rounds": 1},
         ["added_core_packets <= 100 * push", "added_core_packets <= 1000"],
     ),
 }
