@@ -22,7 +22,9 @@ class ResultFrame(pd.DataFrame, metaclass=_AnyFrame):
     _constructor = property(lambda _: ResultFrame)
 
     def __reduce__(self) -> Any:  # a pickle must load without the testbed
-        return pd.DataFrame, (), pd.DataFrame(self).__finalize__(self).__getstate__()
+        plain: Any = pd.DataFrame(self)
+        plain.attrs = self.attrs
+        return pd.DataFrame, (), plain.__getstate__()
 
     def compare(self, other: Any, *args: Any, **kwargs: Any) -> Any:  # it needs equal classes
         return pd.DataFrame(self).compare(pd.DataFrame(other), *args, **kwargs)
