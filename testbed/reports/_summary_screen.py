@@ -27,9 +27,9 @@ _LATEST = Path("results", "validation", run_directory.LATEST)
 def lay_out_summary(summary: Summary, warnings: Sequence[str]) -> list[ScreenLine]:
     """Returns the lines of the summary, without the footer.
 
-    If they do not fit, blank lines are dropped first. Refuted and open claims then displace the
-    secondary sentences, the table, and finally each other's reasons. A summary of claims that the
-    user selected is never shortened.
+    If they do not fit, blank lines are dropped first, and then secondary sentences. Refuted and
+    open claims also displace the table, and finally each other's reasons. A summary of claims that
+    the user selected is never shortened.
     """
     headline = [ScreenLine(summary.headline, "bold", 0)]
     method, table = _make_paragraphs(summary.table.method), [*_format_table(summary.table)]
@@ -50,6 +50,9 @@ def lay_out_summary(summary: Summary, warnings: Sequence[str]) -> list[ScreenLin
         return lines
     while _count_lines(lines) > HEIGHT and BLANK in lines:
         del lines[-1 - lines[::-1].index(BLANK)]
+    for secondary in (*scope[1:-1], *method[:0:-1]):
+        if _count_lines(lines) > HEIGHT:
+            lines.remove(secondary)
     if failures and _count_lines(lines) > HEIGHT:
         lines = [*headline, *failures, *method[:1], *table, *notes, *scope[:1]]
     for shown in range(len(summary.failures), 0, -1):

@@ -68,7 +68,11 @@ def describe_reach_limit(standing: Standing) -> str:
 
 
 def _format_size_ranges(rows: Sequence[Verdict]) -> str:
-    sizes = (row.conditions["sizes"] for row in rows)
+    """Returns the range of sizes that all these verdicts cover, or each range if there is none."""
+    sizes = [row.conditions["sizes"] for row in rows]
+    smallest, largest = max(map(min, sizes)), min(map(max, sizes))
+    if smallest < largest:
+        return f"{smallest:,} to {largest:,}"
     return " and ".join(dict.fromkeys(f"{min(each):,} to {max(each):,}" for each in sizes))
 
 

@@ -138,7 +138,7 @@ class Family:
         rows = [row for row in self.rows.values() if row.claim == claim]
         text = "; ".join(map(_claim_lines.describe_standing, _registry.standings(rows)))
         if lost := [row.achieved_loss_ratio for row in rows if row.achieved_loss_ratio is not None]:
-            text += f" (the kernel dropped {lost[-1]:.1%})"
+            text += f" (the kernel dropped {lost[-1]:.1%} of the packets)"
         return text
 
 

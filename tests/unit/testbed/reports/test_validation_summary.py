@@ -56,6 +56,11 @@ def test_a_quick_validation_states_the_result_the_method_and_what_was_not_tested
     text = summary(rows, variant="quick", left_out=left_out, summary_notes=["The clocks agree."])
     assert fits(text)
     assert text == QUICK
+    settings = ["level1.loss_ratio=0.5", "nodes=8,16,32,64,128", "rounds=20", "check_ms=1"]
+    text = summary(
+        rows, variant="quick", left_out=left_out, summary_notes=["A.", "B."], settings=settings
+    )
+    assert fits(text) and "check_ms = 1" in text and "testbed validate limits" in text
 
 
 QUICK = """\

@@ -62,6 +62,12 @@ def test_a_partly_tested_claim_says_why_instead_of_naming_its_parts() -> None:
     assert line.endswith("the claim was not tested: it needs the experiment early_death")
 
 
+def test_a_title_gives_the_sizes_that_all_its_parts_cover() -> None:
+    load = row("C12", "load: form", conditions={"sizes": [16, 64, 256]})
+    found = standing([load, row("C12", "load: while spreading"), row("C12", "time: form")])
+    assert _claim_lines.format_title(found).endswith("(16 to 128 hosts)")
+
+
 def test_a_title_says_which_sizes_were_only_simulated() -> None:
     larger = {"evidence": "simulated", "conditions": {"sizes": [*SIZES, 4096]}}
     found = standing([row("C1", "form"), row("C1", "form", **larger)])

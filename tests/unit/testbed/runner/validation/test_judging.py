@@ -38,7 +38,9 @@ def test_the_achieved_loss_stands_beside_the_verdict(monkeypatch) -> None:
     monkeypatch.setattr(_judging, "_judge_on_runs", lambda *_: found)
     family = Family(claim.family, ["C5"], sampled={"C5": ([], [])})
     (said,) = family.look([], _plans.make(["C5"], "quick", (), {}), 0.04)
-    assert said.startswith("C5 holds") and said.endswith("(the kernel dropped 49.9%)")
+    assert said.startswith("C5 holds") and said.endswith(
+        "(the kernel dropped 49.9% of the packets)"
+    )
 
 
 def test_an_open_part_of_a_model_gets_a_larger_sample() -> None:
