@@ -125,6 +125,8 @@ def _compare_with_defaults(manifest: Manifest) -> Iterator[tuple[str, Any]]:
     for stored in list_cells(manifest):
         cell = parse_conditions(stored, manifest["evidence"])
         defaults = manifest.get("option_defaults", {}).get(cell.protocol, {})
+        if "script" in manifest and defaults.get("retention") == "rounds":
+            defaults = {**defaults, "retention": "forever"}  # the default of live gossip
         for name, value in cell.options.items():
             # The testbed itself lowers a default fan-out that exceeds the number of peers.
             is_lowered = name == "fan_out" and value == cell.nodes - 1 < defaults.get(name, 0)
@@ -135,6 +137,8 @@ def _compare_with_defaults(manifest: Manifest) -> Iterator[tuple[str, Any]]:
         if "script" not in manifest:  # a script's network and runs are measured, not configured
             yield from _compare_parameters(cell)
             yield from _compare_run_settings(cell)
+        elif cell.run.payload_bytes != RunSettings().payload_bytes:
+            yield "payload_bytes", cell.run.payload_bytes
 
 
 def _compare_parameters(cell: Conditions) -> Iterator[tuple[str, Any]]:

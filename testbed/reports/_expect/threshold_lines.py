@@ -25,6 +25,7 @@ from testbed.reports import text_tables
 
 MAX_LINES = 8
 """A threshold on more configurations lists only this many failures, and summarizes the rest."""
+_SLOW_TIMER = "a slow timer makes this load unreliable, as explained below"
 
 
 class VerdictLine(NamedTuple):
@@ -205,20 +206,24 @@ def _list_reasons(cell: CellVerdict) -> Sequence[str]:
         return [f"these runs have no {metric}"] if is_missing and cell.word == "open" else []
     if verdict.verdict not in (INCONCLUSIVE, NOT_RUN):
         return ()
-    if cell.entry.get("measured") is None or verdict.p <= ALPHA:
-        return verdict.reasons
-    doubts = verdict.reasons[1:]  # the first reason says that the test failed
-    if _count_advised_runs(cell.entry) and cell.entry["share"]:
-        return [text for text in doubts if text in verdict.notes]
-    return doubts
+    reasons = [*verdict.reasons]
+    if cell.entry.get("measured") is not None and verdict.p > ALPHA:
+        del reasons[:1]  # the first reason says that the test failed
+        if _count_advised_runs(cell.entry) and cell.entry["share"]:
+            reasons = [text for text in reasons if text in verdict.notes]
+    remark = _describe_slow_timer(cell)
+    return [_SLOW_TIMER if text == remark else text for text in reasons]
 
 
 def _list_notes(cell: CellVerdict) -> list[str]:
     """Returns what a figure omits, except for what the title or the table's remarks say."""
     if cell.verdict is None:
         return []
-    timer = None if cell.row is None else _remarks.find_slowest_timer([cell.row])
-    stated = [_caveat.find_count_note(cell.verdict)]
-    if timer:
-        stated.append("; ".join(_timers.describe_bias(timer)))
+    stated = [_caveat.find_count_note(cell.verdict), _describe_slow_timer(cell)]
     return [note for note in cell.verdict.notes if note not in stated]
+
+
+def _describe_slow_timer(cell: CellVerdict) -> str:
+    """Returns the remark below the table on a timer that biases the load; "" if there is none."""
+    timer = None if cell.row is None else _remarks.find_slowest_timer([cell.row])
+    return "; ".join(_timers.describe_bias(timer)) if timer else ""

@@ -76,3 +76,15 @@ def test_each_trial_of_a_sweep_gets_its_own_reason(tmp_path, monkeypatch, capfd)
     text = " ".join(capfd.readouterr().out.split())
     assert re.search(r"horizon_rounds = 1 open 5 of 5 runs ended too early", text), text
     assert re.search(r"horizon_rounds = 30 holds [\d.]+±", text), text
+
+
+@pytest.mark.long
+def test_a_count_is_a_limit_if_some_runs_ended_too_early_to_tell(tmp_path, capsys):
+    settings = {"nodes": 8, "fan_out": 1, "timing": "sync", "horizon_rounds": 6, "repeats": 40}
+    cut = testbed.simulate(
+        "latency", protocols="push", seed=1, results=tmp_path, plots=False, **settings
+    )
+    finished = (cut.runs["rounds_to_all"] <= 6).sum()
+    assert 20 < finished < 40
+    _, line = show_blocks(cut, capsys, "rounds_to_all <= 9 in 30% of the runs")
+    assert line == f"  push  holds    met by at least {finished} of 40 runs"

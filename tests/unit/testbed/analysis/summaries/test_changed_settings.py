@@ -46,6 +46,23 @@ def test_an_old_validation_has_its_settings_in_its_command():
     assert text == "repeats = 2; rounds = 2; round_s = 0.2"
 
 
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [
+        ({"retention": "forever", "fan_out": 1}, ""),  # two hosts lower the fan-out
+        ({"retention": "rounds", "fan_out": 4}, "retention = rounds; fan_out = 4"),
+    ],
+)
+def test_the_testbeds_own_choices_for_a_script_are_not_changes(options, expected):
+    manifest = {
+        "script": {},
+        "evidence": "emulated",
+        "option_defaults": {"push": {"retention": "rounds", "fan_out": 2}},
+        "experiment": {"cells": [{"protocol": "push", "nodes": 2, "options": options}]},
+    }
+    assert describe_changed_settings([manifest]) == expected
+
+
 def show(result, capsys, **options):
     result.show(**options)
     return " ".join(capsys.readouterr().out.split())
