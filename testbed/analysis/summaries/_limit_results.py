@@ -22,9 +22,9 @@ _IF_REFUTED = {
     CONTROL: "the lecture's claim also fails in the control",
 }
 _IF_OPEN = {
-    FAILS: "the comparison with the lecture is inconclusive",
-    PREDICTION: "the comparison with the expected value is inconclusive",
-    CONTROL: "the control is inconclusive",
+    FAILS: "more runs are needed to compare it with the lecture",
+    PREDICTION: "more runs are needed to compare it with the expected value",
+    CONTROL: "more runs of the control are needed",
 }
 
 

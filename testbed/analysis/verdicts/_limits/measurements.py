@@ -19,6 +19,8 @@ BURST_HOSTS = 32
 SMALLEST, LARGEST = 16, 256
 """The sizes that the experiments `limit_*` must include. Sizes in between are only plotted."""
 
+_RESAMPLES = 400
+"""Enough to estimate a standard error within about 4%."""
 UNKNOWN = Estimate(math.nan, math.nan)
 
 
@@ -77,9 +79,20 @@ def estimate_missed(arm: Arm, rounds: float) -> Estimate:
 
 
 def estimate_rounds_to_one_missed(curves: infection_curves.Floats) -> Estimate:
-    """Returns the rounds until one host is missing on average, which is the metric of C5."""
+    """Returns the rounds until one host is missing on average, which is the metric of C5.
+
+    Its error comes from a bootstrap over the runs. The delta method of C5 divides by the slope
+    within one round, which bursts make so noisy that a 95% interval of 40 runs covers only 91%.
+    """
     missing = infection_curves.count_missing(curves, _fault_tolerance.PERIODS)
-    return infection_curves.time_until(missing, _fault_tolerance.PERIODS, 1.0)
+    rounds = infection_curves.time_until(missing, _fault_tolerance.PERIODS, 1.0)
+    if math.isnan(rounds.value):
+        return rounds
+    rng, resampled = np.random.default_rng(1), []
+    for _ in range(_RESAMPLES):
+        means = rng.choice(missing, len(missing)).mean(axis=0)
+        resampled.append(_fault_tolerance.interpolate_rounds(1.0, means))
+    return Estimate(rounds.value, float(np.nanstd(resampled, ddof=1)), rounds.df)
 
 
 def estimate_second_half(runs: Runs, protocol: str, nodes: int) -> Estimate:

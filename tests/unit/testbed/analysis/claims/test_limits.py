@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import cache
 from typing import Any
 
+import numpy as np
 import pytest
 
 from testbed import experiment
@@ -17,6 +18,7 @@ from testbed.analysis.summaries._limit_results import LimitResult, summarize_lim
 from testbed.analysis.theory import _burst_loss
 from testbed.analysis.verdicts import _standing
 from testbed.analysis.verdicts._limits.cases import CONTROL, FAILS, LIMITS, PREDICTION, Limit
+from testbed.analysis.verdicts._limits.measurements import estimate_rounds_to_one_missed
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, REFUTED, SUPPORTED, VERIFIED, Verdict
 from testbed.errors import UsageError
 from testbed.experiment import plugin_index
@@ -135,6 +137,17 @@ def test_the_burst_model_matches_a_calculation_for_two_hosts() -> None:
     assert times.mean() == pytest.approx(0.5 + 10 / 2, abs=0.4)  # 3 standard errors
 
 
+@pytest.mark.seeds
+def test_the_interval_of_40_runs_with_bursts_has_its_stated_coverage() -> None:
+    curves = _burst_loss.sample_infection_times(32, 2, 0.5, 10, 4000)
+    truth, rng = estimate_rounds_to_one_missed(curves).value, np.random.default_rng(2)
+    covered = 0
+    for _ in range(1000):
+        low, high = estimate_rounds_to_one_missed(rng.choice(curves, 40)).interval(0.95)
+        covered += low < truth < high
+    assert covered >= 929  # 3 standard errors below 950
+
+
 def test_the_limits_run_only_if_they_are_named() -> None:
     assert "limits" not in (*plugin_index.check_claims([], checks=True), *claims.files([]))
     assert plugin_index.check_claims(["limits"], checks=False) == ("limits",)
@@ -147,6 +160,13 @@ def test_the_limits_run_only_if_they_are_named() -> None:
 def test_other_conditions_are_rejected(settings, stand_ins, named: str) -> None:
     with pytest.raises(UsageError, match=f"fixed conditions, so it does not accept {named};"):
         _plans.make(["limits"], "default", settings, stand_ins, named=True)
+
+
+@pytest.mark.long
+def test_the_limits_do_not_change_the_clock_of_another_claim() -> None:
+    plan = _plans.make(["C11", "limits"], "quick", [], {}, named=True)
+    skips = {step.name: step.skips for step in plan.steps}
+    assert skips["core_load"] and skips["limit_small_subnet"] and not skips["limit_burst_loss"]
 
 
 def test_the_summary_shows_the_part_with_more_runs() -> None:
