@@ -59,6 +59,18 @@ def spell_setting(key: str, value: str | bool) -> str:
     )
 
 
+def read_option_values(command: str, name: str) -> list[str]:
+    """Returns the values that a stored command line gives to the option `name`, such as "set"."""
+    try:
+        typed = shlex.split(command)
+    except ValueError:
+        return []
+    words = []
+    for word in typed:
+        words += word.split("=", 1) if word.startswith(f"--{name}=") else [word]
+    return [value for option, value in pairwise(words) if option == f"--{name}"]
+
+
 def format_options(arguments: Mapping[str, object]) -> list[str]:
     """Returns the words of a command, such as `--repeats 5 --set nodes=8,16`."""
     words = []

@@ -9,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from testbed import _spelling
 from testbed.commit import UNKNOWN
 from testbed.experiment._sources import FOLDER
 from testbed.records import run_directory, schema_checks
@@ -43,8 +44,9 @@ def find_command(manifest: Mapping[str, Any]) -> str:
         return ""
     if len(words) < 2 or words[1] not in COMMANDS:
         return ""
-    seeded = any(word.partition("=")[0] == "--seed" for word in words)
-    return shlex.join(words if seeded else [*words, "--seed", str(manifest.get("seed"))])
+    if not _spelling.read_option_values(manifest["command"], "seed"):
+        words += _spelling.format_options({"seed": manifest.get("seed")})
+    return shlex.join(words)
 
 
 def describe_origin(manifest: Mapping[str, Any]) -> list[str]:

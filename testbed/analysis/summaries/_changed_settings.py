@@ -8,12 +8,11 @@ a validation and the captions of plots all use `describe_changed_settings`.
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from itertools import pairwise
 from typing import Any
 
 from agents.options import describe
+from testbed._spelling import read_option_values
 from testbed.analysis.queries.cell_conditions import EFFORT, Conditions, parse_conditions
 from testbed.analysis.summaries import _settings
 from testbed.analysis.summaries._row import Row
@@ -110,14 +109,8 @@ def _list_typed_settings(manifest: Manifest) -> list[Sequence[str]]:
         return [step["settings"] for step in manifest["arguments"]]
     if "settings" in manifest or "script" in manifest:
         return [manifest.get("settings", ())]
-    try:  # older results, and the experiments of a validation, have only the command line
-        command = shlex.split(manifest.get("command", ""))
-    except ValueError:
-        return []
-    words = []
-    for word in command:
-        words += word.split("=", 1) if word.startswith("--set=") else [word]
-    return [[value for option, value in pairwise(words) if option == "--set"]]
+    # Older results, and the experiments of a validation, have only the command line.
+    return [read_option_values(manifest.get("command", ""), "set")]
 
 
 def _compare_with_defaults(manifest: Manifest) -> Iterator[tuple[str, Any]]:
