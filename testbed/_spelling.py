@@ -6,8 +6,10 @@ the few phrases in constants and stored results are replaced later, by `testbed.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from itertools import pairwise
 
 _in_python = False
 
@@ -65,7 +67,7 @@ def read_option_values(command: str, name: str) -> list[str]:
         typed = shlex.split(command)
     except ValueError:
         return []
-    words = []
+    words: list[str] = []
     for word in typed:
         words += word.split("=", 1) if word.startswith(f"--{name}=") else [word]
     return [value for option, value in pairwise(words) if option == f"--{name}"]
