@@ -21,6 +21,12 @@ class ResultFrame(pd.DataFrame, metaclass=_AnyFrame):
     _restored: tuple[str, ...] = ()
     _constructor = property(lambda _: ResultFrame)
 
+    def __finalize__(self, other: Any, method: Any = None, **kwargs: Any) -> Any:
+        if method == "concat":  # pandas 2 calls the tables `objs`
+            first = (getattr(other, "input_objs", None) or other.objs)[0]
+            self.added_settings = getattr(first, "added_settings", ())
+        return super().__finalize__(other, method, **kwargs)  # type: ignore[misc]
+
     def __reduce__(self) -> Any:  # a pickle must load without the testbed
         plain: Any = pd.DataFrame(self)
         plain.attrs = self.attrs

@@ -22,7 +22,12 @@ def result(tmp_path_factory):
 def test_a_merge_has_the_plain_and_the_suffixed_names(result):
     cells = result.cells[["cell", "dead_ratio"]]
     runs = result.runs
-    merged = runs[~runs.voided].merge(cells[["cell"]]).merge(cells, on="cell")
+    merged = (
+        pd.concat([runs[:1], runs[1:]])
+        .query("not voided")
+        .merge(cells[["cell"]])
+        .merge(cells, on="cell")
+    )
     assert merged.dead_ratio.tolist() == DEAD
     former = pd.merge(runs, cells, on="cell")
     pd.testing.assert_frame_equal(pd.DataFrame(former), merged.iloc[:, :-1])
