@@ -62,8 +62,7 @@ CLAIM = Claim(
     parts=_PARTS,
     refuted_if="the interval of a measurement or of a control lies outside its margin",
     evidence=("emulated", "simulated"),
-    estimator="means over independent runs, and their ratios by the delta method; a bootstrap for "
-    "the rounds until one host is missing",
+    estimator="means over independent runs, and their ratios by the delta method",
     expect=("see testbed.analysis.verdicts._limits.predictions",),
     family="limits",
     experiments=tuple(name for limit in LIMITS for name in limit.experiments),

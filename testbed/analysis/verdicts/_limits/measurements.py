@@ -19,8 +19,6 @@ BURST_HOSTS = 32
 SMALLEST, LARGEST = 16, 256
 """The sizes that the experiments `limit_*` must include. Sizes in between are only plotted."""
 
-_RESAMPLES = 400
-"""Enough to estimate a standard error within about 4%."""
 UNKNOWN = Estimate(math.nan, math.nan)
 
 
@@ -81,18 +79,19 @@ def estimate_missed(arm: Arm, rounds: float) -> Estimate:
 def estimate_rounds_to_one_missed(curves: infection_curves.Floats) -> Estimate:
     """Returns the rounds until one host is missing on average, which is the metric of C5.
 
-    Its error comes from a bootstrap over the runs. The delta method of C5 divides by the slope
-    within one round, which bursts make so noisy that a 95% interval of 40 runs covers only 91%.
+    The delta method of C5 divides by the fall of ln(missing hosts) within one round. Bursts make
+    that so noisy that a 95% interval of 40 runs covers only about 90%. So the error here uses the
+    average fall from four missing hosts to one.
     """
     missing = infection_curves.count_missing(curves, _fault_tolerance.PERIODS)
-    rounds = infection_curves.time_until(missing, _fault_tolerance.PERIODS, 1.0)
-    if math.isnan(rounds.value):
-        return rounds
-    rng, resampled = np.random.default_rng(1), []
-    for _ in range(_RESAMPLES):
-        means = rng.choice(missing, len(missing)).mean(axis=0)
-        resampled.append(_fault_tolerance.interpolate_rounds(1.0, means))
-    return Estimate(rounds.value, float(np.nanstd(resampled, ddof=1)), rounds.df)
+    to_one = infection_curves.time_until(missing, _fault_tolerance.PERIODS, 1.0)
+    if math.isnan(to_one.value):
+        return to_one
+    to_four = infection_curves.time_until(missing, _fault_tolerance.PERIODS, 4.0)
+    means, last_round = missing.mean(axis=0), math.ceil(to_one.value)
+    last_fall = math.log(means[last_round - 1] / means[last_round])
+    average_fall = math.log(4.0) / (to_one.value - to_four.value)
+    return Estimate(to_one.value, to_one.se * last_fall / average_fall, to_one.df)
 
 
 def estimate_second_half(runs: Runs, protocol: str, nodes: int) -> Estimate:

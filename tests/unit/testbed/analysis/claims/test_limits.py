@@ -137,7 +137,7 @@ def test_the_burst_model_matches_a_calculation_for_two_hosts() -> None:
     assert times.mean() == pytest.approx(0.5 + 10 / 2, abs=0.4)  # 3 standard errors
 
 
-@pytest.mark.seeds
+@pytest.mark.long
 def test_the_interval_of_40_runs_with_bursts_has_its_stated_coverage() -> None:
     curves = _burst_loss.sample_infection_times(32, 2, 0.5, 10, 4000)
     truth, rng = estimate_rounds_to_one_missed(curves).value, np.random.default_rng(2)
