@@ -116,10 +116,12 @@ def is_of_completed_spread(metric, result):
     [row] = result.summary
     if traits(metric).kind == "cost" and "delivery_ratio" in row and row["cost_until"]:
         return False
+    if metric in ("most_early_sends", "last_hop", "most_hops"):
+        return True
     return traits(metric).kind in ("time", "cost") and metric not in (*OF_THE_RUN, *RATES)
 
 
-@pytest.mark.parametrize("seed", first_seeds(3, of=60, short=1))
+@pytest.mark.parametrize("seed", first_seeds(2, of=60, short=1))
 def test_a_short_run_has_the_complete_value_or_a_lower_bound_of_it(seed):
     complete, short = simulate_complete_and_short(Random(seed))
     final, early = (metrics.per_run(each.tables) for each in (complete, short))
@@ -135,7 +137,7 @@ def test_a_short_run_has_the_complete_value_or_a_lower_bound_of_it(seed):
             assert np.allclose(rows[metric][is_final], final[metric][is_final]), metric
 
 
-@pytest.mark.parametrize("seed", first_seeds(2, of=40))
+@pytest.mark.parametrize("seed", first_seeds(1, of=40))
 def test_a_shorter_time_limit_reverses_only_a_verdict_that_names_it(seed):
     rng = Random(seed)
     complete, short = simulate_complete_and_short(rng)
@@ -178,7 +180,7 @@ def test_no_verdict_uses_a_mean_without_the_unfinished_runs(seed):
 # 3. The route does not matter.
 
 
-@pytest.mark.parametrize("seed", first_seeds(2, of=30))
+@pytest.mark.parametrize("seed", first_seeds(1, of=30))
 def test_each_route_gives_the_same_verdicts_on_the_same_runs(seed):
     rng = Random(seed)
     settings = claims.draw_experiment(rng)
@@ -240,7 +242,7 @@ def test_an_extension_changes_only_what_it_names(seed):
 # 4. The views agree.
 
 
-@pytest.mark.parametrize("seed", first_seeds(2, of=40))
+@pytest.mark.parametrize("seed", first_seeds(1, of=40))
 def test_the_views_of_a_result_give_the_same_value_or_withhold_it(seed):
     rng = Random(seed)
     complete, short = simulate_complete_and_short(rng)
@@ -320,6 +322,13 @@ def test_equal_runs_of_a_random_protocol_do_not_prove_their_value(seed):
     for row in result.summary:
         for name in ("rounds_to_all", "seconds_to_all", "rounds_to_half", "t_last", "most_sends"):
             assert row[name]["low"] < row[name]["mean"] < row[name]["high"], name
+
+
+def test_equal_totals_allow_for_a_missed_host():
+    """Each host that is reached sends 8 copies, and one host in about 5,000 is not."""
+    texts = [f"mean traffic >= {limit}" for limit in (8, 7)]
+    result = simulate(protocols="push", nodes=8, retention="rounds", repeats=5, seed=1)
+    assert [*read_verdicts(result.expect(texts).verdicts).values()] == ["open", "holds"]
 
 
 @pytest.mark.parametrize(

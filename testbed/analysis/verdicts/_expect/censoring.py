@@ -13,6 +13,7 @@ import math
 import pandas as pd
 
 from agents.parts.membership_notes import FAILED, JOINED, LEFT
+from agents.parts.retention import round_limit
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import display, traits
 from testbed.analysis.queries import _costs, cell_conditions, membership, outcomes
@@ -27,6 +28,8 @@ _REPORTS = {
 }
 _NOTICES = ("noticed", "seconds_to_last_notice")
 SENDS_TO_ALL = "sends_to_last_infection"
+EARLY_SENDS = "most_early_sends"
+"""It covers only the first rounds by definition, so a later load cannot change it."""
 STARTS = {"rounds_second_half": "rounds_to_half"}
 """For a time that does not start with the multicast, the metric that says when it starts."""
 _TO_LAST_DELIVERY = (
@@ -92,6 +95,10 @@ def find_lower_limits(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd
         watched = rows["traffic_to_last"] * rows["nodes"]
     grows = (rows["censored"] > 0) & (bound.metric in _TO_LAST_DELIVERY)
     grows |= _costs.is_cut_short(rows) & _is_total(bound.metric)
+    if bound.metric == EARLY_SENDS:
+        early_rounds = rows["nodes"].map(lambda nodes: round_limit(1.0, nodes))
+        is_stopped = _costs.is_cut_short(rows) | (rows["censored"] > 0)
+        grows = is_stopped & (run.map(outcomes.tabulate_outcomes(tables)["rounds"]) < early_rounds)
     unfinished = (values == math.inf) & (rows["died_out"] == 0)
     longer = watched + 1e-6  # more than 9 rounds are not "at most 9"
     return values.where(grows).mask(unfinished, count_from_start(bound.metric, longer, rows))
@@ -130,7 +137,7 @@ def _is_total(metric: str) -> bool:
 def find_time_limits(metric: str, rows: pd.DataFrame, tables: RunTables) -> list[int]:
     """Returns the shortest and the longest horizon, in rounds, that ended one of the runs. It is
     empty if there is none, or if `find_lower_limits` keeps it from deciding a verdict."""
-    is_bounded = metric in (*_TO_LAST_DELIVERY, *_REPORTS, *_NOTICES, SENDS_TO_ALL)
+    is_bounded = metric in (*_TO_LAST_DELIVERY, *_REPORTS, *_NOTICES, SENDS_TO_ALL, EARLY_SENDS)
     if is_bounded or traits(metric).is_infinite_if_missed:
         return []
     run = rows["run"]

@@ -34,8 +34,6 @@ from testbed.records.tables import RunTables
 
 BEFORE_FAULT = "some runs ended before their fault; schedule it earlier"
 _FULL_LINK = "a congested link may have capped the load; raise its rate or queue size"
-_EARLY_SENDS = "most_early_sends"
-"""It covers only the first rounds by definition, so a later load cannot change it."""
 _SLOWDOWN = 10
 """A full link hides how much more it was offered, so the longer round is a guess."""
 _BURST_S = 0.005
@@ -72,7 +70,7 @@ def find_flaws(bound: Bound, cell: Arm, tables: RunTables) -> Iterator[Flaw]:
             reason, Bias.UNKNOWN, cell_obstacles.suggest_skipping_clock(conditions, cell.rows)
         )
     if bound.metric not in metrics.names() or (
-        bound.metric == _EARLY_SENDS and has_numeric_limit(bound)
+        bound.metric == censoring.EARLY_SENDS and has_numeric_limit(bound)
     ):
         return
     is_rate, is_counted = (
