@@ -15,7 +15,7 @@ import testbed
 from testbed.analysis import claims
 from testbed.analysis.verdicts import rules
 from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
-from testbed.analysis.verdicts.verdict import INCONCLUSIVE, VERIFIED, Verdict
+from testbed.analysis.verdicts.verdict import INCONCLUSIVE, NOT_RUN, VERIFIED, Verdict
 from testbed.records.tables import RunTables
 from testbed.simulator.oracles.reference import Epidemic
 from tests import synthetic
@@ -36,7 +36,7 @@ def test_a_short_limit_does_not_refute_the_slowdown_of_a_small_subnet(tmp_path: 
         for limit in (21, 400)
     )
     assert complete.low < complete.predicted < complete.high
-    assert short.verdict == INCONCLUSIVE and math.isnan(short.measured)
+    assert short.verdict == NOT_RUN and math.isnan(short.measured)
     assert "stopped at horizon_rounds = 21" in short.reasons[0]
     assert short.remedy == "raise horizon_rounds"
 
