@@ -12,7 +12,7 @@ RECEIVERS = "receivers' links"
 def classify_router_links(network: Tree) -> dict[str, str]:
     """Returns the kind of each link between two routers, such as "level 1 links", by the link's
     name. The levels are those of the settings `level1`, `level2`, ..., and in their order."""
-    kinds = {}
+    kinds: dict[str, str] = {}
     for level, names in sorted(group_links_by_level(network).items()):
         kinds |= dict.fromkeys(names, f"level {level} links")
     nodes = "switches" if all(router.switch for router in network.routers) else "routers"

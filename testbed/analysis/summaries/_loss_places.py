@@ -16,7 +16,8 @@ _BEFORE, _AFTER, _NEITHER = "before", "after", ""
 def describe_loss_places(graphs: Sequence[Graph]) -> str:
     """Returns a clause such as "loss applies on the receivers' links, after the core"; "" if no
     graph has loss."""
-    kinds, sides = {}, set()
+    kinds: dict[str, None] = {}
+    sides = set()
     for graph in graphs:
         for kind, side in _find_lossy_links(graph):
             kinds[kind] = None
@@ -35,7 +36,7 @@ def _find_lossy_links(graph: Graph) -> Iterator[tuple[str, str]]:
     if any(host.send.loss_ratio for host in graph.hosts):
         yield _link_kinds.SENDERS, _BEFORE
     if any(link.up.loss_ratio or link.down.loss_ratio for link in graph.links):
-        hops = {}
+        hops: dict[str, int] = {}
         for level, routers in enumerate(_levels.group_routers_by_level(graph)):
             hops |= dict.fromkeys(routers, level)
         links = {link.name: link for link in graph.links}
