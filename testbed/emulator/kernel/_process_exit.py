@@ -65,6 +65,16 @@ def _lives_in_group(pid: str, group: int) -> bool:
     return bool(stat) and int(stat[_GROUP]) == group and stat[_STATE] != "Z"
 
 
+def list_group(group: int) -> list[int]:
+    """Returns the processes of a process group that have not exited."""
+    try:
+        os.killpg(group, 0)  # much faster than reading /proc
+    except ProcessLookupError:
+        return []
+    pids = filter(str.isdecimal, os.listdir("/proc"))
+    return [int(pid) for pid in pids if _lives_in_group(pid, group)]
+
+
 def list_children(pid: int) -> list[int]:
     """Returns the child processes of all threads of a process."""
     pids: list[int] = []

@@ -22,7 +22,7 @@ from mininet.node import NullController
 
 from testbed.emulator import shaping
 from testbed.emulator.lab import attach
-from testbed.emulator.network import addressing, bulk_build, class_overrides, teardown
+from testbed.emulator.network import _stopping, addressing, bulk_build, class_overrides, teardown
 from testbed.emulator.network.iperf import iperf
 from testbed.emulator.network.links import Intf, Link, cut_to_mtu
 from testbed.emulator.network.nodes import Host, Node, Router
@@ -219,7 +219,7 @@ class Network(mininet.net.Mininet):
         if self.shaping is not None:
             self.shaping.close()
         nodes = [*self.hosts, *self.switches, *self.routers]
-        with teardown.wait_for_teardown(nodes):
+        with teardown.wait_for_teardown(nodes), _stopping.ending_together():
             super().stop()
             for router in self.routers:
                 router.terminate()

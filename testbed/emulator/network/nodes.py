@@ -25,7 +25,7 @@ from mininet.log import warn
 
 from testbed.emulator.kernel import namespaces, rtnetlink, sysctls
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
-from testbed.emulator.network import _dropped_entries, _refused_values
+from testbed.emulator.network import _dropped_entries, _refused_values, _stopping
 from testbed.emulator.network.bulk_build import namespace_problem
 from testbed.errors import TestbedError, UsageError
 from topologies.formats import _spellings
@@ -197,9 +197,7 @@ class Node(mininet.node.Node):
         if self.ended:
             return
         self.ended = True
-        for process in self._processes:
-            if process.poll() is None:
-                _kill(process)
+        _stopping.end_processes(self._processes)
         self._processes.clear()
         if self._shell is not None:
             if self._shell.poll() is None:
@@ -301,16 +299,6 @@ class Node(mininet.node.Node):
             index = rtnetlink.get_link(channel, str(intf)).index
             channel.ask([rtnetlink.route(target, None, index, str(intf))])
         return ""
-
-
-def _kill(process: subprocess.Popen[bytes]) -> None:
-    """Ends a process that popen() has started, and its children."""
-    # `mnexec -d` has made it the leader of its own group, unless the caller replaced that command.
-    if os.getpgid(process.pid) == process.pid:
-        os.killpg(process.pid, signal.SIGKILL)
-    else:
-        process.kill()
-    process.wait()
 
 
 class Host(Node, mininet.node.Host):

@@ -14,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
 
-from testbed.emulator.kernel import namespaces, rtnetlink
+from testbed.emulator.kernel import _process_exit, namespaces, rtnetlink
 from testbed.emulator.kernel.netlink import NetlinkSocket
 from testbed.emulator.network.nodes import Node
 
@@ -23,7 +23,7 @@ _GONE_S = 60.0
 
 _DYING_S = 1.0
 """Seconds for which a process may still be in a stopped node. A process that an interrupted command
-has killed (an agent, `nft`) may take that long to end, especially on a busy machine."""
+has killed (an agent, `nft`) may take that long to end, plus its wait for a CPU."""
 
 # The most processes that a warning names.
 _NAMED = 5
@@ -85,10 +85,12 @@ def _wait_for_kernel_cleanup() -> None:
 
 
 def _warn_of_leftover_processes(inodes: dict[int, str]) -> None:
-    deadline = time.monotonic() + _DYING_S
-    while (processes := _find_leftover_processes(inodes)) and time.monotonic() < deadline:
+    leftovers = _find_leftover_processes(inodes)
+    timeout = _process_exit.ExitTimeout(leftovers, _DYING_S)
+    while leftovers and not timeout.has_expired():
         time.sleep(0.01)
-    if processes:
+        leftovers = _find_leftover_processes(inodes)
+    if processes := [*leftovers.values()]:
         more = [f"and {len(processes) - _NAMED} more"] if len(processes) > _NAMED else []
         _log.warning(
             "these processes are still running in stopped nodes, and keep their namespaces alive; "
@@ -97,8 +99,9 @@ def _warn_of_leftover_processes(inodes: dict[int, str]) -> None:
         )
 
 
-def _find_leftover_processes(inodes: dict[int, str]) -> list[str]:
-    processes = []
+def _find_leftover_processes(inodes: dict[int, str]) -> dict[int, str]:
+    """Returns a description of each process in these namespaces, by its PID."""
+    processes = {}
     for entry in os.listdir("/proc"):
         if not entry.isdecimal():
             continue
@@ -109,5 +112,5 @@ def _find_leftover_processes(inodes: dict[int, str]) -> list[str]:
         except OSError:  # ended meanwhile, or another user's
             continue
         if inode in inodes:
-            processes.append(f"{inodes[inode]}: {entry} ({command})")
+            processes[int(entry)] = f"{inodes[inode]}: {entry} ({command})"
     return processes
