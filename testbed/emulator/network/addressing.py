@@ -3,6 +3,7 @@
 Each link, and each group of switches that are linked, is a subnet. It gets the next free /24 of the
 network's `ipBase`, or a larger one for more hosts. Hosts have its first addresses, routers its
 last. Addresses that a program has chosen are kept, and the rest of their subnet follows them.
+A router takes the address that a host names as its gateway.
 
 The routes are the shortest ones by the links' `igp_metric` (1 by default), as OSPF would find them.
 They are static. Only IPv4 is configured.
@@ -18,6 +19,7 @@ from ipaddress import IPv4Address, IPv4Interface, IPv4Network
 from typing import Any
 
 from testbed.emulator.kernel import rtnetlink
+from testbed.emulator.network import _address_checks
 from testbed.emulator.network.links import channel_of
 from testbed.emulator.network.ospf import OSPFRouter
 from testbed.errors import UsageError
@@ -33,6 +35,8 @@ class Subnet:
     interfaces: list[Any]
     chosen: dict[Any, IPv4Interface] = field(default_factory=dict)
     prefix: IPv4Network | None = None
+    _gateways: dict[IPv4Address, Any] = field(default_factory=dict)
+    """The gateways that its hosts name, each with one such host."""
 
 
 @dataclass(frozen=True)
@@ -81,6 +85,12 @@ def assign_addresses(found: Sequence[Subnet], base: IPv4Network, routers: Sequen
     largest = max((len(each.interfaces) for each in found if not each.prefix), default=0)
     length = min(_LENGTH, 32 - (largest + 1).bit_length())
     taken = [each.prefix for each in found if each.prefix]
+    for subnet in found:
+        if subnet._gateways and not subnet.prefix:
+            around = IPv4Network((next(iter(subnet._gateways)), length), strict=False)
+            if not any(map(around.overlaps, taken)):
+                subnet.prefix = around
+                taken.append(around)
     free = (
         prefix
         for prefix in (base.subnets(new_prefix=length) if length >= base.prefixlen else ())
@@ -99,16 +109,31 @@ def assign_addresses(found: Sequence[Subnet], base: IPv4Network, routers: Sequen
 def _assign_subnet_addresses(subnet: Subnet, prefix: IPv4Network, routers: Sequence[Any]) -> None:
     taken = {own.ip for own in subnet.chosen.values()}
     size = prefix.num_addresses
-    upwards = (prefix[place] for place in range(1, size - 1))
-    downwards = (prefix[place] for place in range(size - 2, 0, -1))
-    for end in subnet.interfaces:
-        if end not in subnet.chosen:
-            order = downwards if end.node in routers else upwards
-            own = next((each for each in order if each not in taken), None)
-            if own is None:
-                raise UsageError(f"{end}: {prefix} has no address left; choose a larger subnet")
-            taken.add(own)
-            subnet.chosen[end] = IPv4Interface((own, prefix.prefixlen))
+    # A /31 has no network or broadcast address (RFC 3021).
+    places = range(size) if size == 2 else range(1, size - 1)
+    unaddressed = [end for end in subnet.interfaces if end not in subnet.chosen]
+    unaddressed_routers = [end for end in unaddressed if end.node in routers]
+    downwards = (prefix[place] for place in reversed(places) if prefix[place] not in taken)
+    given = dict(zip(unaddressed_routers, downwards, strict=False))
+    for gateway, host in subnet._gateways.items():
+        if gateway not in prefix or gateway in taken or gateway in given.values():
+            continue
+        spare = next((end for end, own in given.items() if own not in subnet._gateways), None)
+        if spare is not None:
+            given[spare] = gateway
+        elif any(end.node in routers for end in subnet.interfaces):
+            owners = {**given, **{end: own.ip for end, own in subnet.chosen.items()}}
+            known = [f"{own} ({end.node})" for end, own in owners.items() if end.node in routers]
+            raise UsageError(
+                f"{host}: no router has its gateway {gateway}; use {' or '.join(known)}"
+            )
+    taken |= {*given.values()}
+    upwards = (prefix[place] for place in places if prefix[place] not in taken)
+    for end in unaddressed:
+        own = given.get(end) if end in unaddressed_routers else next(upwards, None)
+        if own is None:
+            raise UsageError(f"{end}: {prefix} has no address left; choose a larger subnet")
+        subnet.chosen[end] = IPv4Interface((own, prefix.prefixlen))
 
 
 def compute_routes(found: Sequence[Subnet], routers: Sequence[Any], start: Any) -> Iterator[Route]:
@@ -151,7 +176,15 @@ def configure(net: Any, addressed: Collection[str]) -> None:
         for end in subnet.interfaces:
             if own := _find_chosen_address(end, addressed):
                 subnet.chosen[end] = own
+    hosts = set(net.hosts)
+    for subnet in lans:
+        for end in subnet.interfaces:
+            if end.node in hosts and (named := _address_checks.find_gateway(end.node)):
+                own = subnet.chosen.get(end)
+                if end is end.node.defaultIntf() or (own and named in own.network):
+                    subnet._gateways.setdefault(named, end.node)
     assign_addresses(lans, IPv4Network((net.ipBaseNum, net.prefixLen), strict=False), net.routers)
+    _address_checks.check_subnets([subnet.chosen for subnet in lans], net.routers)
     for subnet in lans:
         gateway = next(
             (own.ip for end, own in subnet.chosen.items() if end.node in net.routers), None

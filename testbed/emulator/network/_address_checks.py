@@ -1,0 +1,92 @@
+"""Finds the addresses that a user has chosen, and with which hosts could not reach each other.
+
+A choice that cannot work is an error. One that a script's own routes might repair gets a warning.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from ipaddress import IPv4Address, IPv4Interface, IPv4Network
+from typing import Any
+
+from mininet.log import warn
+
+from testbed.errors import UsageError
+from topologies.formats._spellings import parse_gateway
+
+Addresses = Mapping[Any, IPv4Interface]
+"""The addresses of one subnet, by interface."""
+
+
+def find_gateway(host: Any) -> IPv4Address | None:
+    """Returns the IPv4 gateway that a host's parameter `defaultRoute` names, if any."""
+    words = str(host.params.get("defaultRoute")).split()
+    if "via" in words[:-1] and ":" not in (text := words[words.index("via") + 1]):
+        with suppress(ValueError):  # `setDefaultRoute` reports it
+            return parse_gateway(text, host)
+    return None
+
+
+def check_subnets(subnets: Sequence[Addresses], routers: Sequence[Any]) -> None:
+    """Checks the addresses of all subnets. Raises UsageError."""
+    routed = [each for each in subnets if any(end.node in routers for end in each)]
+    for addresses in routed:
+        _check_addresses(addresses)
+        if len(routed) > 1:
+            _check_default_routes(addresses, routers)
+    # Prefixes overlap only by nesting, and in this order a prefix precedes those within it.
+    around: list[Addresses] = []
+    for addresses in sorted(routed, key=_get_prefix):
+        around = [each for each in around if _get_prefix(each).overlaps(_get_prefix(addresses))]
+        for outer in around:
+            _report_overlap(outer, addresses, routers)
+        around.append(addresses)
+
+
+def _get_prefix(addresses: Addresses) -> IPv4Network:
+    return next(iter(addresses.values())).network
+
+
+def _check_addresses(addresses: Addresses) -> None:
+    owners: dict[IPv4Address, Any] = {}
+    for end, own in addresses.items():
+        if own.ip in owners:
+            raise UsageError(f"{owners[own.ip]} and {end} both have {own.ip}; change one of them")
+        owners[own.ip] = end
+        is_broadcast = own.network.prefixlen < 31 and own.ip == own.network.broadcast_address
+        if is_broadcast or own.ip.is_multicast or own.ip.is_loopback:
+            raise UsageError(
+                f"{end}: {own} is a broadcast, multicast or loopback address; choose another one"
+            )
+
+
+def _check_default_routes(addresses: Addresses, routers: Sequence[Any]) -> None:
+    owners = {own.ip: end.node for end, own in addresses.items()}
+    router = next(own.ip for end, own in addresses.items() if end.node in routers)
+    for host in (end.node for end in addresses if end.node not in routers):
+        route = host.params.get("defaultRoute")
+        if not route or len(host.intfs) > 1:
+            continue
+        owner = owners.get(find_gateway(host))  # type: ignore[arg-type]
+        if "via" not in str(route).split():
+            problem = "names no gateway"
+        elif owner and owner not in routers and owner.inNamespace and len(owner.intfs) == 1:
+            problem = f"leads to the host {owner}"
+        else:
+            continue
+        warn(
+            f"{host}: defaultRoute = '{route}' {problem}, so other subnets are unreachable; "
+            f"write 'via {router}', or omit it\n"
+        )
+
+
+def _report_overlap(one: Addresses, other: Addresses, routers: Sequence[Any]) -> None:
+    first, second = (min(each, key=lambda end: end.node in routers) for each in (one, other))
+    problem = (
+        f"{_get_prefix(one)} at {first} overlaps {_get_prefix(other)} at {second}, but a router "
+        "separates them; give each subnet its own prefix"
+    )
+    if first.node not in routers and second.node not in routers:
+        raise UsageError(problem)
+    warn(f"{problem}, or some hosts may be unreachable\n")

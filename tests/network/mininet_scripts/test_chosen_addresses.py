@@ -1,0 +1,85 @@
+"""Addresses that a script chooses beside `addRouter` work, or it gets a message."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from testbed.emulator.network import Network, Topo, _address_checks
+from testbed.errors import UsageError
+
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
+
+
+class Sites(Topo):
+    """h1 and h2 are on a LAN at the router west, and h3 is at east."""
+
+    def build(self, **own: Any) -> None:
+        west, east = self.addRouters("west", "east")
+        self.addLink(west, east, params1=own.get("between", {}))
+        self.addLink(west, self.addSwitch("s1"), params1=own.get("west", {}))
+        for name, peer in ("h1", "s1"), ("h2", "s1"), ("h3", east):
+            self.addLink(self.addHost(name, **own.get(name, {})), peer)
+
+
+def host(ip: str, gateway: str = "") -> dict[str, str]:
+    return {"ip": ip} | ({"defaultRoute": f"via {gateway}"} if gateway else {})
+
+
+@pytest.mark.parametrize(
+    ("own", "interface", "address"),
+    [
+        ({"h1": host("10.1.0.10/24", "10.1.0.1")}, "west-eth1", "10.1.0.1"),
+        ({"h2": {"defaultRoute": "dev h2-eth0 via 10.9.0.1"}}, "west-eth1", "10.9.0.1"),
+        ({"h1": host("10.1.0.10/24", "10.1.0.254")}, "west-eth1", "10.1.0.254"),
+        ({"between": {"ip": "192.168.9.0/31"}}, "east-eth0", "192.168.9.1"),
+        ({"h3": host("192.168.9.1/31")}, "east-eth1", "192.168.9.0"),
+    ],
+)
+def test_a_router_takes_the_address_that_follows(own: Any, interface: str, address: str) -> None:
+    with Network(Sites(**own)) as net:
+        assert net[interface.partition("-")[0]].IP(interface) == address
+        assert net.pingAll(timeout="5") == 0
+
+
+@pytest.mark.parametrize(
+    ("own", "said"),
+    [
+        (
+            {"h1": host("10.3.0.1/24"), "h3": host("10.3.0.2/24")},
+            "10.3.0.0/24 at h1-eth0 overlaps 10.3.0.0/24 at h3-eth0",
+        ),
+        ({"h1": host("10.3.7.1/24"), "h3": host("10.3.0.2/16")}, "10.3.0.0/16 at h3-eth0 overlaps"),
+        ({"h1": host("10.3.0.1/24"), "h2": host("10.3.0.1/24")}, "both have 10.3.0.1"),
+        ({"h1": host("10.3.0.255/24")}, "10.3.0.255/24 is a broadcast"),
+        ({"h1": host("10.3.0.1/24", "10.3.0.255")}, "10.3.0.255/24 is a broadcast"),
+        (
+            {"h1": host("10.3.0.5/24", "10.3.0.1"), "west": {"ip": "10.3.0.9/24"}},
+            r"h1: no router has its gateway 10.3.0.1; use 10.3.0.9 \(west\)",
+        ),
+        (
+            {"h1": host("10.3.0.5/24", "10.3.0.1"), "h2": host("10.3.0.6/24", "10.3.0.2")},
+            "h2: no router has its gateway 10.3.0.2; use 10.3.0.1",
+        ),
+    ],
+)
+def test_addresses_that_cannot_work_are_rejected(own: Any, said: str) -> None:
+    with pytest.raises(UsageError, match=said):
+        Network(Sites(**own))
+
+
+@pytest.mark.parametrize(
+    ("own", "said"),
+    [
+        ({"h1": host("10.3.0.5/24", "10.3.0.6"), "h2": host("10.3.0.6/24")}, "to the host h2"),
+        ({"h1": {"defaultRoute": "dev h1-eth0"}}, "names no gateway"),
+        ({"h1": host("10.3.0.5/24"), "between": {"ip": "10.3.0.1/30"}}, "overlaps 10.3.0.0/30"),
+    ],
+)
+def test_addresses_that_need_further_routes_get_a_warning(own: Any, said: str) -> None:
+    warnings: list[str] = []
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(_address_checks, "warn", warnings.append)
+        Network(Sites(**own)).stop()
+    assert len(warnings) == 1 and said in warnings[0]
