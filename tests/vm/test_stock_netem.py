@@ -6,6 +6,7 @@ import pickle
 import tempfile
 from collections import Counter
 from pathlib import Path
+from typing import Any
 
 import pandas as pd
 import pytest
@@ -14,6 +15,7 @@ from testbed.records.tables import RunTables
 from tests.agreement import bare_probes, comparison, levels
 from tests.agreement.figures import ROUNDS
 from tests.agreement.rows import ROWS, SECTIONS
+from tests.network import dead_links
 from tests.vm import stock_kernel
 from topologies import catalog
 
@@ -38,17 +40,22 @@ def trains(name: str, folder: Path) -> bare_probes.Trains:
 
 
 @pytest.fixture(scope="module")
-def traces(stock_kernel_here: None, request: pytest.FixtureRequest) -> dict[str, bare_probes.Trace]:
+def traces(stock_kernel_here: None, request: pytest.FixtureRequest) -> dict[str, Any]:
     """One guest measures all the cases that were selected."""
     selected = (item for item in request.session.items if item.path == request.path)
     names = [item.callspec.params["name"] for item in selected]
     with tempfile.TemporaryDirectory() as temporary:
         folder = Path(temporary)
-        wanted = {name: trains(name, folder) for name in names}
+        wanted = {name: trains(name, folder) for name in names if name not in dead_links.CASES}
+        changes = [name for name in names if name in dead_links.CASES]
         (folder / "trains.pickle").write_bytes(pickle.dumps(wanted))
-        command = ["python", "-c", f"from {bare_probes.__name__} import main; main()"]
-        assert stock_kernel.run(command, folder) == 0
-        return pickle.loads((folder / "traces.pickle").read_bytes())
+        code = (
+            f"from {bare_probes.__name__} import main; main(); "
+            f"from {dead_links.__name__} import main; main({changes})"
+        )
+        assert stock_kernel.run(["python", "-c", code], folder) == 0
+        measured = pickle.loads((folder / "traces.pickle").read_bytes())
+        return measured | pickle.loads((folder / "dead_links.pickle").read_bytes())
 
 
 @pytest.mark.parametrize("name", NAMES)
@@ -69,3 +76,11 @@ def test_each_level_loses_its_own_share(name: str, traces: dict[str, bare_probes
     received = Counter(f"h{host + 1}" for _, _, host, event, *_ in events if event == "receive")
     datagrams = sum(event[2:5] == (0, "send", 1) for event in events)
     assert levels.implausible(HIERARCHY, datagrams, traces[name].forwarded | received) == []
+
+
+@pytest.mark.parametrize(
+    "name", ["change_from_python", "change_at_prompt_with_delay", "change_cables"]
+)
+def test_no_datagram_crosses_a_dead_link(name: str, traces: dict[str, dead_links.Outcome]) -> None:
+    assert traces[name].leaks == {}
+    assert "netem" in traces[name].backends

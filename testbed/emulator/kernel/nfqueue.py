@@ -280,27 +280,29 @@ class Rules:
     def close(self) -> None:
         self._socket.close()
 
-    def queue(self, rules: Sequence[Queued], number: int = 0, queues: int = 1) -> None:
+    def queue(
+        self, rules: Sequence[Queued], number: int = 0, queues: int = 1, *, append: bool = False
+    ) -> None:
         """Creates the rules that send packets to a queue, in a namespace that has none yet. With
         several `queues`, from `number` on, a hash of its addresses picks the queue of a packet.
 
-        Raises QueueingError, also if there are rules already (EEXIST).
+        Raises QueueingError, also if there are rules already (EEXIST), unless `append` is set.
         """
         if not _only_iptables:
             try:
-                self._create(rules, _pack_queue_action(number, queues, native=True))
+                self._create(rules, _pack_queue_action(number, queues, native=True), append)
                 return
             except QueueingError as error:
                 if error.errno != errno.ENOENT:
                     raise
             _only_iptables.append(True)
-        self._create(rules, _pack_queue_action(number, queues, native=False))
+        self._create(rules, _pack_queue_action(number, queues, native=False), append)
 
-    def _create(self, rules: Sequence[Queued], action: bytes) -> None:
+    def _create(self, rules: Sequence[Queued], action: bytes, append: bool) -> None:
         requests = [
             (
                 _NFT_MSG_NEWTABLE,
-                _NLM_F_CREATE | _NLM_F_EXCL,
+                _NLM_F_CREATE if append else _NLM_F_CREATE | _NLM_F_EXCL,
                 pack_string_attribute(_NFTA_TABLE_NAME, TABLE),
             )
         ]

@@ -18,6 +18,9 @@ _WANTED = re.compile(r"rate ([\d.]+)Mbit")
 _ROUNDED = 1e-4
 """The kernel counts whole bytes a second."""
 
+_HTB_CLASS = 0x5_0001
+"""The class 5:1, which has the limit in Mininet's commands."""
+
 
 def remove(netns: int, device: str) -> None:
     """Removes all queueing disciplines of a device; does nothing if it has only the kernel's."""
@@ -26,10 +29,12 @@ def remove(netns: int, device: str) -> None:
 
 
 def limit(netns: int, device: str, commands: Sequence[str]) -> None:
-    """Runs the commands of `tc` that limit a device's bandwidth, and reads the limit back.
+    """Runs the commands of `tc` that limit a device's bandwidth in place of its earlier queues,
+    and reads the limit back.
 
     Raises ShapingError if the kernel refuses one, or holds another limit.
     """
+    commands = _adapt_commands(_read_queues(netns, device), device, commands)
     if refusal := _run_tc(netns, commands):
         line, _, words = refusal.partition(": ")
         raise ShapingError(
@@ -43,6 +48,21 @@ def limit(netns: int, device: str, commands: Sequence[str]) -> None:
                 f"{device}: requested a bandwidth of {wanted:g} Mbit/s, but the kernel reports "
                 f"{held:g}; is another program changing its queues?"
             )
+
+
+def _adapt_commands(queues: qdiscs.Queues, device: str, commands: Sequence[str]) -> Sequence[str]:
+    """Returns the commands that turn a device's `queues` into those of `commands`. The rate of
+    Mininet's HTB is changed in place, so that no packet passes without a limit."""
+    root = queues.below(qdiscs.ROOT)
+    if root is None:
+        return commands
+    has_htb = root.kind == "htb" and root in queues.rates_mbit and [*queues.classes] == [_HTB_CLASS]
+    if not (has_htb and commands[0].endswith("handle 5:0 htb default 1")):
+        return [f"qdisc del dev {device} root", *commands]
+    adapted = [commands[1].replace("class add", "class change")]
+    if queues.below(_HTB_CLASS):
+        adapted.append(f"qdisc del dev {device} parent 5:1")
+    return [*adapted, *commands[2:]]
 
 
 def _run_tc(netns: int, commands: Sequence[str]) -> str:

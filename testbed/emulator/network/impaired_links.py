@@ -23,6 +23,7 @@ from testbed.emulator.network._carrier import CarrierWatcher
 from testbed.emulator.network.links import wait_until_up
 from testbed.emulator.network.nodes import netns_of
 from testbed.emulator.shaping import Port, Shaper, ShapingCounts
+from testbed.emulator.shaping._reshaping import reshape
 from testbed.emulator.shaping.backend import nondefault_fields
 from testbed.emulator.shaping.backend_choice import FOR_CABLES, choose_for
 from testbed.emulator.shaping.frame_relay import BRIDGE
@@ -180,6 +181,12 @@ class Cable:
         counted = self._shaping.counted()
         return [counted.get((self.name, end), ShapingCounts(0, 0, 0)) for end in reversed(_ENDS)]
 
+    def _measure_sides(self) -> list[tuple[int, int] | None]:
+        """Returns, by side, the packets (dropped, offered) since its impairment last changed."""
+        with changing:
+            measured = self._shaping._measure_loss()
+        return [measured.get((self.name, end)) for end in reversed(_ENDS)]
+
     def _get_limited_impairment(self, side: int) -> Impairment:
         what = self._impairments[side]
         if what.queue_packets is None and _effects.has_effect(what, "delays", "throttles"):
@@ -196,20 +203,16 @@ class Cable:
             Port(self.name, _ENDS[1 - sender], self._plugs[1 - sender].name, True, each)
             for sender, each in enumerate(map(self._get_limited_impairment, (0, 1)))
         ]
-        old = self._shaping
         impaired = any(nondefault_fields(each) for each in self._impairments)
         backend = choose_for(ports, FOR_CABLES) if impaired else None
-        if backend and backend.changes and backend.name == old.backend:
-            for port in ports:
-                old.change(port.router, port.way, port.impairment)
-            old.check()
-            return
-        for side, shaped in enumerate(self.count_sides()):
-            self._earlier_drops[side] += shaped.dropped + shaped.full
-        self._shaping = Shaper(self, backend, ports, self.draw_seed())
-        self._shaping.apply()
-        if old.backend != self._shaping.backend:
-            old.remove()
+        old, before = self._shaping, self.count_sides()
+        keeps_seed = backend and backend.changes and backend.name == old.backend
+        seed = old._seed if keeps_seed else self.draw_seed()
+        self._shaping = reshape(old, self, backend, ports, seed)
+        for side, after in enumerate(self.count_sides()):
+            drops = before[side].dropped + before[side].full
+            if self._shaping is not old or after.offered < before[side].offered:  # it was reset
+                self._earlier_drops[side] += drops
 
     def settle(self) -> None:
         """Applies the first impairments, of both sides at once. Waits until the cable passes frames

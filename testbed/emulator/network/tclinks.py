@@ -78,9 +78,15 @@ class TCIntf(Intf, mininet.link.TCIntf):
         except GraphError as error:
             raise UsageError(f"{self}: {error}") from error
         queue = None if max_queue_size is None else int(max_queue_size)
+        if cable:
+            before = cable.impairment(self._side)
+            self.reconfigured |= before not in (PERFECT, impairment)
+            # The new setting must be in force before the old one ends. That may be a bandwidth, or
+            # a netem queue that `tc` has put on the interface.
+            if bw is None or before == PERFECT:
+                cable.impair(self._side, impairment)
         parent = self._limit_bandwidth(bw, queue, how)
         if cable:
-            self.reconfigured |= cable.impairment(self._side) not in (PERFECT, impairment)
             cable.impair(self._side, impairment)
             cable.as_netem[self._side] = _format_netem_arguments(
                 parent, impairment, delay is not None, queue
@@ -97,8 +103,9 @@ class TCIntf(Intf, mininet.link.TCIntf):
         Mininet's `bwCmds`. Returns the `tc` words, such as "root", that attach a further queue."""
         netns, parent = netns_of(self.node), "root"
         try:
-            bandwidth.remove(netns, self.name)
-            if bw is not None:
+            if bw is None:
+                bandwidth.remove(netns, self.name)
+            else:
                 commands, parent = self.bwCmds(bw=bw, **how)
                 if queue is not None:
                     commands.append(f"%s qdisc add dev %s {parent} pfifo limit {queue}")

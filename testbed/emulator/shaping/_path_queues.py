@@ -86,6 +86,7 @@ class PathQueues(Nfqueue):
     resolution = Nftables.resolution
     place = Backend.place
     change = Backend.change
+    _update = Backend._update
 
     def __init__(self, graph: Graph) -> None:
         super().__init__()

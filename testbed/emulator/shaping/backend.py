@@ -154,6 +154,17 @@ class Backend(abc.ABC):
         ShapingError."""
         raise ShapingError(f"{port.words}: {self.name} cannot change while traffic is flowing")
 
+    def _update(
+        self, nodes: Nodes, node: str, changed: Sequence[Port], added: Sequence[Port], seed: int
+    ) -> None:
+        """Changes some impaired ports of a node and impairs further ones, without a gap, and
+        without touching the others. It may be slower than `change`, and may reset the counts of
+        the changed ports. Raises ShapingError if it cannot."""
+        if added:
+            raise ShapingError(f"{added[0].words}: {self.name} cannot impair a further link")
+        for port in changed:
+            self.change(nodes.get(node).netns, port)
+
     def redraw_states(self, ports: Sequence[tuple[int, Port]]) -> None:  # noqa: B027 - most have none
         """Draws new random states for burst loss and correlated jitter. `ports` has (namespace,
         port) for every port with such a state."""

@@ -26,6 +26,7 @@ import socket
 import subprocess
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from pathlib import Path
 from threading import Lock
 from typing import Any
@@ -112,18 +113,30 @@ class Nfqueue(Backend):
                 done.result()
 
     def apply(self, nodes: Nodes, node: str, ports: Sequence[Port], seed: int) -> None:
+        self._add_ports(nodes, node, ports, seed, is_first=True)
+
+    def _update(
+        self, nodes: Nodes, node: str, changed: Sequence[Port], added: Sequence[Port], seed: int
+    ) -> None:
+        super()._update(nodes, node, changed, (), seed)
+        if added:
+            self._add_ports(nodes, node, added, seed, is_first=node not in self._names.values())
+
+    def _add_ports(
+        self, nodes: Nodes, node: str, ports: Sequence[Port], seed: int, *, is_first: bool
+    ) -> None:
+        """Impairs ports of a node. With `is_first`, it also opens the node's queue."""
         netns = nodes.get(node).netns
-        whole = any(map(_needs_whole_packets, ports))
+        whole = any(map(_needs_whole_packets, ports)) if is_first else node in self._whole
         rules = {nfqueue.Queued(_choose_hook(port), port.device): port.way for port in ports}
         descriptors: list[socket.socket] = []
         try:
             links = _read_links(netns, node)
-            with in_netns(netns):
-                table = nfqueue.Rules()
-                table.queue([*rules])
-                table.close()
-                queue = nfqueue.open_queue(0, MOST_HELD, WHOLE if whole else HEADER_BYTES)
+            if is_first:
+                with in_netns(netns):
+                    queue = nfqueue.open_queue(0, MOST_HELD, WHOLE if whole else HEADER_BYTES)
                 descriptors.append(queue)
+                self._owners[netns] = queue.getsockname()[0]
             about = []
             for port in ports:
                 if port.device not in links:
@@ -133,13 +146,16 @@ class Nfqueue(Backend):
                     descriptors.append(_open_copy_socket(nodes, port))
             order = {"do": "shape", "node": node, "seed": seed, "links": about}
             self._get_process(node).ask(order, [each.fileno() for each in descriptors])
-            self._owners[netns] = queue.getsockname()[0]
+            # The rules come last: the kernel drops the packets for a queue without a reader.
+            with in_netns(netns), closing(nfqueue.Rules()) as table:
+                table.queue([*rules], append=not is_first)
         except (nfqueue.QueueingError, NetlinkError, OSError) as error:
             raise ShapingError(f"{node}: {error}") from error
         finally:
             for each in descriptors:
                 each.close()
-        self._names[netns], self._rules[netns] = node, rules
+        self._names[netns] = node
+        self._rules.setdefault(netns, {}).update(rules)
         self._whole |= {node} if whole else set()
 
     def read_back(self, netns: int) -> dict[str, Impairment]:

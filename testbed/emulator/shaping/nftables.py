@@ -13,6 +13,7 @@ With `clock = "skip"`, `jhash` of a datagram's ticket takes the place of the ran
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import closing
 from dataclasses import replace
 from typing import Any, NamedTuple
 
@@ -30,6 +31,9 @@ TABLE_IN = "testbed_loss_in"
 # The largest power of two that numgen accepts. The kernel maps 32 random bits to [0, modulus) by
 # (bits * modulus) >> 32, which is unbiased only if the modulus divides 2^32.
 MODULUS = 2**31
+
+_PORTS_PER_UPDATE = 100
+"""The elements of so many ports fit into one transaction; see `nft.LONG`."""
 
 _TICKET = f"@th,{8 * (8 + _ticket_field.OFFSET)},{8 * _ticket_field.FIELD.size}"
 """Its first bit, counted from the UDP header of 8 bytes, and its length."""
@@ -105,6 +109,19 @@ class Nftables(Backend):
 
     def apply(self, nodes: Nodes, node: str, ports: Sequence[Port], seed: int) -> None:
         _replace_tables(nodes.get(node).netns, node, ports, self._hashes_tickets)
+
+    def _update(
+        self, nodes: Nodes, node: str, changed: Sequence[Port], added: Sequence[Port], seed: int
+    ) -> None:
+        try:
+            with closing(Nft(nodes.get(node).netns)) as nft:
+                for place in _list_places():
+                    if ports := [port for port in (*changed, *added) if place.holds(port)]:
+                        objects = nft.listed(f"table {place.family} {place.table}")
+                        for commands in _format_update(place, objects, ports):
+                            nft.change(commands)
+        except NftError as error:
+            raise ShapingError(f"{node}: {error}") from error
 
     def read_back(self, netns: int) -> dict[str, Impairment]:
         return {
@@ -207,13 +224,11 @@ def _format_table(place: Place, ports: Sequence[Port], hashed: bool) -> str:
         "chain lost {",
         f"meta l4proto udp {key} @lost_udp drop",
         f"{key} @lost_other drop",
+        "drop",  # see _format_lookup
         "}",
     ]
     for x in sorted({threshold(port.impairment.loss_ratio) for port in ports}):
-        # A ratio below 1 drops by chance. A ratio of 1 always drops, because the modulus itself is
-        # never drawn.
-        condition = "" if x >= MODULUS else f"numgen random mod {MODULUS} < {x} "
-        lines += [f"chain loss_{x} {{", f"{condition}goto lost", "}"]
+        lines.append(_format_loss_chain(x))
     for draw in sorted({draw for draw in draws.values() if draw.seed}):
         lines += [
             f"chain {draw.chain} {{",
@@ -221,13 +236,70 @@ def _format_table(place: Place, ports: Sequence[Port], hashed: bool) -> str:
             f"jhash {_TICKET} mod {MODULUS} seed {draw.seed} < {draw.threshold} goto lost",
             "}",
         ]
-    rules = "\n".join([*(() if place.family == "ip" else SPARED), f"{key} vmap @ports"])
-    hooked = [port.device for port in ports]
     lines += [
         f"map ports {{ type ifname : verdict; counter; elements = {{ {jumps} }}; }}",
-        bridge_hooks.format_chains(place.family, "met", place.hook, place.priority, hooked, rules),
+        _format_lookup(place, "met", [port.device for port in ports]),
     ]
     return start + "\n".join(lines) + "\n}\n"
+
+
+def _format_loss_chain(below: int) -> str:
+    # A ratio below 1 drops by chance. A ratio of 1 always drops, because the modulus itself is
+    # never drawn.
+    condition = "" if below >= MODULUS else f"numgen random mod {MODULUS} < {below} "
+    return f"chain loss_{below} {{\n{condition}goto lost\n}}"
+
+
+def _format_lookup(place: Place, name: str, devices: Sequence[str]) -> str:
+    """Returns the base chains that send the packets of impaired devices to their loss chains.
+
+    A lookup that overlaps the replacement of an element may miss both the old and the new one. So
+    a miss is looked up again, and the chain `lost` also drops a packet that it could not count.
+    """
+    lookup = f"{place.key} vmap @ports"
+    rules = "\n".join([*(() if place.family == "ip" else SPARED), lookup, lookup])
+    return bridge_hooks.format_chains(
+        place.family, name, place.hook, place.priority, devices, rules
+    )
+
+
+def _format_update(
+    place: Place, objects: Sequence[dict[str, Any]], ports: Sequence[Port]
+) -> Iterator[str]:
+    """Yields the transactions that give `ports` their loss in the table that has `objects`.
+
+    The table itself stays, because packets escape while it is replaced: a large one is filled in
+    several transactions, and a packet may pass both the old and the new hook while each is empty.
+    """
+    chain_of = {device: chain for device, chain, _ in _parse_port_map(objects)}
+    if not chain_of:
+        yield table_text(place, ports)
+        return
+    table = f"{place.family} {place.table}"
+    draws = {port.device: _Draw.choose(port, hashed=False) for port in ports}
+    chains = {each["chain"]["name"] for each in objects if "chain" in each}
+    used = {*chain_of.values(), *(draw.chain for draw in draws.values())}
+    unused = [chain for chain in chains - used if chain.startswith("loss_")]
+    new = [_format_loss_chain(d.threshold) for d in {*draws.values()} if d.chain not in chains]
+    added = [device for device in draws if device not in chain_of]
+    if added and place.family == "netdev":  # its chains name their devices
+        new.append(_format_lookup(place, f"met_{added[0]}", added))
+    if new:  # first, because a packet that is under way would see a new chain as empty
+        yield "".join(f"table {table} {{\n{chain}\n}}\n" for chain in new)
+    devices = list(draws)
+    for first in range(0, len(devices), _PORTS_PER_UPDATE):
+        batch = devices[first : first + _PORTS_PER_UPDATE]
+        old = ", ".join(f'"{device}"' for device in batch if device in chain_of)
+        names = ", ".join(f'"{device}"' for device in batch)
+        jumps = ", ".join(f'"{device}" : goto {draws[device].chain}' for device in batch)
+        lines = []
+        for name, elements in ("lost_udp", names), ("lost_other", names), ("ports", jumps):
+            if old:
+                lines.append(f"delete element {table} {name} {{ {old} }}")
+            lines.append(f"add element {table} {name} {{ {elements} }}")
+        if not first:
+            lines += [f"delete chain {table} {chain}" for chain in unused]
+        yield "\n".join(lines) + "\n"
 
 
 def parse_ratios(objects: Sequence[dict[str, Any]], place: Place) -> dict[str, float]:

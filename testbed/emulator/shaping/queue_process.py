@@ -354,12 +354,13 @@ class Queues(Lateness):
     def obey(self, order: dict[str, Any], descriptors: list[int]) -> dict[str, Any]:
         """Carries out a command of the runner, and returns the answer."""
         if order["do"] == "shape":
-            node = self.nodes[order["node"]] = QueuedNamespace(
-                socket.socket(fileno=descriptors.pop(0))
-            )
-            node.queue.setblocking(False)
-            self.by_descriptor[node.queue.fileno()] = node
-            self.poller.register(node.queue, select.EPOLLIN)
+            node = self.nodes.get(order["node"])
+            if node is None:  # a later order adds links, and comes without a queue
+                queue = socket.socket(fileno=descriptors.pop(0))
+                node = self.nodes[order["node"]] = QueuedNamespace(queue)
+                queue.setblocking(False)
+                self.by_descriptor[queue.fileno()] = node
+                self.poller.register(queue, select.EPOLLIN)
             for about in order["links"]:
                 link = Link(node, about, order["seed"], descriptors)
                 node.links[about["hook"], about["device"]] = link

@@ -59,6 +59,8 @@ class Shaper:
         courses = {id(port.later): port.later for port in wanted}
         self._later_ms = max(map(_compute_max_delay_ms, courses.values()), default=0.0)
         self._changed: set[tuple[str, str]] = set()
+        self._zero: dict[tuple[str, str], tuple[int, int]] = {}
+        """By port, the counts (dropped, offered) that do not belong to its present impairment."""
         self._forgiven: dict[str, int] = {}
         self._net, self._seed = net, seed
         self._netns = {port.router: net.get(port.router).netns for port in self._placed.values()}
@@ -83,6 +85,49 @@ class Shaper:
         placed = self._placed[key] = replace(self._placed[key], impairment=impairment)
         self._changed.add(key)
         self._backend.change(self._netns[placed.router], placed)
+
+    def _update(self, wanted: Sequence[Port]) -> None:
+        """Gives ports new impairments, and does not touch the others. Unlike `change`, it works for
+        any port and for nftables. Raises ShapingError if the backend cannot do that."""
+        assert self._backend is not None
+        placed = {(port.router, port.way): self._backend.place(port) for port in wanted}
+        known = {(port.router, port.way) for port in self._placed.values()}
+        for node, its_ports in group_by_router([*placed.values()]).items():
+            changed = [port for port in its_ports if (node, port.way) in known]
+            added = [port for port in its_ports if (node, port.way) not in known]
+            self._backend._update(self._net, node, changed, added, self._seed)
+            self._netns[node] = self._net.get(node).netns
+            held = self._backend.read_back(self._netns[node])
+            ways = {port.way for port in its_ports}
+            compare(self._backend, its_ports, {way: held[way] for way in ways & held.keys()})
+        self._wanted |= {(port.router, port.way): port for port in wanted}
+        self._placed |= placed
+        self._changed -= placed.keys()
+        for key, shaped in self._count_ports(placed).items():
+            self._zero[key] = shaped.dropped, shaped.offered
+
+    def _count_ports(self, keys: Iterable[tuple[str, str]]) -> dict[tuple[str, str], ShapingCounts]:
+        """Returns the counts of some ports. A port is left out if the backend has none for it."""
+        if self._backend is None or self._backend.dead():
+            return {}
+        placed = {key: self._placed[key] for key in keys}
+        nodes = {port.router for port in placed.values()}
+        counted = {node: self._backend.counted(self._netns[node]) or {} for node in nodes}
+        return {
+            key: counted[port.router][port.way]
+            for key, port in placed.items()
+            if port.way in counted[port.router]
+        }
+
+    def _measure_loss(self) -> dict[tuple[str, str], tuple[int, int]]:
+        """Returns the packets (dropped, offered) of each port that has counts, since `_update` last
+        changed it."""
+        counted = self._count_ports(self._placed)
+        return {key: self._subtract_zero(key, shaped) for key, shaped in counted.items()}
+
+    def _subtract_zero(self, key: tuple[str, str], shaped: ShapingCounts) -> tuple[int, int]:
+        dropped, offered = self._zero.get(key, (0, 0))
+        return shaped.dropped - dropped, shaped.offered - offered
 
     def redraw_states(self) -> None:
         """Makes the bursts and the jitter of the next run independent of the last run.
@@ -233,7 +278,8 @@ class Shaper:
                 continue
             ratio = what.loss_ratio
             dropped, offered = sums.get(ratio, (0, 0))
-            sums[ratio] = (dropped + shaped.dropped, offered + shaped.offered)
+            own_dropped, own_offered = self._subtract_zero(key, shaped)
+            sums[ratio] = (dropped + own_dropped, offered + own_offered)
         return sums
 
 

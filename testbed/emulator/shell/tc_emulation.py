@@ -173,6 +173,10 @@ class Device:
         """Turns the options of a TCLink into the netem queue that Mininet would have made for
         them."""
         if self._cable and (queue := self._cable.as_netem.pop(self._side, None)):
+            if "loss" in queue:  # `set_loss` may have changed it since
+                del queue[queue.index("loss") : queue.index("loss") + 2]
+            if loss_ratio := self._cable.impairment(self._side).loss_ratio:
+                queue += ["loss", f"{loss_ratio * 100:.12g}%"]
             status, _, complaint = self._change(["qdisc", "replace", "dev", self.name, *queue])
             if status:
                 raise ShapingError(f"{self.name}: {' '.join(queue)}: {complaint.strip()}")

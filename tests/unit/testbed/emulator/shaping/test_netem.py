@@ -120,6 +120,12 @@ def test_a_correlation_that_netem_does_not_keep_is_refused() -> None:
     assert "use nfqueue" in str(Netem().refusal(wanted))
 
 
+@pytest.mark.parametrize(("jitter_ms", "refused"), [(2147, False), (2148, True), (3000, True)])
+def test_a_jitter_that_netem_would_cap_is_refused(jitter_ms: float, refused: bool) -> None:
+    wanted = Impairment(delay_ms=10_000, jitter_ms=jitter_ms)
+    assert ("use nfqueue" in str(Netem().refusal(wanted))) is refused
+
+
 def test_the_table_of_a_distribution_has_its_mean_and_spread() -> None:
     body = make_replace_request(3, "va", Impairment(jitter_ms=1, jitter_distribution="pareto")).body
     (at,) = [at for at in range(len(body)) if body[at : at + 4] == struct.pack("=HH", 8196, 2)]
