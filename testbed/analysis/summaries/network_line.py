@@ -15,6 +15,7 @@ from testbed.analysis.summaries import _fault_line, _saves
 from testbed.analysis.summaries._hierarchy_line import describe_hierarchies, name_cores
 from testbed.analysis.summaries._long_note import LongNote
 from testbed.analysis.summaries._loss_places import describe_loss_places
+from testbed.analysis.summaries._measured_loss import describe_measured_loss
 from testbed.experiment._path_ranges import (
     DELAY_MS,
     LOSS_RATIO,
@@ -40,11 +41,10 @@ def describe_run_networks(tables: Sequence[RunTables]) -> list[str]:
         for own in [cell_conditions.read_conditions(each)[cell["index"]]]
     )
     try:
-        return (
-            saves + describe_cell_networks(cells, manifests[0].get("engine", ""))
-            if manifests
-            else []
-        )
+        if not manifests:
+            return []
+        lines = describe_cell_networks(cells, manifests[0].get("engine", ""))
+        return saves + lines + describe_measured_loss(tables)
     except GraphError:
         return saves
 

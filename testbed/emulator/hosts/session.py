@@ -43,7 +43,7 @@ from testbed.emulator.hosts._skipping_fleet import SkippingFleet
 from testbed.emulator.network import Network, _neighbours
 from testbed.emulator.network.detours import Detours
 from testbed.emulator.network.multicast import Multicast
-from testbed.emulator.shaping import _hashed_loss
+from testbed.emulator.shaping import _hashed_loss, _measured_loss
 from testbed.experiment.faults.weather import key_by_router_port
 from testbed.experiment.orders import Order, SessionReport
 from testbed.experiment.programs import catalog
@@ -481,6 +481,7 @@ class Session:
             errors,
             {
                 **self.shaping.facts(),
+                **_measured_loss.sum_by_kind(self.graph, self.shaping, self._later_impairments),
                 "composed_loss": {f"{a}->{b}": loss for (a, b), loss in loss_by_class.items()},
                 "datagrams": datagrams_sent,
                 **(self._describe_skipping_clock() if self.skipping else {}),

@@ -1,0 +1,61 @@
+"""The lines that compare the configured loss of an emulated result with the measured loss."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from testbed.analysis.queries.cell_conditions import read_conditions
+from testbed.analysis.summaries._long_note import LongNote
+from testbed.records.tables import RunTables
+
+
+def describe_measured_loss(tables: Sequence[RunTables]) -> list[str]:
+    """Returns a line for each kind of link and configured loss, summed over all emulated networks.
+    Only `--details` and the report show them. Raises GraphError for an unknown topology."""
+    groups: defaultdict[tuple[Any, ...], list[Mapping[str, Any]]] = defaultdict(list)
+    uncounted = 0
+    for each in tables:
+        if each.evidence != "emulated":
+            continue
+        for boot in each.manifest.get("boots", ()):
+            for entry in boot.get("link_loss", ()):
+                varies = entry["expected"] is None and entry["offered"] is not None
+                key = entry["links"], *entry["configured"], varies, entry["offered"] is None
+                groups[*key, boot["backend"] == "netem"].append(entry)
+            uncounted += "link_loss" not in boot and _has_loss(each, boot["boot"])
+    lines = [_describe_links(entries, is_netem=key[-1]) for key, entries in groups.items()]
+    if uncounted:
+        which = f"{uncounted} of its networks" if lines else "its links"
+        lines.append(f"measured loss: this result has no count of the drops on {which}")
+    return [LongNote(line) for line in lines]
+
+
+def _has_loss(tables: RunTables, boot: int) -> bool:
+    cells = set(tables.runs.loc[tables.runs["boot"] == boot, "cell"])
+    return any(read_conditions(tables)[cell].path_loss[1] for cell in cells)
+
+
+def _describe_links(entries: Sequence[Mapping[str, Any]], *, is_netem: bool) -> str:
+    first = entries[0]
+    least, most = first["configured"]
+    configured = (
+        f"{100 * most:.4g}%" if least == most else f"{100 * least:.4g} to {100 * most:.4g}%"
+    )
+    start = f"loss on the {first['links']}: configured {configured}"
+    if first["offered"] is None:
+        return f"{start}; not measured, because the backend has no count"
+    dropped, offered = (sum(entry[name] for entry in entries) for name in ("dropped", "offered"))
+    if not offered:
+        return f"{start}; not measured, because no packet used these links"
+    if first["expected"] is None:
+        start += " (changing during the runs)"
+    elif least != most:
+        expected = sum(entry["expected"] for entry in entries)
+        start += f" ({100 * expected / offered:.3g}% weighted by traffic)"
+    overflows = ", including queue overflows" if is_netem else ""
+    return (
+        f"{start}, measured {100 * dropped / offered:.3g}% ({dropped:,} of {offered:,} packets "
+        f"dropped{overflows})"
+    )

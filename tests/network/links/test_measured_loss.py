@@ -1,0 +1,109 @@
+"""The measured loss that the prompt, scripts and results show is the loss that packets had."""
+
+from __future__ import annotations
+
+import html
+import io
+import re
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import testbed
+from testbed.emulator.network import _neighbours
+from tests.network.dead_links import Star, make_prompt
+from tests.network.traffic import plausible
+
+pytestmark = [pytest.mark.long, pytest.mark.network]
+
+SENT = 200
+"""So many datagrams fit into a socket's buffer."""
+
+
+def count_missing(net: Any, one: str, other: str) -> int:
+    """Sends datagrams, and returns how many did not arrive."""
+    _neighbours.add_static_entries(net)
+    with net.socket(one) as sender, net.socket(other) as receiver:
+        receiver.bind(("", 7007))
+        for _ in range(SENT):
+            sender.sendto(b"x", (net[other].IP(), 7007))
+        receiver.settimeout(1)
+        for received in range(SENT):
+            try:
+                receiver.recv(8)
+            except TimeoutError:
+                return SENT - received
+    return 0
+
+
+def get_row(net: Any, sender: str, receiver: str) -> Any:
+    return net.link_losses().set_index(["sender", "receiver"]).loc[sender, receiver]
+
+
+@pytest.mark.in_lab
+@pytest.mark.parametrize("delay_ms", [0, 1])
+def test_the_drops_of_one_lossy_link_are_the_missing_datagrams(delay_ms: int) -> None:
+    with testbed.Network("two_subnets", nodes=4, core_delay_ms=delay_ms) as net:
+        assert net.link_losses().empty
+        for ratio in 0.6, 0.3:  # the second count begins anew
+            net.set_link_loss(ratio, "r0", "r2")
+            missing = count_missing(net, "h1", "h3")
+            row = get_row(net, "r0", "r2")
+            assert (row["offered"], row["dropped"]) == (SENT, missing)
+            assert (row["measured_ratio"], row["configured_ratio"]) == (missing / SENT, ratio)
+        net.set_loss(0.5, "h2")
+        net["h2"].intf().config(delay="1ms")  # it may need another backend
+        assert get_row(net, "r0", "r2")["dropped"] == missing
+
+
+@pytest.mark.in_lab
+def test_a_cable_counts_each_direction() -> None:
+    with testbed.Network(Star()) as net:
+        net.set_loss(1, "h2")
+        assert count_missing(net, "h3", "h2") == SENT
+        assert get_row(net, "r", "h2")["dropped"] >= SENT  # IPv6 sends packets of its own
+        assert len(net.link_losses()) == 1
+
+
+@pytest.mark.in_lab
+def test_counters_sums_host_links_by_subnet() -> None:
+    def run_counters(line: str) -> str:
+        prompt.stdout = io.StringIO()
+        prompt.do_counters(line)
+        return prompt.stdout.getvalue()
+
+    with testbed.Network("two_subnets", nodes=6) as net:
+        prompt = make_prompt(net)
+        net.start_gossip("push")
+        assert "loss" not in run_counters("")
+        net.set_loss(0.5)
+        net.set_loss(1, "h6")
+        count_missing(net, "h1", "h6")
+        said = run_counters("")
+        assert re.search(r"r1 -> s1 hosts +3 .* 50%\n", said)
+        assert re.search(r"r2 -> s2 hosts +2 .* 50%\n", said)
+        assert re.search(r"r2 -> h6 +1 +(20\d) +\1 +100% +100%\n", said)
+        assert said.splitlines()[-1].startswith("core r0: ")
+        assert "s1 hosts" not in run_counters("r2")
+
+
+def test_each_level_of_a_result_has_its_own_loss(tmp_path: Path) -> None:
+    ratios = {"level 1": 0.1, "level 2": 0.2, "level 3": 0.3, "receivers'": 0.4}
+    levels = {f"level{n}": f"loss_ratio={n / 10}" for n in (1, 2, 3)}
+    result = testbed.run(
+        "latency",
+        **{"topology": "hierarchy", "depth": 3, "nodes": 16, "loss_ratio": 0.4, **levels},
+        protocols=["push"],
+        repeats=10,
+        clock="skip",
+        seed=1,
+        results=tmp_path,
+    )
+    lines = [note for note in result.notes if note.startswith("loss on the ")]
+    page = html.unescape(result.report().read_text())
+    for line, (kind, ratio) in zip(lines, ratios.items(), strict=True):
+        assert line.startswith(f"loss on the {kind} links: configured {ratio:.0%}, measured ")
+        dropped, offered = map(int, re.findall(r"(\d+) of (\d+)", line.replace(",", ""))[0])
+        assert offered > 500 and plausible(dropped, offered, ratio)
+        assert line in page
