@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
-from typing import Any
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
 import numpy as np
@@ -21,10 +21,18 @@ from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.stats.estimates import Estimate
 from testbed.reports.plots import _style
 
+
+class Points(NamedTuple):
+    """The rows of one series in the CSV file. A series without a name gets its number."""
+
+    name: str
+    columns: dict[str, Any]
+
+
 _attached: WeakKeyDictionary[Figure, pd.DataFrame] = WeakKeyDictionary()
 _true_x: WeakKeyDictionary[Artist, ArrayLike] = WeakKeyDictionary()
 _clocks: WeakKeyDictionary[Artist, str] = WeakKeyDictionary()
-_undrawn: WeakKeyDictionary[Axes, list[tuple[str, dict[str, Any]]]] = WeakKeyDictionary()
+_attached_series: WeakKeyDictionary[Axes, Sequence[Points]] = WeakKeyDictionary()
 
 
 def attach_table(figure: Figure, table: pd.DataFrame) -> None:
@@ -45,21 +53,25 @@ def record_clock(axes: Axes, cells: Iterable[Conditions]) -> None:
         _clocks.setdefault(line, clock)
 
 
-def record_undrawn(axes: Axes, name: str, cells: Iterable[Conditions], **columns: Any) -> None:
-    """Records a series for the CSV file that would clutter the figure. The `columns` are `x` and
-    `y`, and perhaps `low` and `high`."""
+def attach_series(axes: Axes, all_series: Sequence[Points]) -> None:
+    """Sets the series of a panel for the CSV file, in place of those that are drawn. Users' scripts
+    rely on their names and order, so these must not change with the look of a figure."""
+    _attached_series[axes] = all_series
+
+
+def make_points(name: str, cells: Iterable[Conditions], **columns: Any) -> Points:
+    """Returns a series with the clock of these cells. The `columns` are `x` and `y`, and perhaps
+    `low` and `high`."""
     if clock := _host_clock.name_cell_clocks(cells):
         columns["clock"] = clock
-    _undrawn.setdefault(axes, []).append((name, columns))
+    return Points(name, columns)
 
 
-def record_undrawn_means(
-    axes: Axes, name: str, means: Mapping[int, Estimate], cells: Iterable[Conditions]
-) -> None:
-    """Like `record_undrawn`, for means by size with their intervals."""
-    rows = [(n, mean.value, *mean.interval(_style.LEVEL)) for n, mean in means.items()]
-    x, y, low, high = np.array(rows, dtype=float).reshape(-1, 4).T
-    record_undrawn(axes, name, cells, x=x, y=y, low=low, high=high)
+def make_means(name: str, cells: Iterable[Conditions], means: Mapping[Any, Estimate]) -> Points:
+    """Returns a series of means by size, with their intervals."""
+    rows = [(mean.value, *mean.interval(_style.LEVEL)) for mean in means.values()]
+    y, low, high = np.array(rows, dtype=float).reshape(-1, 3).T
+    return make_points(name, cells, x=[*means], y=y, low=low, high=high)
 
 
 def read_table(figure: Figure) -> pd.DataFrame:
@@ -69,21 +81,27 @@ def read_table(figure: Figure) -> pd.DataFrame:
     frames = []
     for number, axes in enumerate(figure.axes, 1):
         panel = axes.get_title() or axes.get_title("left") or str(number)
-        series = []
-        for place, (artist, columns) in enumerate(_read_series(axes), 1):
-            name = str(artist.get_label() or "_child")
-            is_named = not name.startswith(("_child", "_container", "_nolegend"))
-            line = artist.lines[0] if isinstance(artist, ErrorbarContainer) else artist
-            if isinstance(line, Line2D) and _clocks.get(line):
-                columns["clock"] = _clocks[line]
-            series.append((name.lstrip("_") if is_named else str(place), columns))
-        for name, columns in [*series, *_undrawn.get(axes, ())]:
-            texts = {"panel": panel, "series": name}
+        all_series = _attached_series.get(axes) or list_drawn_series(axes)
+        for place, (name, columns) in enumerate(all_series, 1):
+            texts = {"panel": panel, "series": name or str(place)}
             texts |= {"x_axis": axes.get_xlabel(), "y_axis": axes.get_ylabel()}
             words = {key: text.replace("\n", " ") for key, text in texts.items()}
             frames.append(pd.DataFrame(words | columns))
     frames = [frame for frame in frames if len(frame)]
     return pd.concat(frames) if frames else pd.DataFrame()
+
+
+def list_drawn_series(axes: Axes) -> list[Points]:
+    all_series = []
+    for artist, columns in _read_series(axes):
+        name = str(artist.get_label() or "")
+        if name.startswith(("_child", "_container", "_nolegend")):
+            name = ""
+        line = artist.lines[0] if isinstance(artist, ErrorbarContainer) else artist
+        if isinstance(line, Line2D) and _clocks.get(line):
+            columns["clock"] = _clocks[line]
+        all_series.append(Points(name.lstrip("_"), columns))
+    return all_series
 
 
 def _read_series(axes: Axes) -> Iterator[tuple[Any, dict[str, Any]]]:

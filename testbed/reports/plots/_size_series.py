@@ -1,7 +1,7 @@
 """Draws means against the number of hosts beside their prediction, with a short legend.
 
 If a protocol was both emulated and simulated, the simulated means would cover the emulated ones. So
-they are drawn only beyond the emulated sizes. The CSV file has all of them.
+they are drawn only beyond the emulated sizes. Each plot lists all of them for its CSV file.
 """
 
 from __future__ import annotations
@@ -15,12 +15,11 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
-from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.stats import _growth, estimates
 from testbed.analysis.stats.estimates import Estimate
 from testbed.analysis.summaries import _settings
 from testbed.analysis.verdicts.selection import Arm
-from testbed.reports.plots import _captions, _numbers, _style
+from testbed.reports.plots import _captions, _style
 
 _PREDICTION_COLOUR = "#8c8c8c"
 _SHIFT = 1.04
@@ -28,15 +27,12 @@ _SHIFT = 1.04
 
 
 class Series(NamedTuple):
-    """The means of one arm and their prediction, by size. The labels are for the CSV file."""
+    """The means of one arm and their prediction, by size."""
 
     arm: Arm
     means: Mapping[int, Estimate]
     label: str
     predicted: Mapping[int, float]
-    prediction_label: str
-    prediction_cells: Sequence[Conditions] = ()
-    """The cells whose clock the prediction has in the CSV file."""
 
 
 def draw(
@@ -57,7 +53,7 @@ def draw(
         style = styles[key]
         by_arm[id(series.arm)] = style, shift
         _draw_means(axes, series, series.means, style, shift)
-        line = "none" if series.predicted else style.line
+        line = "none" if series.predicted and not shares_colours else style.line
         handle = Line2D([], [], color=style.colour, marker=style.marker, ls=line)
         entries.append((handle, _settings.format_label(*key) + _describe_growth(series)))
         predicted = {**series.predicted}
@@ -69,7 +65,7 @@ def draw(
                 predicted |= {n: y for n, y in twin.predicted.items() if n in beyond}
         if predicted:
             line = style.line if shares_colours else "-"
-            _draw_prediction(axes, predicted, series, style._replace(line=line))
+            _draw_prediction(axes, predicted, style._replace(line=line))
     if any(each.predicted for each in main):
         lines = "lines" if all(each.predicted for each in main) else "pale lines"
         entries.append((Line2D([], [], **make_prediction_style()), f"{lines}: predicted"))
@@ -96,16 +92,17 @@ def format_factors(ratios: Sequence[float]) -> str:
 
 
 def _find_emulated_twins(arms: Sequence[Arm]) -> dict[int, Arm]:
-    """Returns, by the index of a simulated arm, the emulated arm that has the same conditions."""
+    """Returns, by the index of a simulated arm, the emulated arm that has the same conditions. If
+    several results have these conditions, each keeps its own series, so that they can be told
+    apart."""
     names = _settings.name_arms([_drop_evidence(arm) for arm in arms])
-    emulated = {}
-    for name, arm in zip(names, arms, strict=True):
-        if arm.conditions["evidence"] == "emulated":
-            emulated[name] = arm
     twins = {}
-    for place, (name, arm) in enumerate(zip(names, arms, strict=True)):
-        if arm.conditions["evidence"] != "emulated" and name in emulated:
-            twins[place] = emulated[name]
+    for name in dict.fromkeys(names):
+        places = [place for place, each in enumerate(names) if each == name]
+        emulated = [place for place in places if arms[place].conditions["evidence"] == "emulated"]
+        if len(places) == 2 and len(emulated) == 1:
+            places.remove(emulated[0])
+            twins[places[0]] = arms[emulated[0]]
     return twins
 
 
@@ -140,11 +137,7 @@ def _draw_means(
     if means:
         more |= {"ls": "none"} if series.predicted else {}
         more |= {"zorder": 3, "label": series.label, "capsize": _style.scale_mark(3)}
-        bars = _style.draw_intervals(
-            axes, [n * shift for n in means], means.values(), style, **more
-        )
-        _numbers.record_true_x(bars.lines[0], [*means])
-        _numbers.record_clock(axes, series.arm.cells)
+        _style.draw_intervals(axes, [n * shift for n in means], means.values(), style, **more)
 
 
 def _draw_twin(
@@ -152,10 +145,8 @@ def _draw_twin(
 ) -> list[int]:
     """Draws the simulated means beyond the emulated sizes, and returns their sizes."""
     sizes = emulated.arm.sizes
-    covered = {n: mean for n, mean in twin.means.items() if sizes[0] <= n <= sizes[-1]}
-    beyond = {n: mean for n, mean in twin.means.items() if n not in covered}
+    beyond = {n: mean for n, mean in twin.means.items() if not sizes[0] <= n <= sizes[-1]}
     _draw_means(axes, twin, beyond, style, shift, mfc="white", ls="none")
-    _numbers.record_undrawn_means(axes, twin.label, covered, twin.arm.cells)
     return [*beyond]
 
 
@@ -163,13 +154,10 @@ def make_prediction_style() -> dict[str, Any]:
     return {"color": _PREDICTION_COLOUR, "lw": _style.scale_mark(1.4), "zorder": 2}
 
 
-def _draw_prediction(
-    axes: Axes, predicted: Mapping[int, float], series: Series, style: _style.SeriesStyle
-) -> None:
+def _draw_prediction(axes: Axes, predicted: Mapping[int, float], style: _style.SeriesStyle) -> None:
     look = make_prediction_style() | {"color": _style.tint(style.colour, 0.6), "ls": style.line}
     sizes = sorted(predicted)
-    axes.plot(sizes, [predicted[n] for n in sizes], label=series.prediction_label, **look)
-    _numbers.record_clock(axes, series.prediction_cells)
+    axes.plot(sizes, [predicted[n] for n in sizes], **look)
 
 
 def _describe_growth(series: Series) -> str:

@@ -2,7 +2,8 @@
 
 The plot shows the mean of each size with its interval, and the mean that the independent reference
 predicts under the same conditions. A size with an unfinished run has no mean, because that of the
-other runs would be too small. Single runs are dots where there is room, and always in the CSV file.
+other runs would be too small. Single runs are dots where there is room. The CSV file always has
+them, and the points of a straight line that is fitted to the means.
 """
 
 from __future__ import annotations
@@ -40,8 +41,7 @@ CLAIMS = ("C1", "C12")
 LEVEL = _style.LEVEL
 LEAST_SIZES = 3
 FORMULAS = 2
-"""Only for programs of earlier versions, whose legend had this many fitted formulas."""
-_PREDICTED = "predicted mean (independent reference)"
+"""With more arms than this, the CSV file numbers the fitted lines instead of naming them."""
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
@@ -55,18 +55,16 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         return _general.draw(_selection.select_cells(tables, drawn.__contains__), view)
     figure, axes = _style.make_canvas()
     names = _settings.name_arms(arms)
-    series: list[Series] = []
-    for arm, name in zip(arms, names, strict=True):
-        is_first = not any(each.predicted for each in series)  # it keeps its name in the CSV file
-        series.append(_make_series(arm, name, _PREDICTED if is_first else f"{_PREDICTED}, {name}"))
+    series = [*map(_make_series, arms, names)]
     _label_figure(figure, axes, arms)
     left_out = [p for p in protocols if all(arm.protocol != p for arm in arms)]
     not_drawn = f" Not drawn: {', '.join(left_out)}." if left_out else ""
     looks = _size_series.draw(figure, axes, series, _make_footnote(series, names) + not_drawn)
-    for each, name, (style, shift) in zip(series, names, looks, strict=True):
+    for each, (style, shift) in zip(series, looks, strict=True):
         sizes = {*each.arm.sizes} if _shows_every_run(arms) else {*each.arm.sizes} - {*each.means}
-        _draw_runs(axes, each.arm, sizes, name, style, shift)
+        _draw_runs(axes, each.arm, sizes, style, shift)
     axes.set_ylim(bottom=0)
+    _numbers.attach_series(axes, _list_points(series, names))
     return figure
 
 
@@ -100,14 +98,14 @@ def _has_scatter(arm: Arm) -> bool:
     return len(arm.healthy) > len(arm.sizes)
 
 
-def _make_series(arm: Arm, name: str, prediction_label: str) -> Series:
+def _make_series(arm: Arm, name: str) -> Series:
     predicted = {}
     for nodes in arm.sizes if rules.has_reference(arm) else ():
         predicted[nodes] = _reference_means.predict_rounds_to_all(
             nodes, arm.conditions, aware=arm.protocol == "topology_aware"
         )
     means = _estimate_complete_means(arm)
-    return Series(arm, means, f"{name}, measured mean", predicted, prediction_label)
+    return Series(arm, means, f"{name}, measured mean", predicted)
 
 
 def _make_footnote(all_series: Sequence[Series], names: Sequence[str]) -> str:
@@ -127,20 +125,49 @@ def _make_footnote(all_series: Sequence[Series], names: Sequence[str]) -> str:
     fits = []
     for series, name in zip(all_series, names, strict=True):
         if fit := _fit_logarithm(series):
-            fits.append(f"{fit} for {name}")
+            fits.append(f"{_format_fit(fit)} for {name}")
     if fits:
         sentences.append(f"Rounds, fitted: {'; '.join(fits)}.")
     return " ".join([*sentences, _captions.describe_conditions(arms)])
 
 
-def _fit_logarithm(series: Series) -> str:
-    """Returns the formula of a straight line through the means; "" if a run is unfinished."""
+def _fit_logarithm(series: Series) -> tuple[float, float] | None:
+    """Returns the factor of ln N and the constant of a straight line through the means; None if a
+    run is unfinished."""
     means = series.means
     if len(means) < LEAST_SIZES or np.isinf(series.arm.healthy["rounds_to_all"]).any():
-        return ""
+        return None
     law = growth_fit.fit_laws([*means], [*means.values()], with_power=False)["log N"]
     constant, factor = law.coefficients
+    return factor, constant
+
+
+def _format_fit(fit: tuple[float, float]) -> str:
+    factor, constant = fit
     return f"{factor:.2f} ln N {'+' if constant >= 0 else '-'} {abs(constant):.2f}"
+
+
+def _list_points(all_series: Sequence[Series], names: Sequence[str]) -> list[_numbers.Points]:
+    """Returns the series of the CSV file: all means, then each arm's runs and fitted line, and then
+    the predictions, of which only the first has a name."""
+    means, details = [], []
+    predictions: list[_numbers.Points] = []
+    for series, name in zip(all_series, names, strict=True):
+        cells = series.arm.cells
+        if series.means:
+            means.append(_numbers.make_means(series.label, cells, series.means))
+        for nodes in series.arm.sizes:
+            times = _select_finite_times(series.arm, nodes)
+            details.append(_numbers.make_points(f"{name}, runs", cells, x=nodes, y=times))
+        if fit := _fit_logarithm(series):
+            label = f"fitted: {_format_fit(fit)}" if len(all_series) <= FORMULAS else ""
+            x = np.geomspace(min(series.means), max(series.means), 50)
+            details.append(_numbers.make_points(label, cells, x=x, y=fit[0] * np.log(x) + fit[1]))
+        if series.predicted:
+            label = "" if predictions else "predicted mean (independent reference)"
+            x, y = np.array([*series.predicted.items()]).T
+            predictions.append(_numbers.make_points(label, (), x=x, y=y))
+    return [*means, *details, *predictions]
 
 
 def _shows_every_run(arms: Sequence[Arm]) -> bool:
@@ -150,23 +177,17 @@ def _shows_every_run(arms: Sequence[Arm]) -> bool:
 
 
 def _draw_runs(
-    axes: Axes, arm: Arm, sizes: Collection[int], name: str, style: _style.SeriesStyle, shift: float
+    axes: Axes, arm: Arm, sizes: Collection[int], style: _style.SeriesStyle, shift: float
 ) -> None:
-    """Draws the finished runs of these sizes, and records the others for the CSV file."""
-    rng, label = np.random.default_rng(1), f"{name}, runs"
+    """Draws the finished runs of these sizes."""
+    rng = np.random.default_rng(1)
     # Hundreds of dots in the full colour would hide the mean, however transparent they are.
     pale = _style.tint(style.colour, 0.4)
     look: dict[str, Any] = {"color": pale, "alpha": 0.5, "ms": 2, "zorder": 1}
-    for nodes in arm.sizes:
+    for nodes in sorted(sizes):
         times = _select_finite_times(arm, nodes)
-        if nodes in sizes:
-            jitter = nodes * shift * np.exp(rng.uniform(-0.03, 0.03, len(times)))
-            (dots,) = axes.plot(jitter, times, style.marker, label=label, **look)
-            _numbers.record_true_x(dots, nodes)
-            _numbers.record_clock(axes, arm.cells)
-        else:
-            x = np.full(len(times), float(nodes))
-            _numbers.record_undrawn(axes, label, arm.cells, x=x, y=times)
+        jitter = nodes * shift * np.exp(rng.uniform(-0.03, 0.03, len(times)))
+        axes.plot(jitter, times, style.marker, **look)
 
 
 def _estimate_complete_means(arm: Arm) -> dict[int, estimates.Estimate]:

@@ -38,6 +38,14 @@ from testbed.reports.plots.half_the_packets_die import (
 TITLE = "time to the last survivor with half of the hosts dead"
 NEEDS = "it needs push with half of the hosts killed, such as the experiment half_the_nodes_die"
 CLAIMS = ("C6",)
+_LECTURE = "the lecture's prediction: like N/2 hosts with 50% loss"
+_CLEAN = "N hosts, no failures"
+_LEGEND_LABELS = {
+    _LECTURE: "N/2 hosts, 50% loss",
+    f"{_LECTURE} (simulated)": "predicted: N/2 hosts, 50% loss",
+    f"{_CLEAN} (simulated)": f"predicted: {_CLEAN}",
+}
+"""The legend's labels, by the name in the CSV file. Only the reference's lines are predicted."""
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
@@ -56,18 +64,15 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     halved = _restrict_to_sizes(lossy, [n // 2 for n in dead.sizes])
     figure, axes = _style.make_canvas(width=7.8)
     entries = [(draw_mean_times(axes, dead, 1, 0), "N hosts, half of them dead")]
-    prediction = "the lecture's prediction: like N/2 hosts with 50% loss"
     if halved:
-        entries.append((draw_mean_times(axes, halved, 2, 0.05, at=2.0, ls="none"), prediction))
+        entries.append((draw_mean_times(axes, halved, 2, 0.05, at=2.0, ls="none"), _LECTURE))
     elif expected := _draw_reference(axes, dead, 2, divisor=2, loss_ratio=0.5):
-        entries.append((expected, f"{prediction} (simulated)"))
+        entries.append((expected, f"{_LECTURE} (simulated)"))
     if clean:
-        entries.append((draw_mean_times(axes, clean, 0, 0), "N hosts, no failures"))
+        entries.append((draw_mean_times(axes, clean, 0, 0), _CLEAN))
     elif expected := _draw_reference(axes, dead, 0, divisor=1, loss_ratio=0.0):
-        entries.append((expected, "N hosts, no failures (simulated)"))
-    if lossy:
-        label = "N hosts, 50% of the packets lost"
-        _numbers.record_undrawn_means(axes, label, estimate_mean_times(lossy), lossy.cells)
+        entries.append((expected, f"{_CLEAN} (simulated)"))
+    _attach_series(axes, entries, lossy)
     _style.set_up_size_axis(axes, dead.sizes)
     axes.set_ylabel(_style.append_unit("time to the last survivor", "rounds_to_all"))
     axes.set_ylim(bottom=0)
@@ -77,17 +82,27 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         figure,
         f"Markers: means, {_style.span(runs)} runs per size with dead hosts; bars: {LEVEL:.0%} "
         "CI. Hosts are killed before the start, and their peers are not notified. "
+        "The lecture predicts the same time as for N/2 hosts with 50% loss"
+        f"{', whose measured means are drawn at N' if halved else ''}. "
         f"{_describe_slowdown(dead, clean) if clean else ''}"
         f"{_captions.describe_conditions(filter(None, [dead, halved, clean]))}"
         f"{_style.left_out(len(failed) - 1)}",
     )
-    short = "predicted: N/2 hosts, 50% loss"
-    _captions.add_legend(
-        figure, axes, [(line, name.replace(prediction, short)) for line, name in entries]
-    )
-    for line, name in entries:
-        line.set_label(name)  # for the CSV file
+    legend = [(line, _LEGEND_LABELS.get(name, name)) for line, name in entries]
+    _captions.add_legend(figure, axes, legend)
     return figure
+
+
+def _attach_series(axes: Axes, entries: Sequence[tuple[Any, str]], lossy: Arm | None) -> None:
+    """Lists the series of the CSV file: the whole group under loss, which is not drawn, and then
+    the drawn ones, with the runs without failures last."""
+    for line, name in entries:
+        line.set_label(name)
+    series = sorted(_numbers.list_drawn_series(axes), key=lambda each: _CLEAN in each.name)
+    if lossy:
+        name = "N hosts, 50% of the packets lost"
+        series.insert(0, _numbers.make_means(name, lossy.cells, estimate_mean_times(lossy)))
+    _numbers.attach_series(axes, series)
 
 
 def _describe_slowdown(dead: Arm, clean: Arm) -> str:

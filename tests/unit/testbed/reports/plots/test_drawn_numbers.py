@@ -14,6 +14,7 @@ from matplotlib.colors import to_hex
 from pytest import approx
 
 from testbed.analysis.claims import node_failure
+from testbed.records._derived_tables import label_cells
 from testbed.reports.plots import (
     View,
     _numbers,
@@ -107,7 +108,10 @@ def test_dissemination_time_draws_runs_means_and_prediction_and_states_the_fit()
     with _style.use_size("column"):
         (axes,) = panels(dissemination_time, three_runs(means))
     assert len(lines(axes)) == 1
-    runs = _numbers.read_table(axes.figure).query("series == 'push, runs'")
+    table = _numbers.read_table(axes.figure)
+    fit = table.query("series == 'fitted: 2.00 ln N + 3.00'")
+    assert len(fit) == 50 and [*fit["y"]] == approx([*(3 + 2 * np.log(fit["x"]))])
+    runs = table.query("series == 'push, runs'")
     assert [*runs["y"]] == approx([mean + step for mean in means.values() for step in (-1, 0, 1)])
     assert "fitted: 2.00 ln N + 3.00 for push." in _style.captions[axes.figure]
     assert predicted[:2] == approx(np.array([(2, 1 / 2), (3, 5 / 6)]), abs=SAMPLED)
@@ -122,11 +126,27 @@ def test_simulated_means_are_drawn_only_beyond_the_emulated_sizes(tmp_path) -> N
     assert axes.containers[1].lines[0].get_markerfacecolor() == "white"
     assert legend(axes) == ["push", "lines: predicted"]
     rows = _numbers.read_table(axes.figure).query("series == 'push (simulated), measured mean'")
-    assert sorted(rows["x"]) == [4, 6, 8, 12]
+    assert [*rows["x"]] == [4, 6, 8, 12]
+    assert [*_numbers.read_table(axes.figure)["series"].unique()][-2:] == [
+        "predicted mean (independent reference)",
+        "13",  # as in version 0.7.0: after 2 series of means, 7 of runs, 2 fits and a prediction
+    ]
+
+    before, after = (label_cells(emulated, name) for name in ("before", "after"))
+    (axes,) = panels(
+        dissemination_time, before, after, simulate("latency", *settings, "nodes=4,6,8")
+    )
+    assert len(bars(axes)) == 3  # the simulated means belong to neither result
 
     lossy = simulate("latency", *settings, "nodes=4,6,8", "loss_ratio=0.2")
     (axes,) = panels(dissemination_time, emulated, lossy)
     assert [len(each) for each in bars(axes)] == [3, 3]  # other conditions are another series
+
+    other = simulate("latency", "protocol=topology_aware", "repeats=3", "nodes=4,6,8")
+    (axes,) = panels(dissemination_time, emulated, lossy, other)
+    first, second, *_ = axes.get_legend().legend_handles
+    assert first.get_color() == second.get_color()  # so only dashes identify their predictions
+    assert first.get_linestyle() != second.get_linestyle()
 
 
 @pytest.mark.long
@@ -147,6 +167,15 @@ def test_the_legend_states_the_measured_growth_rate(law, entry) -> None:
     tables = synthetic.latency((4, 8, 16, 32, 64), 10, protocols={"push": draw})
     (axes,) = panels(dissemination_time, tables)
     assert legend(axes)[0] == entry
+
+
+@pytest.mark.long
+def test_the_file_of_core_loads_has_the_prediction_for_each_kind_of_evidence(tmp_path) -> None:
+    simulated = Runs(tmp_path)("core_load", "protocol=push", "nodes=4,8", "repeats=2")
+    (axes,) = panels(core_load, on_hosts(simulated), simulated)
+    table = _numbers.read_table(axes.figure)
+    assert [*table["x"]] == [4, 8] * 4
+    assert [*table["series"].str.startswith("predicted")] == [False] * 4 + [True] * 4
 
 
 def test_infection_curve_draws_median_band_and_predictions() -> None:
@@ -198,13 +227,20 @@ def test_half_the_nodes_die_draws_means_and_half_the_group_with_loss(tmp_path) -
     small, large = map(interval_of, last_deliveries(dead))
     assert bars(axes) == [approx(np.array([(4, *small), (8, *large)]))]
     assert lines(axes)[0][0] == approx([4, 5 / 6], abs=SAMPLED)
-    assert legend(axes)[-1] == "N hosts, no failures (simulated)"
+    assert legend(axes)[1:] == ["predicted: N/2 hosts, 50% loss", "predicted: N hosts, no failures"]
 
     lossy = simulate("half_the_packets_die", *settings, "loss_ratio=0.5")
     (axes,) = panels(half_the_nodes_die, dead, lossy)
     small, large = map(interval_of, last_deliveries(lossy))
     _, halved = bars(axes)
     assert halved == approx(np.array([(8 * 2**0.05, *small)]))
+    assert legend(axes)[1] == "N/2 hosts, 50% loss"  # these are measured
+    assert [*_numbers.read_table(axes.figure)["series"].unique()] == [
+        "N hosts, 50% of the packets lost",  # the first three are those of version 0.7.0
+        "N hosts, half of them dead",
+        "the lecture's prediction: like N/2 hosts with 50% loss",
+        "N hosts, no failures (simulated)",
+    ]
     whole = _numbers.read_table(axes.figure).query("series.str.endswith('packets lost')")
     assert whole[["low", "y", "high"]].to_numpy() == approx(np.array([small, large]))
 
