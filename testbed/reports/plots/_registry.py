@@ -4,7 +4,6 @@ data, and saves them."""
 from __future__ import annotations
 
 import importlib
-import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from dataclasses import replace
@@ -17,7 +16,7 @@ from testbed.analysis.queries import _host_clock
 from testbed.errors import UsageError, suggest_names, warn_plugin_failed
 from testbed.experiment.files import spreadsheet
 from testbed.records.tables import RunTables
-from testbed.reports.plots._view import FORMATS, OVERVIEW, WITH_HUE, View, names
+from testbed.reports.plots._view import FORMATS, OVERVIEW, WITH_HUE, View, make_file_name, names
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -80,17 +79,27 @@ def draw(
 
     `view` selects the axes of the overview plot. `start_task` is passed to `write` as `begun`.
     """
-    files = {OVERVIEW: view.file_name} if view else {}
-    if view and (view.hue or view.xscale or view.yscale):
-        files |= {name: replace(view, y=(name,), x="", col="").file_name for name in WITH_HUE}
-    # A plot of some cells must not overwrite the plot of all cells.
-    where = "".join(f"_{key}_{value}" for key, value in view.where) if view else ""
-    suffix = re.sub(r"\W", "_", where and f"_where{where}")
-    pending_plots = (
-        plot._replace(name=(files.get(plot.name, plot.name) + suffix)[:220])
-        for plot in sketches(tables, chosen, of, view)
-    )
-    return write(pending_plots, folder, start_task, formats)
+    paths = {}
+    for plot in sketches(tables, chosen, of, view):
+        key, file_name = _name_plot(plot.name, view or View())
+        written = write([plot._replace(name=file_name)], folder, start_task, formats)
+        for name, path in written.items():
+            paths[key + name.removeprefix(file_name)] = path
+    return paths
+
+
+def _name_plot(name: str, view: View) -> tuple[str, str]:
+    """Returns a plot's key in the result of `draw`, and its file name. A plot of some cells or of
+    several results must not overwrite the result's own plot."""
+    others = []
+    if name == OVERVIEW:
+        name = view.file_name
+    elif name in WITH_HUE and (view.hue or view.xscale or view.yscale):
+        name = replace(view, y=(name,), x="", col="").file_name
+    else:
+        others = [f"with_{each}" for each in view.beside]
+    where = ["where", *(f"{key}_{value}" for key, value in view.where)] if view.where else []
+    return make_file_name([name, *where], 220), make_file_name([name, *others, *where], 220)
 
 
 def sketches(

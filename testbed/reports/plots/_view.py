@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pkgutil
 import re
+import zlib
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -42,6 +43,14 @@ def names() -> list[str]:
 def is_file_name(name: str) -> bool:
     """Returns whether a user gave the name of an image file in place of the name of a plot."""
     return Path(name).suffix[1:].lower() in ALL_FORMATS
+
+
+def make_file_name(parts: Sequence[str], max_chars: int) -> str:
+    """Joins words into a file name. If it must be cut, it ends in a checksum of the whole name."""
+    name = re.sub(r"\W", "_", "_".join(parts))
+    if len(name) > max_chars:
+        return f"{name[: max_chars - 9]}_{zlib.crc32(name.encode()):08x}"
+    return name
 
 
 @dataclass(frozen=True)
@@ -132,4 +141,4 @@ class View:
         roles |= {"xscale": self.xscale, "yscale": self.yscale}
         parts = [*(self.y or [OVERVIEW]), *(f"{k}_{name}" for k, name in roles.items() if name)]
         parts += [f"with_{name}" for name in self.beside]
-        return re.sub(r"\W", "_", "_".join(parts))[:200]
+        return make_file_name(parts, 200)
