@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import json
 import shutil
 from pathlib import Path
 
@@ -101,3 +102,15 @@ def test_a_load_that_was_counted_for_several_runs_is_reported_as_missing(tmp_pat
     with pytest.warns(Notice, match="counted together, so they have no core_packets_per_round"):
         runs = read_runs(folder, "core_packets_per_round")
     assert runs["core_packets_per_round"].isna().all()
+
+
+def test_a_scripts_runs_keep_their_labels_as_text(tmp_path: Path) -> None:
+    """Simulated runs stand in for two saves, which only their labels tell apart."""
+    folder = simulate(tmp_path, "nodes=4", "fan_out=1,3", "repeats=3")
+    manifest = json.loads((folder / "manifest.json").read_text())
+    first = manifest["experiment"]["cells"][0]
+    cells = [first | {"index": at, "label": label} for at, label in enumerate(["idle", "=busy"])]
+    manifest["experiment"]["cells"], manifest["script"] = cells, {"runs_before": [0, 3]}
+    (folder / "manifest.json").write_text(json.dumps(manifest))
+    assert [*read_runs(folder)["label"]] == ["idle"] * 3 + ["'=busy"] * 3
+    assert_means_agree(folder, "label")
