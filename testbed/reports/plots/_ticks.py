@@ -8,7 +8,8 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.ticker import FixedLocator, FuncFormatter, NullFormatter
 
-from testbed.reports.plots import _frame
+from testbed.analysis.stats.estimates import Floats
+from testbed.reports.plots import _frame, _style
 
 _GAP = 0.4
 """The least space between two horizontal labels, in font sizes."""
@@ -20,33 +21,37 @@ def label_sizes(axes: Axes, sizes: Sequence[float], length: float) -> None:
     """Puts a labelled tick at each of the ascending `sizes`. The x axis must have its scale and
     limits already; `length` is its length in font sizes.
 
-    The labels are vertical if they do not fit side by side. A size that is too close to the next
-    one even then, such as 1,000 to 1,024, gets a tick without a label.
+    The labels are vertical if more of them fit that way. A size that is too close to the next one
+    even then, such as 1,000 to 1,024, gets a tick without a label.
     """
     transform = axes.xaxis.get_transform()
     low, high = transform.transform(np.array(axes.get_xlim()))
     places = transform.transform(np.array(sizes, float)) * length / (high - low)
-    widths = np.array([_frame.measure_text_width(_format_size(size)) for size in sizes])
-    labelled = [*sizes]
-    if np.any(np.diff(places) < (widths[1:] + widths[:-1]) / 2 + _GAP):
+    widths = np.array([_frame.measure_text_width(_style.format_tick(size)) for size in sizes])
+    labelled = _select_fitting(sizes, places, widths + _GAP)
+    vertical = _select_fitting(sizes, places, np.full(len(sizes), _VERTICAL_PITCH))
+    if len(vertical) > len(labelled):
         axes.tick_params(axis="x", labelrotation=90)
-        labelled, last_place = [], np.inf
-        for size, place in zip(sizes[::-1], places[::-1], strict=True):
-            if last_place - place >= _VERTICAL_PITCH:
-                labelled.insert(0, size)
-                last_place = place
+        labelled = vertical
     axes.xaxis.set_major_locator(FixedLocator(labelled))
-    axes.xaxis.set_major_formatter(FuncFormatter(_format_size))
+    axes.xaxis.set_major_formatter(FuncFormatter(_style.format_tick))
     axes.xaxis.set_minor_locator(FixedLocator([size for size in sizes if size not in labelled]))
     axes.xaxis.set_minor_formatter(NullFormatter())
+
+
+def _select_fitting(sizes: Sequence[float], places: Floats, widths: Floats) -> list[float]:
+    """Returns the sizes whose labels do not overlap that of a larger size."""
+    fitting: list[float] = []
+    free_until = np.inf
+    for size, place, width in zip(sizes[::-1], places[::-1], widths[::-1], strict=True):
+        if place + width / 2 <= free_until:
+            fitting.insert(0, size)
+            free_until = place - width / 2
+    return fitting
 
 
 def measure_extra_height(axes: Axes) -> float:
     """Returns how much more height the x labels need if they are vertical, in font sizes."""
     if not axes.xaxis.get_major_ticks(1)[0].label1.get_rotation():
         return 0.0
-    return _frame.measure_text_width(_format_size(max(axes.get_xticks()))) - 1
-
-
-def _format_size(size: float, _: object = None) -> str:
-    return f"{size:,.10g}"
+    return _frame.measure_text_width(_style.format_tick(max(axes.get_xticks()))) - 1

@@ -81,8 +81,7 @@ def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None
     if not series:
         return None
     if by_subnet.is_requested(tables, view):
-        own_panels = _assign_own_panels(series[: 2 * PANELS])
-        groups = [(name, _split_by_subnet(tables, each)) for name, (each,) in own_panels]
+        groups = _assign_subnet_panels(tables, series)
     elif hue:
         groups = _group_into_panels(tables, series, hue)
     else:
@@ -214,7 +213,8 @@ def _make_footnote(
     tables: Sequence[RunTables], series: Sequence[_Series], hue: str, *, has_prediction: bool
 ) -> str:
     cells = [each.cell for each in series]
-    counts = " and ".join(dict.fromkeys(str(len(each.curves)) for each in series))
+    run_counts = dict.fromkeys(len(each.curves) for each in series)
+    counts = " and ".join(map(str, run_counts)) if len(run_counts) < 3 else _style.span(run_counts)
     absences, unit = "", "curve" if hue else "panel"
     if _has_absent_hosts(series):
         absent = [int(n) for each in series for n in np.isnan(each.curves).sum(axis=1)]
@@ -268,7 +268,28 @@ def _group_into_panels(
     ]
 
 
-def _split_by_subnet(tables: Sequence[RunTables], whole: _Series) -> list[_Series]:
+def _assign_subnet_panels(
+    tables: Sequence[RunTables], series: Sequence[_Series]
+) -> list[tuple[str, list[_Series]]]:
+    """Returns panels with a curve for each subnet. If the source's subnet varies, the runs that
+    began in a subnet get a second panel; see `by_subnet`."""
+    panels: list[tuple[str, list[_Series]]] = []
+    for name, (whole,) in _assign_own_panels(series):
+        local = _split_by_subnet(tables, whole, has_source=True)
+        if len(local) > 1:
+            remote = _split_by_subnet(tables, whole, has_source=False)
+            own = [(f"{name}, {by_subnet.REMOTE}", remote), (f"{name}, {by_subnet.LOCAL}", local)]
+        else:
+            own = [(name, _split_by_subnet(tables, whole, has_source=None))]
+        if len(panels) + len(own) > 2 * PANELS:
+            break
+        panels += [panel for panel in own if panel[1]]
+    return panels
+
+
+def _split_by_subnet(
+    tables: Sequence[RunTables], whole: _Series, has_source: bool | None
+) -> list[_Series]:
     """Returns a series for each subnet that has a reachable host in some run. Raises `UsageError`
     if there are too many to tell apart."""
     graph, series = whole.cell.graph, []
@@ -279,18 +300,24 @@ def _split_by_subnet(tables: Sequence[RunTables], whole: _Series) -> list[_Serie
             f"at most {_style.STYLES}; omit the plot's name, and use {spell_option('x', SUBNET)}"
         )
     for index, (subnet, name) in enumerate(names.items()):
-        curves = compute_infection_times(tables, whole.arm, whole.cell.nodes, graph.span(subnet))
+        hosts = graph.span(subnet)
+        curves = compute_infection_times(tables, whole.arm, whole.cell.nodes, hosts, has_source)
         if len(curves):
             series.append(whole._replace(curves=curves, style=_style.nth_style(index), name=name))
     return series
 
 
 def compute_infection_times(
-    tables: Sequence[RunTables], arm: Arm, nodes: int, hosts: range | None = None
+    tables: Sequence[RunTables],
+    arm: Arm,
+    nodes: int,
+    hosts: range | None = None,
+    has_source: bool | None = None,
 ) -> Floats:
     """Returns a row for each healthy run, with the rounds after which 1, 2, .. nodes had the
     multicast; infinite if never. Nodes that were dead or cut off at the end are left out: their
-    places are NaN. Only the nodes in `hosts` count, by default all."""
+    places are NaN. Only the nodes in `hosts` count, by default all. Unless `has_source` is None,
+    only the runs count whose source is among them, or only the others."""
     hosts = hosts or range(nodes)
     wanted = arm.healthy[arm.healthy["nodes"] == nodes]
     rows = []
@@ -298,7 +325,10 @@ def compute_infection_times(
         one = tables[int(str(place))]
         arrivals = select_correct_nodes(one, tabulate_delays(one))
         faulty = one.runs.set_index("run")["faulty"]
+        sources = one.deliveries.groupby("run")["origin"].first()
         for run, group in arrivals[arrivals["run"].isin(of_directory["run"])].groupby("run"):
+            if has_source not in (None, int(sources[run]) in hosts):
+                continue
             delays = group["delay"].to_numpy()[np.isin(group["host"].to_numpy(), hosts)]
             if survivors := len({*hosts} - {*faulty[run]}):
                 row = np.full(len(hosts), np.inf)

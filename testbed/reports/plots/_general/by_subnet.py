@@ -1,5 +1,10 @@
 """Splits the arrival times and the coverage of each cell by the subnet of the receivers. The plot
-treats `subnet` like a setting of the cells."""
+treats `subnet` like a setting of the cells.
+
+An experiment draws the source of each run at random. A subnet behind a bad link is the last to be
+reached in most runs, but the first in those that begin in it. A mean over all runs would hide the
+bad link, so the two kinds of run get separate points.
+"""
 
 from __future__ import annotations
 
@@ -19,10 +24,12 @@ from testbed.analysis.stats.estimates import Proportion
 from testbed.analysis.summaries import _intervals, _row, cell_summary, figures
 from testbed.errors import UsageError
 from testbed.records.tables import RunTables
-from testbed.reports.plots._general import censoring, layout
+from testbed.reports.plots._general import censoring, labels, layout
 from testbed.reports.plots._general.cells import SUBNET, PlotCell, cells_of
 from testbed.reports.plots._view import View
 from topologies.graph import Graph
+
+LOCAL, REMOTE, SEVERAL = "source in the same subnet", "source in another subnet", "several sources"
 
 
 def is_requested(tables: Sequence[RunTables], view: View) -> bool:
@@ -50,14 +57,16 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[PlotCell]
     role = next(name for name in ("x", "hue", "col") if getattr(view, name) == SUBNET)
     option, whole_cells = spell_option(role, SUBNET), cells_of(tables)
     _check_other_roles(whole_cells, view, option)
-    cells: list[PlotCell] = []
-    source_subnets, split_count = set(), 0
+    runs_by_cell = []
+    source_subnets = set()
     for each in tables:
         for cell in cells_of([each]):
             if (table := _tabulate_runs(each, cell)) is not None:
-                cells += _split_cell(each, cell, table)
+                runs_by_cell.append((each, cell, table))
                 source_subnets |= {*table[table["sources"] > 0].index.get_level_values(SUBNET)}
-                split_count += 1
+    cells: list[PlotCell] = []
+    for each, cell, table in runs_by_cell:
+        cells += _split_cell(each, cell, table, by_source=len(source_subnets) > 1)
     if not cells:
         raise UsageError(
             f"{option}: these runs have no deliveries from a source, because they are void or "
@@ -74,8 +83,10 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[PlotCell]
     notes = ["Each point covers the hosts of one subnet."]
     if len(source_subnets) == 1:
         notes.append(f"The source is in {min(source_subnets)}, and counts as one of its hosts.")
+    elif any(cell.settings[labels.SOURCE_SUBNET] == LOCAL for cell in cells):
+        notes.append("The source differs between runs, and counts as a host of its subnet.")
     else:
-        notes.append("The sources are in different subnets.")
+        notes.append("Each run has several sources.")
     if not view.y:
         names, note = _choose_metrics(cells)
         view = replace(view, y=names)
@@ -83,9 +94,9 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[PlotCell]
     has_misses = any(figures.hosts("missed", cell.row) > 0 for cell in whole_cells)
     if has_misses and {*view.y} & {*_subnet_arrivals.TIMES_TO_RECEIVERS}:
         notes.append("The times exclude hosts that were missed.")
-    if omitted := len(whole_cells) - split_count:
+    if omitted := len(whole_cells) - len(runs_by_cell):
         notes.append(
-            f"Not drawn: {omitted} of {len(whole_cells)} cells, which have no arrival times."
+            f"Not drawn: {omitted} of {len(whole_cells)} configurations without arrival times."
         )
     return cells, view, " ".join(filter(None, notes))
 
@@ -130,25 +141,40 @@ def _tabulate_runs(tables: RunTables, cell: PlotCell) -> pd.DataFrame | None:
     return table
 
 
-def _split_cell(tables: RunTables, cell: PlotCell, table: pd.DataFrame) -> Iterator[PlotCell]:
+def _split_cell(
+    tables: RunTables, cell: PlotCell, table: pd.DataFrame, *, by_source: bool
+) -> Iterator[PlotCell]:
+    has_one_source = table["sources"].groupby("run").transform("sum") <= 1
+    places = np.where(has_one_source, np.where(table["sources"] > 0, LOCAL, REMOTE), SEVERAL)
+    parts: list[tuple[dict[str, str], pd.DataFrame]] = [({}, table)]
+    if by_source:
+        parts = [({labels.SOURCE_SUBNET: p}, table[places == p]) for p in (REMOTE, LOCAL, SEVERAL)]
     for subnet, label in name_subnets(cell.conditions.graph).items():
-        runs = table.xs(subnet, level=SUBNET)
-        assert isinstance(runs, pd.DataFrame)
-        # The user's claims are about the whole network.
-        row: dict[str, Any] = {**cell.row, "bounds": [], "laws": [], "comparisons": []}
-        for name in _subnet_arrivals.METRICS:
-            if row.pop(name, None) and name in runs and runs[name].notna().any():
-                row[name] = _summarize(tables, cell, name, runs)
-        subnet_row = _row.merge(row)
-        yield replace(
-            cell,
-            row=subnet_row,
-            settings={**cell.settings, SUBNET: label},
-            lower_bounds=censoring.compute_lower_bounds(subnet_row, runs),
-            subnet=subnet,
-            claims={},
-            cheapest="",
-        )
+        for settings, part in parts:
+            runs = part[part.index.get_level_values(SUBNET) == subnet].droplevel(SUBNET)
+            if len(runs):
+                yield _make_cell(tables, cell, runs, subnet, {SUBNET: label, **settings})
+
+
+def _make_cell(
+    tables: RunTables, cell: PlotCell, runs: pd.DataFrame, subnet: str, settings: dict[str, str]
+) -> PlotCell:
+    """Returns the part of a cell that shows one subnet in these `runs`."""
+    # The user's claims are about the whole network.
+    row: dict[str, Any] = {**cell.row, "bounds": [], "laws": [], "comparisons": []}
+    for name in _subnet_arrivals.METRICS:
+        if row.pop(name, None) and name in runs and runs[name].notna().any():
+            row[name] = _summarize(tables, cell, name, runs)
+    subnet_row = _row.merge(row)
+    return replace(
+        cell,
+        row=subnet_row,
+        settings={**cell.settings, **settings},
+        lower_bounds=censoring.compute_lower_bounds(subnet_row, runs),
+        subnet=subnet,
+        claims={},
+        cheapest="",
+    )
 
 
 def _summarize(

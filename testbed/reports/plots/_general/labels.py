@@ -74,7 +74,9 @@ _SUBNET_NAME = re.compile(r"s\d+( \(|$)")
 """A label that `by_subnet` gives. A user's own setting `subnet` is shown with its name."""
 _MAX_LISTED_VALUES = 6
 """The maximum number of values that a footnote lists."""
-_SELF_EXPLAINING = ("protocol", "evidence", "router", RESULT)
+SOURCE_SUBNET = "source_subnet"
+"""The setting with which `by_subnet` says whether a run began in the subnet that a point shows."""
+_SELF_EXPLAINING = ("protocol", "evidence", "router", RESULT, SOURCE_SUBNET)
 """The settings whose values are shown without the setting's name."""
 
 

@@ -58,6 +58,8 @@ class Point:
     def lacks_runs(self) -> bool:
         """Returns whether some valid runs of the cell have no value for this metric."""
         is_per_run = metrics.load(self.metric).OF == "run"
+        if self.cell.subnet:  # the footnote counts the runs of each point
+            return False
         return is_per_run and self.mean.runs < figures.healthy(self.cell.row)
 
     @property

@@ -190,10 +190,13 @@ def choose_metric_scale(
     return linear
 
 
-def grows_linearly(series: Sequence[Point]) -> bool:
-    """Returns whether the means of one line grow about in proportion to N, or faster. Over a
-    logarithmic axis of sizes, a linear axis would make that look exponential."""
-    means = {point.cell.settings["nodes"]: point.value for point in series if point.is_exact}
+def grows_linearly(series: Sequence[Point], setting: str) -> bool:
+    """Returns whether the means of one line grow about in proportion to a setting, or faster. That
+    looks exponential if only the x axis is logarithmic, and logarithmic if only the y axis is."""
+    means = {}
+    for point in series:
+        if point.is_exact and (x := point.cell.settings.get(setting) or 0) > 0:
+            means[x] = point.value
     if len(means) < 2 or min(means.values()) <= 0:
         return False
     smallest, largest = min(means), max(means)

@@ -43,6 +43,8 @@ def draw_growth(
             mean = float(law(nodes))
             row = {**model.row, LOAD: {"mean": mean, "low": mean - 0.1, "high": mean + 0.1, "n": 3}}
             settings = {**model.settings, "nodes": nodes, "subnets": nodes // 4, "fan_out": number}
+            if view.get("x") == "c":
+                settings |= {"nodes": 8, "subnets": 2, "c": nodes}
             cells.append(PlotCell(model.conditions, row, settings, {}, is_users=False))
     view = replace(View(x="nodes", y=(LOAD,)), **view)
     return _general.draw(cells, view, predict=lambda cell, metric: np.nan)
@@ -53,6 +55,8 @@ def draw_growth(
     [
         (EVEN, [float, lambda n: 2], {}, ("linear", "linear")),
         (EVEN, [float, lambda n: 2], {"x": "subnets"}, ("linear", "linear")),
+        (EVEN, [float, lambda n: 2], {"x": "c"}, ("linear", "linear")),
+        (EVEN, [lambda n: 200, lambda n: 2], {"x": "c"}, ("linear", "log")),
         (EVEN, [float], {"yscale": "log"}, ("log", "log")),
         (EVEN, [float], {"xscale": "linear", "yscale": "log"}, ("linear", "log")),
         (DOUBLING, [float], {}, ("log", "log")),
@@ -79,6 +83,13 @@ def test_every_size_has_a_label_in_one_column(result: testbed.Result, sizes: lis
     labels = [text.get_text() for text in figure.axes[0].get_xticklabels()]
     assert labels == [f"{size:,}" for size in sizes]
     assert legibility.faults(figure) == []
+
+
+def test_size_labels_are_not_turned_in_vain(result: testbed.Result) -> None:
+    (axes,) = draw_growth(result, [250, 500, 1000, 1001], [float]).axes
+    labels = axes.get_xticklabels()
+    assert [label.get_text() for label in labels] == ["250", "500", "1,001"]
+    assert {label.get_rotation() for label in labels} == {0}
 
 
 def test_a_narrow_logarithmic_axis_has_round_ticks(result: testbed.Result) -> None:
@@ -162,3 +173,22 @@ def test_other_results_and_scales_get_files_of_their_own(tmp_path: Path) -> None
         assert main(command + options) == 0
     names = {file.stem for file in (first / "plots").glob("*.svg")}
     assert len(names) == 5 and names > {f"{TIME}_with_b", f"{TIME}_with_c", f"{TIME}_xscale_log"}
+
+
+@pytest.mark.long
+def test_a_named_plot_of_several_results_gets_a_file_of_its_own(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    for name in "abc":
+        simulate(tmp_path, name=name, protocols="pull", nodes=4, repeats=1)
+    command = ["plot", "a", "infection_curve", "--format", "svg", "--results", str(tmp_path)]
+    for options, suffix in (([], ""), (["--with", "b"], "_with_b"), (["--with", "c"], "_with_c")):
+        capsys.readouterr()
+        assert main([*command, *options, "--json"]) == 0
+        file = Path(json.loads(capsys.readouterr().out)["plots"]["infection_curve"])
+        assert file.stem == f"infection_curve{suffix}" and file.with_suffix(".csv").exists()
+
+
+def test_file_names_that_are_cut_still_differ() -> None:
+    first, second = (View(beside=("a" * 300, last)).file_name for last in "bc")
+    assert first != second and len(first) == 200

@@ -14,6 +14,7 @@ import testbed
 from testbed.analysis.queries._subnet_arrivals import METRICS
 from testbed.errors import UsageError
 from testbed.reports.plots import _numbers, _style
+from testbed.reports.plots._general.by_subnet import LOCAL, REMOTE
 from tests.tiers import further
 
 pytestmark = pytest.mark.long
@@ -41,14 +42,39 @@ def test_means_and_intervals_are_over_the_runs(lossy: testbed.Result, role: str)
     rounds = first.sub(first.min(axis=1), axis=0) / 1e9 / lossy.runs["round_s"].iloc[0]
     assert rounds.isna().any(axis=None)
     for subnet, hosts in (("s1", range(6)), ("s2", range(6, 10))):
-        means = rounds[[*hosts]].mean(axis=1)
-        interval = scipy.stats.t.interval(0.95, 11, means.mean(), means.sem())
-        drawn = table.loc["t_ave", subnet][["mean", "low", "high", "n"]]
-        assert [*drawn] == pytest.approx([means.mean(), *interval, 12])
-        missed = rounds[[*hosts]].isna().mean(axis=None)
-        assert table.loc["residue", subnet]["mean"] == pytest.approx(missed)
+        is_local = first.idxmin(axis=1).isin(hosts)
+        for place, own in ((LOCAL, rounds[is_local]), (REMOTE, rounds[~is_local])):
+            points = table[table["source_subnet"] == place]
+            means = own[[*hosts]].mean(axis=1)
+            interval = scipy.stats.t.interval(0.95, len(own) - 1, means.mean(), means.sem())
+            drawn = points.loc["t_ave", subnet][["mean", "low", "high", "n"]]
+            assert [*drawn] == pytest.approx([means.mean(), *interval, len(own)])
+            missed = own[[*hosts]].isna().mean(axis=None)
+            assert points.loc["residue", subnet]["mean"] == pytest.approx(missed)
     near_zero = table.loc["residue"].query("low == 0")
-    assert len(near_zero) and (near_zero["high"] > 0.26).all()  # as for 12 runs without a miss
+    unseen = 1 - 0.025 ** (1 / near_zero["n"])  # as for these runs without a miss
+    assert len(near_zero) and (near_zero["high"] >= unseen - 1e-9).all()
+
+
+def test_a_bad_link_shows_although_sources_are_on_both_sides_of_it(tmp_path: Path) -> None:
+    """The link delays a packet by 5 rounds, and the gossip within a subnet is not delayed."""
+    settings = {"links": "r0-r2 delay_ms=500", "round_s": 0.1, "nodes": 8, "repeats": 12}
+    options = QUIET | {"protocols": "topology_aware"}
+    result = testbed.simulate("latency", results=tmp_path, **settings, **options)
+    figure = result.plot(x="subnet", y=["t_ave", "residue"])
+    times = _numbers.read_table(figure).query("metric == 't_ave'").groupby("source_subnet")["mean"]
+    assert times.max()[LOCAL] < 5 < times.min()[REMOTE]
+    assert "Not every run" not in _style.captions[figure]
+    remote, local = result.plot("infection_curve", hue="subnet").axes
+    for axes, is_reached in ((remote, False), (local, True)):
+        assert [np.interp(4.9, *line.get_data()) > 0 for line in axes.lines] == [is_reached] * 2
+
+
+def test_few_misses_are_on_a_linear_axis(tmp_path: Path) -> None:
+    settings = {"retention": "age", "c": [1, 2, 3], "nodes": 32, "repeats": 12}
+    result = testbed.simulate("latency", results=tmp_path, **settings, **QUIET)
+    assert result.plot(y="residue").axes[0].get_yscale() != "linear"
+    assert {axes.get_yscale() for axes in result.plot(y="residue", hue="subnet").axes} == {"linear"}
 
 
 @pytest.mark.parametrize(
@@ -71,23 +97,28 @@ def test_a_subnet_that_is_never_reached_has_no_mean(tmp_path: Path) -> None:
     settings = {"links": "r0-r2 loss_ratio=0.9999", "nodes": 8, "horizon_rounds": 8, "repeats": 6}
     result = testbed.simulate("latency", results=tmp_path, **settings, **QUIET)
     table = read_numbers(result, x="subnet", y=["t_ave", "rounds_to_all", "residue"])
+    remote = table[table["source_subnet"] == REMOTE]
     for metric in ("t_ave", "rounds_to_all"):  # each run reaches only the subnet of its source
-        assert table.loc[metric, "mean"].isna().all() and table.loc[metric, "unfinished"].sum() == 6
-    assert table.loc["residue", "mean"].sum() == pytest.approx(1)
+        points = remote.loc[metric]
+        assert points["mean"].isna().all() and points["unfinished"].sum() == 6
+    assert [*remote.loc["residue", "mean"]] == [1, 1]
 
 
 def test_runs_without_a_miss_are_not_counted_as_independent_deliveries(tmp_path: Path) -> None:
-    result = testbed.simulate("latency", results=tmp_path, nodes=8, repeats=5, **QUIET)
+    result = testbed.simulate("latency", results=tmp_path, nodes=8, repeats=12, **QUIET)
     table = read_numbers(result, x="subnet", y="residue")
-    assert np.allclose(table["high"], 1 - 0.025 ** (1 / 5)) and table["predicted"].isna().all()
+    assert np.allclose(table["high"], 1 - 0.025 ** (1 / table["n"]))
+    assert table["n"].sum() == 2 * 12 and table["predicted"].isna().all()
     caption = _style.captions[result.plot(x="subnet")]
-    assert "Means of 5 runs" in caption and "No host was missed" in caption
+    counts = " to ".join(map(str, sorted({*table["n"]})))
+    assert f"Means of {counts} runs" in caption and "No host was missed" in caption
 
 
 def test_each_subnet_has_an_infection_curve(lossy: testbed.Result) -> None:
-    (axes,) = lossy.plot("infection_curve", hue="subnet").axes
+    axes, local = lossy.plot("infection_curve", hue="subnet").axes
+    assert [line.get_ydata()[0] for line in local.lines] == pytest.approx([1 / 6, 1 / 4])
     assert [line.get_label() for line in axes.lines] == ["s1", "s2"]
-    for line, hosts in zip(axes.lines, (6, 4), strict=True):  # a median of 12 runs moves in halves
+    for line, hosts in zip(axes.lines, (6, 4), strict=True):  # a median may move in halves
         assert np.allclose(2 * hosts * line.get_ydata(), np.round(2 * hosts * line.get_ydata()))
 
 
