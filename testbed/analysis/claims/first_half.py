@@ -23,7 +23,7 @@ from testbed.analysis.theory.push_pull_chain import push_pull_chain
 from testbed.analysis.verdicts import _size_series, rules, target_check
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts._curves import make_curve
-from testbed.analysis.verdicts._relation import AS_STATED, Relation
+from testbed.analysis.verdicts._relation import ADDED_ASSUMPTION, Relation
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.selection import Arm, select_dissemination_arms
 from testbed.analysis.verdicts.verdict import Finding
@@ -46,7 +46,7 @@ CLAIM = Claim(
     ),
     source='lecture, "Pull Gossip: Analysis": in all forms O(log(N)) rounds before about N/2 '
     "processes get the gossip",
-    relation=Relation(AS_STATED),
+    relation=Relation(ADDED_ASSUMPTION, "rounds are synchronous, and the fan-out is 1"),
     assumptions=(
         "rounds are synchronous, so a node never forwards a multicast in the round in which it "
         "arrived (with immediate timing, the lower bound applies to hops instead of rounds)",

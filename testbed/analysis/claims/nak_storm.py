@@ -23,7 +23,7 @@ from testbed.analysis.theory import srm_star
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, srm_arms
 from testbed.analysis.verdicts._curves import make_curve
-from testbed.analysis.verdicts._relation import AS_STATED, Relation
+from testbed.analysis.verdicts._relation import ADDED_ASSUMPTION, Relation
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.model_samples import ModelSampler
 from testbed.analysis.verdicts.selection import Arm
@@ -52,7 +52,7 @@ CLAIM = Claim(
     ),
     source='lecture, "Tree-based Multicast Protocols": random delays and exponential backoff to '
     "avoid NAK storms; Floyd et al., IEEE/ACM ToN 5(6), 1997",
-    relation=Relation(AS_STATED),
+    relation=Relation(ADDED_ASSUMPTION, "delays are equal, and all receivers lose the same packet"),
     assumptions=(
         "the network is a star with equal delays, and all receivers detect the loss at the same "
         "time",

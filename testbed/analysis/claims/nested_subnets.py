@@ -20,7 +20,7 @@ from testbed.analysis.theory.target_laws import NESTED
 from testbed.analysis.verdicts import _predicted_load, _three_levels, selection, target_check
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts._curves import make_curve
-from testbed.analysis.verdicts._relation import CORRECTED, Relation
+from testbed.analysis.verdicts._relation import ADDED_ASSUMPTION, Relation
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.rules import CORE_BY_SIZE
 from testbed.analysis.verdicts.selection import Arm
@@ -60,7 +60,9 @@ CLAIM = Claim(
     ),
     source='lecture, "Topology-Aware Gossip": network topology is hierarchical, subnet i with n_i '
     "nodes, router load O(1)",
-    relation=Relation(CORRECTED, "the load is b per branch of the core, rather than O(1) overall"),
+    relation=Relation(
+        ADDED_ASSUMPTION, "the rule applies at every level, and load is counted per branch"
+    ),
     assumptions=(
         "the prediction accounts for loss before the core",
         "every node spreads the multicast (saturated rounds)",
