@@ -32,6 +32,9 @@ _ANY = "any"
 _EFFORT = ("repeats", "rounds", "clock", "round_s", "concurrent", "datagrams_per_s", "agents")
 """The settings that say how many runs are made and at what pace, but not of what."""
 
+_SEQUENTIAL = ("1", "auto")
+"""The values of `concurrent` with which runs on bursty links do not overlap."""
+
 
 class ExperimentLoader:
     """The experiments that some claims register. The arguments are those of `_plans.make`."""
@@ -142,14 +145,29 @@ class ExperimentLoader:
         return _missing_sizes.pool_runs(loaded, document, self.claims, self._keys, self.stand_ins)
 
     def _check_limits_are_unchanged(self) -> None:
-        """Raises `UsageError` if the user changes what the limits' fixed predictions are about."""
+        """Raises `UsageError` if the user changes what the limits' fixed predictions are about.
+        Warns that a variant does not apply to them."""
+        if all(claim.id != cases.ID for claim in self.claims):
+            return
         key = self.unmodelled
-        if (key or self.stand_ins) and any(claim.id == cases.ID for claim in self.claims):
+        for name, setting in zip(self._keys, self.settings, strict=True):
+            # Overlapping runs share a link's bursts, which then end sooner.
+            if name == "concurrent" and setting.partition("=")[2].strip(" \"'") not in _SEQUENTIAL:
+                key = setting
+        if key or self.stand_ins:
             change = f"the setting {key}" if key else _spelling.spell_option("replace")
             raise UsageError(
                 f"{cases.ID}: its predictions are for fixed conditions, so it does not accept "
                 f"{change}; remove it, or run one of its experiments, such as "
                 f"{cases.LIMITS[0].experiments[0]}"
+            )
+        if self.variant != "default":
+            option = _spelling.choose_spelling(f"--{self.variant}", f'variant="{self.variant}"')
+            warnings.warn(
+                f"{cases.ID}: {option} does not change its sizes or its numbers of runs; "
+                "to choose the runs, set repeats and rounds",
+                Notice,
+                stacklevel=1,
             )
 
     def _explain_fixed_experiments(self) -> dict[str, str]:
