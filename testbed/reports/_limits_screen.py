@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from testbed.analysis.summaries import _limit_results
 from testbed.analysis.summaries._limit_results import LimitResults
+from testbed.analysis.verdicts.verdict import Verdict
 from testbed.reports._validation_screen import BLANK, ScreenLine
 
 _INDENT = 5
@@ -24,6 +25,18 @@ def lay_out_limits(results: LimitResults) -> list[ScreenLine]:
         for reason in row.reasons:
             lines.append(ScreenLine(f"{'':<{_INDENT}}Reason: {reason}", colour, _INDENT))
     return [*lines, BLANK, *(ScreenLine(text, indent=0) for text in results.caveats)]
+
+
+def introduce_limit_tests(verdicts: Sequence[Verdict]) -> list[ScreenLine]:
+    """Returns the lines that precede the table of all tests in `--details`; [] without limits."""
+    results = _limit_results.summarize_limits(verdicts)
+    if results is None:
+        return []
+    meaning = (
+        'Below, "holds" means that a test of a limit passed, not that the lecture\'s claim holds.'
+    )
+    _headline, *lines = lay_out_limits(results)
+    return [BLANK, *lines, BLANK, ScreenLine(meaning, indent=0)]
 
 
 def _format_columns(figures: Sequence[str], status: str) -> str:

@@ -14,6 +14,7 @@ from testbed.analysis import claims
 from testbed.analysis.claims import _registry
 from testbed.analysis.summaries import _claim_lines, wording
 from testbed.analysis.verdicts import _relation, _standing
+from testbed.analysis.verdicts._limits import cases
 from testbed.analysis.verdicts._standing import Standing
 from testbed.analysis.verdicts.claim import ALL
 from testbed.analysis.verdicts.verdict import REFUTED, Verdict
@@ -47,8 +48,9 @@ _MODELLED = "These were tested only in a model of the protocol, without running 
 
 
 def list_every_claim(verdicts: Sequence[Verdict]) -> list[ScreenLine]:
-    """Returns a line for each claim that was run, under the headings of their groups."""
-    standings = _registry.standings(verdicts)
+    """Returns a line for each claim that was run, under the headings of their groups. The limits
+    have their own layout."""
+    standings = [each for each in _registry.standings(verdicts) if each.id != cases.ID]
     failed = [each for each in standings if each.failed]
     passed = [each for each in standings if each.held and not each.failed]
     modelled = _select_modelled(passed)

@@ -70,6 +70,7 @@ def summarize_limits(verdicts: Sequence[Verdict]) -> LimitResults | None:
         headline=_make_headline(rows, " in simulation" if is_simulated else ""),
         method=[
             "Each condition lies outside the lecture's model, and its control omits it.",
+            "A control passes if it is within the range that the claim accepts.",
             method,
         ],
         rows=rows,
@@ -113,7 +114,8 @@ def _choose_digits(value: float) -> int:
 def _make_headline(rows: Sequence[LimitResult], where: str) -> str:
     statuses = [row.status for row in rows]
     if {*statuses} == {REPRODUCED}:
-        return f"All {len(rows)} limits were reproduced{where}: the lecture's claims fail here."
+        outcome = "each claim fails outside the lecture's model"
+        return f"All {len(rows)} limits were reproduced{where}: {outcome}."
     clauses = [f"{statuses.count(REPRODUCED)} of {len(rows)} limits reproduced{where}"]
     for status, words in ((NOT_REPRODUCED, NOT_REPRODUCED), (OPEN, "open (inconclusive)")):
         if status in statuses:

@@ -54,7 +54,7 @@ def write_files(
         table,
         "A limit is *reproduced* if the measurement contradicts the claim, agrees with an "
         "independent prediction,\nand the claim holds in the control. `results/published/"
-        f"{ID}.csv` lists these tests. You can run or copy each experiment.\n",
+        f"{ID}.csv` lists these tests with their ranges. You can run or copy each experiment.\n",
     ]
     for row in results.rows:
         limit = row.limit

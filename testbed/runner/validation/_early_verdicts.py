@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from testbed.analysis.verdicts._limits import cases
 from testbed.analysis.verdicts.verdict import Verdict
 from testbed.errors import UsageError, warn_plugin_failed
 from testbed.progress import Progress
@@ -31,8 +32,9 @@ class EarlyVerdicts:
 
     def update(self, family: Family, decided: Sequence[str], progress: Progress) -> None:
         """Prints the verdicts that an interim analysis has reached or changed. `decided` has a
-        sentence for each newly decided claim."""
-        for claim in sorted({row.claim for row in family.rows.values()}):
+        sentence for each newly decided claim. The limits are left to their summary, because
+        "holds" would read like a verdict on the lecture."""
+        for claim in sorted({row.claim for row in family.rows.values()} - {cases.ID}):
             now, sentence = (
                 describe_status(claim, family.rows.values()),
                 family.describe_claim(claim),

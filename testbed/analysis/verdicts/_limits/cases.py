@@ -158,7 +158,8 @@ LIMITS = (
         "the core, whatever its size. If the network grows by adding subnets of a fixed size, the "
         "core load therefore grows like N.",
         remedy="Arrange the subnets in a hierarchy with few branches below the core, which then "
-        "carries b packets per round for each branch (C22).",
+        "carries b packets per round for each branch (C22). The routers within a branch still "
+        "carry b packets per round for each of their subnets.",
     ),
     Limit(
         name="small_subnet",
@@ -167,7 +168,7 @@ LIMITS = (
         control="three equal subnets",
         quantity="latency at N = 256, relative to N = 16",
         lecture=math.log(LARGEST) / math.log(SMALLEST),
-        lecture_text="2, for O(log N)",
+        lecture_text="about 2, for log N",
         accepted=Interval(-math.inf, _SPAN**rules.EXPONENT_SUPPORTS),
         fails_above=_SPAN**rules.EXPONENT_REFUTES,
         # The wait is about exponential, so a factor of 1.25 would need three times the runs.
@@ -179,8 +180,8 @@ LIMITS = (
         cause="The lecture shows subnets of equal size. Only b packets per round leave each "
         "large subnet, and few of them hit one of the two hosts. With b = 2, the small subnet "
         "waits about N/16 rounds.",
-        remedy="Use topology-aware gossip only if the subnets have similar sizes. Otherwise use "
-        "push, whose latency does not depend on the subnets.",
+        remedy="Use this rule for outside targets only if the subnets have similar sizes. "
+        "Otherwise use push, which needs the same number of rounds whatever their sizes.",
         caveat="The small subnet's wait follows from our choice to draw outside targets uniformly "
         "among hosts. The lecture gives no rule for them.",
     ),

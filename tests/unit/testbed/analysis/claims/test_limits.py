@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import cache
 from typing import Any
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
@@ -20,15 +21,18 @@ from testbed.analysis.verdicts import _standing
 from testbed.analysis.verdicts._limits.cases import CONTROL, FAILS, LIMITS, PREDICTION, Limit
 from testbed.analysis.verdicts._limits.measurements import estimate_rounds_to_one_missed
 from testbed.analysis.verdicts.verdict import INCONCLUSIVE, REFUTED, SUPPORTED, VERIFIED, Verdict
-from testbed.errors import UsageError
+from testbed.errors import Notice, UsageError
 from testbed.experiment import plugin_index
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.reports import _summary_screen, plots
 from testbed.reports._validation_summary import make_summary
+from testbed.reports.outcome import Outcome
 from testbed.runner import simulation
 from testbed.runner.validation import _plans
+from testbed.runner.validation._early_verdicts import EarlyVerdicts
+from testbed.runner.validation._judging import Family
 
 BY_NAME = {limit.name: limit for limit in LIMITS}
 REMOVED = {
@@ -155,7 +159,11 @@ def test_the_limits_run_only_if_they_are_named() -> None:
 
 @pytest.mark.parametrize(
     ("settings", "stand_ins", "named"),
-    [(["fan_out=3"], {}, "the setting fan_out"), ([], {"push": "rumor"}, "--replace")],
+    [
+        (["fan_out=3"], {}, "the setting fan_out"),
+        (["concurrent=8"], {}, "the setting concurrent=8"),
+        ([], {"push": "rumor"}, "--replace"),
+    ],
 )
 def test_other_conditions_are_rejected(settings, stand_ins, named: str) -> None:
     with pytest.raises(UsageError, match=f"fixed conditions, so it does not accept {named};"):
@@ -164,7 +172,8 @@ def test_other_conditions_are_rejected(settings, stand_ins, named: str) -> None:
 
 @pytest.mark.long
 def test_the_limits_do_not_change_the_clock_of_another_claim() -> None:
-    plan = _plans.make(["C11", "limits"], "quick", [], {}, named=True)
+    with pytest.warns(Notice, match="limits: --quick does not change its sizes"):
+        plan = _plans.make(["C11", "limits"], "quick", [], {}, named=True)
     skips = {step.name: step.skips for step in plan.steps}
     assert skips["core_load"] and skips["limit_small_subnet"] and not skips["limit_burst_loss"]
 
@@ -178,10 +187,32 @@ def test_the_summary_shows_the_part_with_more_runs() -> None:
     assert find_row(limit, verdicts).figures[1] == "6.0 (4.0 to 7.0)"
 
 
-def test_the_summary_fits_one_screen_and_never_says_holds() -> None:
+def make_reproduced_verdicts() -> list[Verdict]:
     figures = {"measured": 15.94, "low": 14.8, "high": 17.1, "expected": 16.0}
     passed = {"verdict": SUPPORTED, "runs": 40, "clock": "skip", "measured": 0.98, "reasons": ()}
-    verdicts = [replace(row, details=(figures,), **passed) for row in claims.judge(["limits"], [])]
+    return [replace(row, details=(figures,), **passed) for row in claims.judge(["limits"], [])]
+
+
+def test_no_early_verdict_says_that_the_limits_hold() -> None:
+    family = Family(
+        "limits", ["limits"], rows={row.part: row for row in make_reproduced_verdicts()}
+    )
+    progress = Mock(Progress)
+    EarlyVerdicts().update(family, [family.describe_claim("limits")], progress)
+    progress.say.assert_not_called()
+
+
+def test_the_details_show_the_limits_and_explain_holds(tmp_path, capsys) -> None:
+    health = {"ok": True, "reasons": []}
+    verdicts = make_reproduced_verdicts()
+    Outcome(tmp_path, "validation", 1, health, [], verdicts, brief=True, details=True).show()
+    before, explanation, _ = capsys.readouterr().out.partition('Below, "holds" means')
+    assert explanation and before.count("15.9 (14.8 to 17.1)") == 5
+    assert not re.search(r"\bholds?\b", before)
+
+
+def test_the_summary_fits_one_screen_and_never_says_holds() -> None:
+    verdicts = make_reproduced_verdicts()
     summary = make_summary(verdicts, {"named": True})
     lines = [line.text for line in _summary_screen.lay_out_summary(summary, [])]
     assert lines[0].startswith("All 5 limits were reproduced")
