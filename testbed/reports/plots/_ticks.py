@@ -6,9 +6,8 @@ from collections.abc import Sequence
 
 import numpy as np
 from matplotlib.axes import Axes
-from matplotlib.ticker import FixedLocator, FuncFormatter, NullFormatter
+from matplotlib.ticker import FixedLocator, FuncFormatter, Locator, NullFormatter
 
-from testbed.analysis.stats.estimates import Floats
 from testbed.reports.plots import _frame, _style
 
 _GAP = 0.4
@@ -19,35 +18,47 @@ _VERTICAL_PITCH = 1.4
 
 def label_sizes(axes: Axes, sizes: Sequence[float], length: float) -> None:
     """Puts a labelled tick at each of the ascending `sizes`. The x axis must have its scale and
-    limits already; `length` is its length in font sizes.
+    limits already; `length` estimates its length in font sizes.
 
     The labels are vertical if more of them fit that way. A size that is too close to the next one
     even then, such as 1,000 to 1,024, gets a tick without a label.
     """
-    transform = axes.xaxis.get_transform()
-    low, high = transform.transform(np.array(axes.get_xlim()))
-    places = transform.transform(np.array(sizes, float)) * length / (high - low)
-    widths = np.array([_frame.measure_text_width(_style.format_tick(size)) for size in sizes])
-    labelled = _select_fitting(sizes, places, widths + _GAP)
-    vertical = _select_fitting(sizes, places, np.full(len(sizes), _VERTICAL_PITCH))
-    if len(vertical) > len(labelled):
+    widths = [_frame.measure_text_width(_style.format_tick(size)) + _GAP for size in sizes]
+    locator = _SizeLocator(axes, sizes, widths)
+    vertical = _SizeLocator(axes, sizes, [_VERTICAL_PITCH] * len(sizes))
+    if len(vertical.select_fitting(length)) > len(locator.select_fitting(length)):
         axes.tick_params(axis="x", labelrotation=90)
-        labelled = vertical
-    axes.xaxis.set_major_locator(FixedLocator(labelled))
+        locator = vertical
+    axes.xaxis.set_major_locator(locator)
     axes.xaxis.set_major_formatter(FuncFormatter(_style.format_tick))
-    axes.xaxis.set_minor_locator(FixedLocator([size for size in sizes if size not in labelled]))
+    axes.xaxis.set_minor_locator(FixedLocator(sizes))
     axes.xaxis.set_minor_formatter(NullFormatter())
 
 
-def _select_fitting(sizes: Sequence[float], places: Floats, widths: Floats) -> list[float]:
-    """Returns the sizes whose labels do not overlap that of a larger size."""
-    fitting: list[float] = []
-    free_until = np.inf
-    for size, place, width in zip(sizes[::-1], places[::-1], widths[::-1], strict=True):
-        if place + width / 2 <= free_until:
-            fitting.insert(0, size)
-            free_until = place - width / 2
-    return fitting
+class _SizeLocator(Locator):
+    """Selects the labelled sizes when the axis is drawn, because only the figure's layout decides
+    its length. `widths` has the room that each label needs, in font sizes."""
+
+    def __init__(self, axes: Axes, sizes: Sequence[float], widths: Sequence[float]) -> None:
+        self._axes, self._sizes, self._widths = axes, sizes, widths
+        self._font_inches = _style.text_size() / 72
+
+    def __call__(self) -> list[float]:
+        inches = self._axes.bbox.width / self._axes.figure.dpi
+        return self.select_fitting(inches / self._font_inches)
+
+    def select_fitting(self, length: float) -> list[float]:
+        """Returns the sizes whose labels do not overlap that of a larger size."""
+        transform = self._axes.xaxis.get_transform()
+        low, high = transform.transform(np.array(self._axes.get_xlim()))
+        places = transform.transform(np.array(self._sizes, float)) * length / abs(high - low)
+        fitting: list[float] = []
+        free_until = np.inf
+        for size, place, width in reversed([*zip(self._sizes, places, self._widths, strict=True)]):
+            if place + width / 2 <= free_until:
+                fitting.insert(0, size)
+                free_until = place - width / 2
+        return fitting
 
 
 def measure_extra_height(axes: Axes) -> float:

@@ -119,6 +119,8 @@ def describe_metric(name: str, cells: Sequence[PlotCell] = ()) -> tuple[str, str
     label = display(name).words or default_label
     if name == _loads.CROSSINGS and cells and _loads.has_crossings([cell.row for cell in cells]):
         label = "core load"
+    if name == "t_ave" and cells and cells[0].subnet:
+        label = "mean arrival time"
     if len(shares := _equal_terms.list_host_shares(name, [cell.row for cell in cells])) == 1:
         label = label.replace("most hosts", f"{shares[0]} of the hosts")
     if any(figures.hosts("dead", cell.row) for cell in cells):

@@ -21,6 +21,8 @@ LOG_AXIS_SHARE = 0.01
 apart."""
 LINEAR_GROWTH_EXPONENT = 0.75
 """Means that grow at least like this power of N are closer to O(N) than to O(sqrt N)."""
+SUPERLINEAR_EXPONENT = 1.25
+"""Means that grow faster than this power of a setting are not about proportional to it."""
 MAX_LABELLED_SIZES = 32
 """An axis with more sizes gets round ticks, because their labels would not fit on a page."""
 MARGIN = 0.05
@@ -190,17 +192,17 @@ def choose_metric_scale(
     return linear
 
 
-def grows_linearly(series: Sequence[Point], setting: str) -> bool:
-    """Returns whether the means of one line grow about in proportion to a setting, or faster. That
-    looks exponential if only the x axis is logarithmic, and logarithmic if only the y axis is."""
+def estimate_exponent(series: Sequence[Point], setting: str) -> float:
+    """Returns the power of a setting like which the means of one line grow, from its first point
+    to its last one; NaN if there is none."""
     means = {}
     for point in series:
         if point.is_exact and (x := point.cell.settings.get(setting) or 0) > 0:
             means[x] = point.value
     if len(means) < 2 or min(means.values()) <= 0:
-        return False
+        return math.nan
     smallest, largest = min(means), max(means)
-    return bool(means[largest] / means[smallest] >= (largest / smallest) ** LINEAR_GROWTH_EXPONENT)
+    return math.log(means[largest] / means[smallest], largest / smallest)
 
 
 def _find_extent(

@@ -45,6 +45,8 @@ def draw_growth(
             settings = {**model.settings, "nodes": nodes, "subnets": nodes // 4, "fan_out": number}
             if view.get("x") == "c":
                 settings |= {"nodes": 8, "subnets": 2, "c": nodes}
+            if view.get("x") == "loss_ratio":
+                settings |= {"nodes": 8, "subnets": 2, "loss_ratio": nodes / 200}
             cells.append(PlotCell(model.conditions, row, settings, {}, is_users=False))
     view = replace(View(x="nodes", y=(LOAD,)), **view)
     return _general.draw(cells, view, predict=lambda cell, metric: np.nan)
@@ -57,6 +59,8 @@ def draw_growth(
         (EVEN, [float, lambda n: 2], {"x": "subnets"}, ("linear", "linear")),
         (EVEN, [float, lambda n: 2], {"x": "c"}, ("linear", "linear")),
         (EVEN, [lambda n: 200, lambda n: 2], {"x": "c"}, ("linear", "log")),
+        (EVEN, [float, lambda n: 2], {"x": "loss_ratio"}, ("linear", "linear")),
+        (EVEN, [lambda n: 2 ** (n / 10)], {"x": "loss_ratio"}, ("linear", "log")),
         (EVEN, [float], {"yscale": "log"}, ("log", "log")),
         (EVEN, [float], {"xscale": "linear", "yscale": "log"}, ("linear", "log")),
         (DOUBLING, [float], {}, ("log", "log")),
@@ -90,6 +94,13 @@ def test_size_labels_are_not_turned_in_vain(result: testbed.Result) -> None:
     labels = axes.get_xticklabels()
     assert [label.get_text() for label in labels] == ["250", "500", "1,001"]
     assert {label.get_rotation() for label in labels} == {0}
+
+
+def test_a_size_gets_its_label_when_the_layout_has_made_room(result: testbed.Result) -> None:
+    figure = draw_growth(result, [500, 990, 1000], [float])
+    assert [*figure.axes[0].get_xticks()] == [500, 1000]
+    figure.set_figwidth(50)
+    assert [*figure.axes[0].get_xticks()] == [500, 990, 1000]
 
 
 def test_a_narrow_logarithmic_axis_has_round_ticks(result: testbed.Result) -> None:
