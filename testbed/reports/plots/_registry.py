@@ -79,27 +79,21 @@ def draw(
 
     `view` selects the axes of the overview plot. `start_task` is passed to `write` as `begun`.
     """
-    paths = {}
-    for plot in sketches(tables, chosen, of, view):
-        key, file_name = _name_plot(plot.name, view or View())
-        written = write([plot._replace(name=file_name)], folder, start_task, formats)
-        for name, path in written.items():
-            paths[key + name.removeprefix(file_name)] = path
-    return paths
+    pending_plots = (
+        plot._replace(name=_name_plot(plot.name, view or View()))
+        for plot in sketches(tables, chosen, of, view)
+    )
+    return write(pending_plots, folder, start_task, formats)
 
 
-def _name_plot(name: str, view: View) -> tuple[str, str]:
-    """Returns a plot's key in the result of `draw`, and its file name. A plot of some cells or of
-    several results must not overwrite the result's own plot."""
-    others = []
+def _name_plot(name: str, view: View) -> str:
+    """Returns a plot's file name. A plot of some cells must not overwrite the plot of all cells."""
     if name == OVERVIEW:
         name = view.file_name
     elif name in WITH_HUE and (view.hue or view.xscale or view.yscale):
         name = replace(view, y=(name,), x="", col="").file_name
-    else:
-        others = [f"with_{each}" for each in view.beside]
     where = ["where", *(f"{key}_{value}" for key, value in view.where)] if view.where else []
-    return make_file_name([name, *where], 220), make_file_name([name, *others, *where], 220)
+    return make_file_name([name, *where], 220)
 
 
 def sketches(

@@ -187,17 +187,17 @@ def test_other_results_and_scales_get_files_of_their_own(tmp_path: Path) -> None
 
 
 @pytest.mark.long
-def test_a_named_plot_of_several_results_gets_a_file_of_its_own(
+def test_a_named_plot_of_several_results_keeps_its_released_file_name(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    for name in "abc":
+    for name in "ab":
         simulate(tmp_path, name=name, protocols="pull", nodes=4, repeats=1)
     command = ["plot", "a", "infection_curve", "--format", "svg", "--results", str(tmp_path)]
-    for options, suffix in (([], ""), (["--with", "b"], "_with_b"), (["--with", "c"], "_with_c")):
+    for options in ([], ["--with", "b"]):
         capsys.readouterr()
         assert main([*command, *options, "--json"]) == 0
         file = Path(json.loads(capsys.readouterr().out)["plots"]["infection_curve"])
-        assert file.stem == f"infection_curve{suffix}" and file.with_suffix(".csv").exists()
+        assert file.stem == "infection_curve" and file.with_suffix(".csv").exists()
 
 
 def test_file_names_that_are_cut_still_differ() -> None:
