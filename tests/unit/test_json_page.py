@@ -138,6 +138,7 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
     claimed = ["latency", "--protocol", "push", "--set", "nodes=3,6,12,24,48"]
     claimed += ["--repeats", "2", "--expect", "traffic = O(N)"]  # it stays open
     claimed += ["--expect", "traffic(nodes=6) <= traffic(nodes=3)"]
+    claimed += ["--expect", "rounds_to_reach 50% = O(N)"]
     aside = ["--seed", "1", "--no-plots", "--results", str(tmp_path / "aside")]
 
     def printed(*arguments):

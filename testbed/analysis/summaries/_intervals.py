@@ -24,7 +24,6 @@ import numpy as np
 
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import display, traits
-from testbed.analysis.queries import _costs
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.stats._clustered import estimate_share
 from testbed.analysis.stats.estimates import Floats, Proportion
@@ -141,7 +140,7 @@ def _find_step(metric: str, row: Mapping[str, Any], cell: Conditions) -> float:
     is_of_one = metric in _OF_ONE_DELIVERY or (metric == "t_last" and is_single)
     if is_of_one or traits(metric).is_infinite_if_missed:
         return rounds * (row["round_s"] if metrics.load(metric).UNIT == "seconds" else 1)
-    if display(metric).cost and is_single and row.get("cost_until") == _costs.UNTIL_LAST:
+    if display(metric).cost and is_single and row.get("ends_at_last_delivery"):
         return rounds * _get_mean(row, metric) / max(1, _get_mean(row, "t_last"))
     return 0.0
 
