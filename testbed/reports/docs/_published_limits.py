@@ -40,16 +40,18 @@ def write_files(
     if results is None or len(captions) < len(results.rows):
         raise UsageError(f"{run}: some limits have no valid measurement; validate them again")
     spreadsheet.write(frames.make_verdicts_frame(verdicts), folder / f"{ID}.csv")
-    summary = " ".join([f"**{results.headline}**", *results.method])
+    # The pages themselves say that the conditions lie outside the lecture's model.
+    summary = " ".join([f"**{results.headline}**", *results.method[1:]])
     table = _format_table(results)
     readme = [
-        f"{summary}\n{' '.join(results.caveats)}",
+        " ".join([summary, *results.caveats]),
         table,
         f"![Core load as subnets are added](results/published/{ID}_{_README_PLOT}.png)",
     ]
     section = [
         HEADING,
-        f"{summary}\nThe limits are not errors in the lecture. They were measured by "
+        f"{summary}\nThe conditions lie outside the lecture's model, so the limits are not errors in "
+        "it.\nThey were measured by "
         f"{_verdicts_page.describe_validation(run)}.\n",
         table,
         "A limit is *reproduced* if the measurement contradicts the claim, agrees with an "

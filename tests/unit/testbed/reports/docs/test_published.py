@@ -14,8 +14,10 @@ import pytest
 
 from testbed import errors
 from testbed.analysis import claims
+from testbed.progress import Progress
 from testbed.records import _listing, run_directory
-from testbed.reports.docs import _published
+from testbed.reports.docs import _published, _published_limits
+from testbed.runner.validation import entry
 from tests.pages import ROOT
 
 PUBLISHED = ROOT / _published.FOLDER
@@ -57,6 +59,44 @@ def test_nothing_changes_if_an_experiment_was_deleted(root: Path) -> None:
         _published.publish([run_directory.find("validation", root / "results")], root)
     assert "stale" in (root / "README.md").read_text()
     assert [file.stem for file in (root / _published.FOLDER).iterdir()] == ["half_the_nodes_die"]
+
+
+@pytest.mark.long
+def test_publishing_other_claims_keeps_the_limits(root: Path) -> None:
+    readme, page = root / "README.md", root / "docs/reference/verdicts.md"
+    readme.write_text(
+        f"{readme.read_text()}\n{_published_limits.BEGIN}\nkept\n{_published_limits.END}"
+    )
+    page.parent.mkdir(parents=True)
+    page.write_text(f"stale{_published_limits.HEADING}kept")
+    _published.publish([run_directory.find("validation", root / "results")], root)
+    for text in (readme.read_text(), page.read_text()):
+        assert "kept" in text and "stale" not in text
+
+
+@pytest.mark.seeds
+def test_publishing_the_limits_keeps_the_other_claims(root: Path) -> None:
+    readme = root / "README.md"
+    readme.write_text(f"{readme.read_text()}\n{_published_limits.BEGIN}\n{_published_limits.END}")
+    settings = ["repeats=10", "rounds=20"]
+    outcome = entry.validate(
+        ["limits"], folder=root, progress=Progress(), settings=settings, seed=1, hosts=False
+    )
+    _published.publish([outcome.run_dir], root)
+    assert "stale" in readme.read_text() and "(**open**)" in readme.read_text()
+    assert (root / _published.FOLDER / "half_the_nodes_die.png").exists()
+    assert len([*(root / "docs/images").glob("limits_*.png")]) == 5
+
+
+@in_clone
+def test_the_pages_quote_the_published_limits() -> None:
+    table = pd.read_csv(PUBLISHED / "limits.csv")
+    assert {*table["evidence"]} == {"emulated"} and {*table["verdict"]} == {"supported"}
+    measured = table.loc[table["part"].str.endswith("claim fails"), "measured"]
+    for page in ("README.md", "docs/reference/verdicts.md"):
+        text = (ROOT / page).read_text(encoding="utf-8")
+        quoted = re.findall(r"^\| C\d+ \|.*\| ([\d.]+) \([\d.]+ to ", text, re.M)
+        assert [*map(float, quoted)] == pytest.approx([*measured], abs=0.05)
 
 
 @in_clone
