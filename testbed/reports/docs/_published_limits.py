@@ -50,8 +50,8 @@ def write_files(
     ]
     section = [
         HEADING,
-        f"{summary}\nThe conditions lie outside the lecture's model, so the limits are not errors in "
-        "it.\nThey were measured by "
+        f"{summary}\nThe conditions lie outside the lecture's model, so the limits are not "
+        "errors in it.\nThey were measured by "
         f"{_verdicts_page.describe_validation(run)}.\n",
         table,
         "A limit is *reproduced* if the measurement contradicts the claim, agrees with an "
