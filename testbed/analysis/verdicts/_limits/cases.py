@@ -180,8 +180,8 @@ LIMITS = (
         cause="The lecture shows subnets of equal size. Only b packets per round leave each "
         "large subnet, and few of them hit one of the two hosts. With b = 2, the small subnet "
         "waits about N/16 rounds.",
-        remedy="Use this rule for outside targets only if the subnets have similar sizes. "
-        "Otherwise use push, which needs the same number of rounds whatever their sizes.",
+        remedy="Use topology-aware gossip, as implemented here, only if the subnets have similar "
+        "sizes. Otherwise use push, which needs the same number of rounds whatever their sizes.",
         caveat="The small subnet's wait follows from our choice to draw outside targets uniformly "
         "among hosts. The lecture gives no rule for them.",
     ),
