@@ -20,12 +20,20 @@ Addresses = Mapping[Any, IPv4Interface]
 
 
 def find_gateway(host: Any) -> IPv4Address | None:
-    """Returns the IPv4 gateway that a host's parameter `defaultRoute` names, if any."""
+    """Returns the IPv4 gateway that a host's parameter `defaultRoute` names, if any. A gateway with
+    `onlink` is left out, because it need not be in the host's subnet."""
     words = str(host.params.get("defaultRoute")).split()
+    if "onlink" in words:
+        return None
     if "via" in words[:-1] and ":" not in (text := words[words.index("via") + 1]):
         with suppress(ValueError):  # `setDefaultRoute` reports it
             return parse_gateway(text, host)
     return None
+
+
+def may_forward(host: Any) -> bool:
+    """Returns whether a host can lead to another subnet, as a NAT does."""
+    return len(host.intfs) > 1 or not host.inNamespace
 
 
 def check_subnets(subnets: Sequence[Addresses], routers: Sequence[Any]) -> None:
@@ -66,13 +74,15 @@ def _check_default_routes(addresses: Addresses, routers: Sequence[Any]) -> None:
     router = next(own.ip for end, own in addresses.items() if end.node in routers)
     for host in (end.node for end in addresses if end.node not in routers):
         route = host.params.get("defaultRoute")
-        if not route or len(host.intfs) > 1:
-            continue
-        owner = owners.get(find_gateway(host))  # type: ignore[arg-type]
-        if "via" not in str(route).split():
+        gateway = find_gateway(host)
+        if route and "via" not in str(route).split() and len(host.intfs) == 1:
             problem = "names no gateway"
-        elif owner and owner not in routers and owner.inNamespace and len(owner.intfs) == 1:
-            problem = f"leads to the host {owner}"
+        elif gateway is None or gateway not in _get_prefix(addresses):
+            continue
+        elif gateway not in owners:
+            problem = "names an address that no router has"
+        elif owners[gateway] not in routers and not may_forward(owners[gateway]):
+            problem = f"leads to the host {owners[gateway]}"
         else:
             continue
         warn(

@@ -18,6 +18,8 @@ from dataclasses import dataclass, field
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network
 from typing import Any
 
+from mininet.log import warn
+
 from testbed.emulator.kernel import rtnetlink
 from testbed.emulator.network import _address_checks
 from testbed.emulator.network.links import channel_of
@@ -86,8 +88,10 @@ def assign_addresses(found: Sequence[Subnet], base: IPv4Network, routers: Sequen
     length = min(_LENGTH, 32 - (largest + 1).bit_length())
     taken = [each.prefix for each in found if each.prefix]
     for subnet in found:
-        if subnet._gateways and not subnet.prefix:
-            around = IPv4Network((next(iter(subnet._gateways)), length), strict=False)
+        # The gateway of a host with several interfaces may be in any of its subnets.
+        named = [gateway for gateway, host in subnet._gateways.items() if len(host.intfs) == 1]
+        if named and not subnet.prefix:
+            around = IPv4Network((named[0], length), strict=False)
             if not any(map(around.overlaps, taken)):
                 subnet.prefix = around
                 taken.append(around)
@@ -115,25 +119,44 @@ def _assign_subnet_addresses(subnet: Subnet, prefix: IPv4Network, routers: Seque
     unaddressed_routers = [end for end in unaddressed if end.node in routers]
     downwards = (prefix[place] for place in reversed(places) if prefix[place] not in taken)
     given = dict(zip(unaddressed_routers, downwards, strict=False))
-    for gateway, host in subnet._gateways.items():
-        if gateway not in prefix or gateway in taken or gateway in given.values():
-            continue
-        spare = next((end for end, own in given.items() if own not in subnet._gateways), None)
-        if spare is not None:
-            given[spare] = gateway
-        elif any(end.node in routers for end in subnet.interfaces):
-            owners = {**given, **{end: own.ip for end, own in subnet.chosen.items()}}
-            known = [f"{own} ({end.node})" for end, own in owners.items() if end.node in routers]
-            raise UsageError(
-                f"{host}: no router has its gateway {gateway}; use {' or '.join(known)}"
-            )
     taken |= {*given.values()}
     upwards = (prefix[place] for place in places if prefix[place] not in taken)
+    unaddressed_hosts = [end for end in unaddressed if end.node not in routers]
+    given.update(zip(unaddressed_hosts, upwards, strict=False))
+    if left_out := [end for end in unaddressed if end not in given]:
+        raise UsageError(f"{left_out[0]}: {prefix} has no address left; choose a larger subnet")
+    _give_gateways_to_routers(subnet, prefix, given, upwards, routers)
     for end in unaddressed:
-        own = given.get(end) if end in unaddressed_routers else next(upwards, None)
-        if own is None:
-            raise UsageError(f"{end}: {prefix} has no address left; choose a larger subnet")
-        subnet.chosen[end] = IPv4Interface((own, prefix.prefixlen))
+        subnet.chosen[end] = IPv4Interface((given[end], prefix.prefixlen))
+
+
+def _give_gateways_to_routers(
+    subnet: Subnet,
+    prefix: IPv4Network,
+    given: dict[Any, IPv4Address],
+    free: Iterator[IPv4Address],
+    routers: Sequence[Any],
+) -> None:
+    """Changes the automatic addresses in `given`, so that routers have the gateways that hosts
+    name. A host that had such an address gets a `free` one."""
+    free = (each for each in free if each not in subnet._gateways)
+    spare = [end for end in given if end.node in routers and given[end] not in subnet._gateways]
+    chosen = {own.ip for own in subnet.chosen.values()}
+    for gateway, host in subnet._gateways.items():
+        if not spare or gateway not in prefix or gateway in chosen:
+            continue
+        owner = next((end for end, own in given.items() if own == gateway), None)
+        if owner is not None:
+            if owner.node in routers:
+                continue
+            if owner.node is not host and _address_checks.may_forward(owner.node):
+                warn(
+                    f"{host}: its gateway {gateway} is the automatic address of the host "
+                    f"{owner.node}; assign it yourself to the host or router that forwards\n"
+                )
+                continue
+            given[owner] = next(free, given[spare[0]])  # in a full subnet, the two swap
+        given[spare.pop(0)] = gateway
 
 
 def compute_routes(found: Sequence[Subnet], routers: Sequence[Any], start: Any) -> Iterator[Route]:
@@ -178,10 +201,9 @@ def configure(net: Any, addressed: Collection[str]) -> None:
                 subnet.chosen[end] = own
     hosts = set(net.hosts)
     for subnet in lans:
-        for end in subnet.interfaces:
-            if end.node in hosts and (named := _address_checks.find_gateway(end.node)):
-                own = subnet.chosen.get(end)
-                if end is end.node.defaultIntf() or (own and named in own.network):
+        if any(end.node in net.routers for end in subnet.interfaces):
+            for end in subnet.interfaces:
+                if end.node in hosts and (named := _address_checks.find_gateway(end.node)):
                     subnet._gateways.setdefault(named, end.node)
     assign_addresses(lans, IPv4Network((net.ipBaseNum, net.prefixLen), strict=False), net.routers)
     _address_checks.check_subnets([subnet.chosen for subnet in lans], net.routers)

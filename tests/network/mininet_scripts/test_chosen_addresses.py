@@ -32,6 +32,7 @@ def host(ip: str, gateway: str = "") -> dict[str, str]:
     [
         ({"h1": host("10.1.0.10/24", "10.1.0.1")}, "west-eth1", "10.1.0.1"),
         ({"h2": {"defaultRoute": "dev h2-eth0 via 10.9.0.1"}}, "west-eth1", "10.9.0.1"),
+        ({"h1": {"defaultRoute": "via 10.0.1.1"}}, "west-eth1", "10.0.1.1"),
         ({"h1": host("10.1.0.10/24", "10.1.0.254")}, "west-eth1", "10.1.0.254"),
         ({"between": {"ip": "192.168.9.0/31"}}, "east-eth0", "192.168.9.1"),
         ({"h3": host("192.168.9.1/31")}, "east-eth1", "192.168.9.0"),
@@ -54,14 +55,6 @@ def test_a_router_takes_the_address_that_follows(own: Any, interface: str, addre
         ({"h1": host("10.3.0.1/24"), "h2": host("10.3.0.1/24")}, "both have 10.3.0.1"),
         ({"h1": host("10.3.0.255/24")}, "10.3.0.255/24 is a broadcast"),
         ({"h1": host("10.3.0.1/24", "10.3.0.255")}, "10.3.0.255/24 is a broadcast"),
-        (
-            {"h1": host("10.3.0.5/24", "10.3.0.1"), "west": {"ip": "10.3.0.9/24"}},
-            r"h1: no router has its gateway 10.3.0.1; use 10.3.0.9 \(west\)",
-        ),
-        (
-            {"h1": host("10.3.0.5/24", "10.3.0.1"), "h2": host("10.3.0.6/24", "10.3.0.2")},
-            "h2: no router has its gateway 10.3.0.2; use 10.3.0.1",
-        ),
     ],
 )
 def test_addresses_that_cannot_work_are_rejected(own: Any, said: str) -> None:
@@ -74,6 +67,14 @@ def test_addresses_that_cannot_work_are_rejected(own: Any, said: str) -> None:
     [
         ({"h1": host("10.3.0.5/24", "10.3.0.6"), "h2": host("10.3.0.6/24")}, "to the host h2"),
         ({"h1": {"defaultRoute": "dev h1-eth0"}}, "names no gateway"),
+        (
+            {"h1": host("10.3.0.5/24", "10.3.0.100"), "west": {"ip": "10.3.0.9/24"}},
+            "no router has, so other subnets are unreachable; write 'via 10.3.0.9'",
+        ),
+        (
+            {"h1": host("10.3.0.5/24", "10.3.0.1"), "h2": host("10.3.0.6/24", "10.3.0.2")},
+            "h2: defaultRoute = 'via 10.3.0.2' names an address that no router has",
+        ),
         ({"h1": host("10.3.0.5/24"), "between": {"ip": "10.3.0.1/30"}}, "overlaps 10.3.0.0/30"),
     ],
 )
@@ -83,3 +84,26 @@ def test_addresses_that_need_further_routes_get_a_warning(own: Any, said: str) -
         patch.setattr(_address_checks, "warn", warnings.append)
         Network(Sites(**own)).stop()
     assert len(warnings) == 1 and said in warnings[0]
+
+
+@pytest.mark.parametrize(
+    ("name", "route"),
+    [("h1", "via 10.0.2.254"), ("h2", "via 10.0.1.1"), ("h2", "via 10.0.0.2 dev h2-eth0 onlink")],
+)
+def test_a_gateway_that_exists_already_changes_no_address(name: str, route: str) -> None:
+    def list_addresses(**own: Any) -> dict[str, str]:
+        net = Network()
+        try:
+            west, east = net.addRouter("west"), net.addRouter("east")
+            h1, h2 = (net.addHost(each, **own.get(each, {})) for each in ("h1", "h2"))
+            lan = net.addSwitch("s1")
+            for ends in (west, east), (h1, lan), (h2, lan), (west, lan), (h1, east):
+                net.addLink(*ends)
+            net.build()
+            return {end.name: end.IP() for node in (west, east, h1, h2) for end in node.intfList()}
+        finally:
+            net.stop()
+
+    plain = list_addresses()
+    assert (plain["h1-eth0"], plain["east-eth1"]) == ("10.0.1.1", "10.0.2.254")
+    assert list_addresses(**{name: {"defaultRoute": route}}) == plain
