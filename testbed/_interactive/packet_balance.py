@@ -66,7 +66,8 @@ class Check(NamedTuple):
 class _Reading:
     """The kernel's counts since the network began."""
 
-    shapers: list[Shaper]
+    shapers: dict[Shaper, int]
+    """See `_count_resets`. Two readings are comparable only if these are equal."""
     terms: Counter[tuple[str, str]] = field(default_factory=Counter)
     """By segment and term."""
     under_way: Counter[tuple[str, str]] = field(default_factory=Counter)
@@ -99,9 +100,7 @@ class PacketBalance:
         new runs."""
         if not self._monitor.running:
             self._restart_period(None)
-        elif self._list_changes() or (
-            self._first and self._first.shapers != self._net._list_shapers()
-        ):
+        elif self._list_changes() or (self._first and self._first.shapers != self._count_resets()):
             self.check()
 
     def check(self) -> None:
@@ -283,8 +282,12 @@ class PacketBalance:
                 by_ratio[ratio] = before[0] + dropped, before[1] + offered
         return next(iter(achieved_loss.describe_wrong_ratios(by_ratio)), "")
 
+    def _count_resets(self) -> dict[Shaper, int]:
+        """Returns each shaper, with how often a change of a link has restarted its counts."""
+        return {each: each._resets.total() for each in self._net._list_shapers()}
+
     def _read_kernel_counts(self) -> _Reading:
-        segments, reading = self._segments, _Reading(self._net._list_shapers())
+        segments, reading = self._segments, _Reading(self._count_resets())
         terms, under_way = reading.terms, reading.under_way
         for sender, receiver, dropped, waiting in self._read_queues():
             terms[segments.get_link_segment(sender, receiver), _LOST] += dropped

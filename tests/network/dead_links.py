@@ -107,7 +107,10 @@ PYTHON = [
 def change_from_python() -> Outcome:
     """The backend changes from nftables to one that delays, and back."""
     with testbed.Network("two_subnets", nodes=8, links=LINKS) as net:
-        return _watch(net, DEAD, CONTROL, PYTHON, lambda code: eval(code, {"net": net}))
+        outcome = _watch(net, DEAD, CONTROL, PYTHON, lambda code: eval(code, {"net": net}))
+        dropped, offered = net.shaping.by_ratio()[1]
+        assert dropped == offered > 0  # any difference would void the runs of `start_gossip`
+        return outcome
 
 
 def make_prompt(net: Any) -> Commands:

@@ -208,11 +208,12 @@ class Cable:
         old, before = self._shaping, self.count_sides()
         keeps_seed = backend and backend.changes and backend.name == old.backend
         seed = old._seed if keeps_seed else self.draw_seed()
+        resets = old._resets.copy()
         self._shaping = reshape(old, self, backend, ports, seed)
-        for side, after in enumerate(self.count_sides()):
-            drops = before[side].dropped + before[side].full
-            if self._shaping is not old or after.offered < before[side].offered:  # it was reset
-                self._earlier_drops[side] += drops
+        for side, port in enumerate(ports):
+            key = port.router, port.way
+            if self._shaping is not old or old._resets[key] > resets[key]:
+                self._earlier_drops[side] += before[side].dropped + before[side].full
 
     def settle(self) -> None:
         """Applies the first impairments, of both sides at once. Waits until the cable passes frames

@@ -56,9 +56,11 @@ def reshape(
         old.remove()
     elif old._backend is not new._backend:
         old.close()
+    if is_same_backend:
+        new._zero = _measure_loss(new)  # its counts may have survived `apply`
     for key in measured.keys() - changed.keys():
-        dropped, offered = measured[key]
-        new._zero[key] = -dropped, -offered
+        dropped, offered = new._zero.get(key, (0, 0))
+        new._zero[key] = dropped - measured[key][0], offered - measured[key][1]
     return new
 
 

@@ -337,12 +337,14 @@ def parse_counts(objects: Sequence[dict[str, Any]], place: Place) -> dict[str, S
             for element in nft_set.get("elem", []):
                 body = element["elem"]
                 lost[nft_set["name"]][body["val"]] = body["counter"]["packets"]
-    counts = {}
+    counts, ratios = {}, parse_ratios(objects, place)
     for device, _, offered in _parse_port_map(objects):
         udp, other = lost["lost_udp"][device], lost["lost_other"][device]
-        counts[_name_direction(device, place)] = ShapingCounts(
-            offered - udp - other, udp + other, udp
-        )
+        direction = _name_direction(device, place)
+        # The kernel lists one counter after another, so they disagree while packets flow. At rules
+        # that always drop, the difference would look like packets that have crossed a dead link.
+        passed = 0 if ratios.get(direction) == 1 else max(0, offered - udp - other)
+        counts[direction] = ShapingCounts(passed, udp + other, udp)
     return counts
 
 

@@ -6,6 +6,7 @@ from __future__ import annotations
 import dataclasses
 import math
 import warnings
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
@@ -61,6 +62,8 @@ class Shaper:
         self._changed: set[tuple[str, str]] = set()
         self._zero: dict[tuple[str, str], tuple[int, int]] = {}
         """By port, the counts (dropped, offered) that do not belong to its present impairment."""
+        self._resets: Counter[tuple[str, str]] = Counter()
+        """By port, how often `_update` has restarted the backend's own counts."""
         self._forgiven: dict[str, int] = {}
         self._net, self._seed = net, seed
         self._netns = {port.router: net.get(port.router).netns for port in self._placed.values()}
@@ -103,6 +106,8 @@ class Shaper:
         self._wanted |= {(port.router, port.way): port for port in wanted}
         self._placed |= placed
         self._changed -= placed.keys()
+        if not self._backend.changes:
+            self._resets.update(placed.keys())
         for key, shaped in self._count_ports(placed).items():
             self._zero[key] = shaped.dropped, shaped.offered
 

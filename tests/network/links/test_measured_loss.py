@@ -12,6 +12,8 @@ import pytest
 
 import testbed
 from testbed.emulator.network import _neighbours
+from testbed.emulator.shaping import Backend
+from testbed.emulator.shaping.nftables import Nftables
 from tests.network.dead_links import Star, make_prompt
 from tests.network.traffic import plausible
 
@@ -64,6 +66,42 @@ def test_a_cable_counts_each_direction() -> None:
         assert count_missing(net, "h3", "h2") == SENT
         assert get_row(net, "r", "h2")["dropped"] >= SENT  # IPv6 sends packets of its own
         assert len(net.link_losses()) == 1
+
+
+@pytest.mark.in_lab
+def test_a_change_that_is_undone_at_once_voids_no_run() -> None:
+    with testbed.Network(Star()) as net:
+        sender = net["h2"].intf()
+        sender.config(loss=50)
+        count_missing(net, "h2", "h3")
+        gossip = net.start_gossip("push", round_s=0.05)
+        balance = gossip._balance
+        balance.begin()
+        with gossip._monitor.lock:  # the monitor sees neither change
+            sender.config(loss=10)
+            sender.config(loss=50)
+        last = balance._read_kernel_counts()
+        assert last.terms.total() < balance._first.terms.total()  # the drops were reset
+        assert "was changed" in balance._find_obstacle(last)
+
+
+@pytest.mark.in_lab
+def test_counts_that_survive_a_backends_apply_are_not_doubled() -> None:
+    with testbed.Network("two_subnets", nodes=4) as net:
+        net.set_loss(1, "h3")
+        assert count_missing(net, "h1", "h3") == SENT
+        before = get_row(net, "r2", "h3")["dropped"]
+        with pytest.MonkeyPatch.context() as patch:
+
+            def apply(self: Any, *args: Any) -> None:
+                nodes, node, ports, seed = args
+                update(self, nodes, node, [port for port in ports if port.to == "h2"], [], seed)
+
+            update = Nftables._update
+            patch.setattr(Nftables, "_update", Backend._update)
+            patch.setattr(Nftables, "apply", apply)
+            net.set_loss(0.5, "h2")
+        assert before <= get_row(net, "r2", "h3")["dropped"] < before + SENT
 
 
 @pytest.mark.in_lab

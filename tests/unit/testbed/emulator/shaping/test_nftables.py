@@ -59,6 +59,19 @@ def test_the_counts_of_a_listing_are_read() -> None:
     }
 
 
+@pytest.mark.parametrize(("rule_is_deleted", "passed"), [(False, 0), (True, 3)])
+def test_packets_that_arrive_during_a_listing_have_not_crossed_a_dead_link(
+    rule_is_deleted: bool, passed: int
+) -> None:
+    objects = recorded()
+    if rule_is_deleted:
+        objects = [each for each in objects if each.get("rule", {}).get("handle") != 11]
+    (ports,) = [each["map"] for each in objects if "map" in each]
+    for key, _ in ports["elem"]:
+        key["elem"]["counter"]["packets"] += 3
+    assert parse_counts(objects, PLACES[0])["p1"] == ShapingCounts(passed, 10, 10)
+
+
 @pytest.mark.parametrize("number", [8, 11, 12])
 def test_without_a_rule_on_its_way_a_packet_is_not_taken_to_be_lost(number: int) -> None:
     objects = [each for each in recorded() if each.get("rule", {}).get("handle") != number]
