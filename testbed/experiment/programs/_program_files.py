@@ -3,8 +3,8 @@
 A description may lie in a home folder, so its folder is not sent as a whole. The files and folders
 that it names with `{here}` are sent. So is each file beside them whose name stands in a file that
 is sent, as in `import settings` or `source ./lib.sh`. That works for any language, but misses names
-that a program computes. Python modules that are imported from a folder above are sent
-too. A notice names the files that stay. Private files and virtual
+that a program computes. If a program extends Python's search path, the modules that it imports from
+a folder above are sent too. A notice names the files that stay. Private files and virtual
 environments always stay, see `testbed.experiment._private_files`.
 """
 
@@ -37,6 +37,10 @@ _LARGEST_SOURCE = 2**20
 
 _MOST_LEVELS_ABOVE = 2
 """A shared library may lie this many folders above a script, as for `challenges/3b/main.py`."""
+
+_EXTENDS_PATH = re.compile(rb"sys\.path\b|PYTHONPATH|addsitedir")
+"""Without one of these, Python cannot import from a folder above, and a file there that has the
+name of an import, such as `~/config.py`, is unrelated to the program."""
 
 _NAMED = 10
 """So many names fit into a notice."""
@@ -107,10 +111,12 @@ def find_outside_modules(files: Collection[Path]) -> set[Path]:
     return {path for path in paths if path.suffix in (*_MODULES, ".sh") and os.path.isfile(path)}
 
 
-def _find_shared_python_modules(files: Iterable[Path]) -> set[Path]:
+def _find_shared_python_modules(files: Collection[Path]) -> set[Path]:
     """Returns the modules that Python files import from outside their own folders, as several
     programs with one library do after extending `sys.path`."""
     found: set[Path] = set()
+    if not _EXTENDS_PATH.search(_concatenate_small_files(files)):
+        return found
     for script in (file for file in files if file.suffix == ".py"):
         roots = _list_import_roots(script)
         waiting = [(script, "")]

@@ -114,6 +114,14 @@ def test_a_shared_python_library_is_copied_unless_it_is_private(tmp_path, has_de
     assert sources.reasons == {"common/keys.py": "others may not read it"}
 
 
+@pytest.mark.parametrize(("prefix", "is_sent"), [("", False), ("PYTHONPATH=$DIR/.. ", True)])
+def test_a_module_above_is_sent_only_if_python_can_import_it(tmp_path, prefix, is_sent) -> None:
+    folder = tmp_path.resolve() / "node"
+    files = {"a.py": "import config", "../config.py": "TOKEN = 1"}
+    sent, _ = chosen(folder, prefix + "python3 {here}/a.py", files)
+    assert (folder.parent / "config.py" in sent) == is_sent
+
+
 def test_a_result_names_a_module_above_the_program_as_needed(tmp_path: Path) -> None:
     folder = tmp_path.resolve() / "mine"
     chosen(folder, "{here}/node.js", {"node.js": "require('../util')", "../util.js": ""})
