@@ -19,6 +19,7 @@ from testbed.analysis.queries.cell_conditions import read_conditions
 from testbed.analysis.summaries import cell_summary, figures, wording
 from testbed.analysis.summaries._expect import user_claims
 from testbed.analysis.verdicts._expect import censoring
+from testbed.cli import main
 from testbed.errors import UsageError
 from testbed.experiment._bound import WITH_HOSTS, Bound
 from testbed.reports import text_tables
@@ -33,6 +34,7 @@ pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.erro
 OF_THE_RUN = ("run_rounds", "window_rounds", "backlog_bytes", "data_bytes")
 RATES = ("core_crossings_per_round", "idle_core_packets_per_round", "data_after_flip")
 """These two groups have the kind "time" or "cost", but are no times or totals of a spread."""
+_DIRECT = {"protocols": "centralized", "mode": "fire_and_forget"}
 
 
 @pytest.fixture(autouse=True)
@@ -239,7 +241,24 @@ def test_an_extension_changes_only_what_it_names(seed):
             assert cell.options["fan_out"] != 3
 
 
+def test_a_suggested_command_does_not_drop_the_values_of_an_earlier_step(capfd):
+    settings = {"protocols": "push", "nodes": 16, "horizon_rounds": 1, "repeats": 5, "seed": 1}
+    simulate(**settings, loss_ratio=0.5)
+    claim = ["--expect", "mean rounds_to_all <= 20", "--no-plots"]
+    main(["simulate", "--extend", "latest", "--set", "nodes=18", *claim])
+    assert "longer: testbed simulate latency" in capfd.readouterr().out
+    main(["simulate", "--extend", "latest", "--set", "loss_ratio=0.4", *claim])
+    assert "longer: run it again with" in capfd.readouterr().out
+
+
 # 4. The views agree.
+
+
+def test_a_mean_with_missed_hosts_is_not_printed_as_100_percent(capfd):
+    options = "--protocol tree --set k=64 --set repair=none --set loss_ratio=0.004 --seed 1"
+    claim = ["--set", "nodes=32", "--expect", "mean coverage >= 1%", "--no-plots"]
+    main(["simulate", "latency", *options.split(), *claim])
+    assert re.search(r"holds +99\.\d+% \[\d\d, 100\]", capfd.readouterr().out)
 
 
 @pytest.mark.parametrize("seed", first_seeds(1, of=40))
@@ -324,6 +343,18 @@ def test_equal_runs_of_a_random_protocol_do_not_prove_their_value(seed):
             assert row[name]["low"] < row[name]["mean"] < row[name]["high"], name
 
 
+@pytest.mark.parametrize("delay_ms", [0, 1])
+def test_runs_that_lost_no_packet_allow_for_a_retransmission(delay_ms):
+    """In 0.7% of the runs, one of 7 copies is lost and sent again after 1 s."""
+    settings = {"protocols": "centralized", "nodes": 8, "repeats": 10, "seed": 2}
+    result = simulate(**settings, loss_ratio=0.001, access_delay_ms=delay_ms)
+    assert {*claims.collect_values(result, "most_sends")} == {7}
+    false = ["mean seconds_to_all <= 0.005", "mean most_sends <= 7", "mean traffic <= 1.75"]
+    assert [*read_verdicts(result.expect(false).verdicts).values()] == ["open"] * 3
+    true = ["mean seconds_to_all <= 0.05", "mean most_sends <= 8", "mean traffic >= 1.75"]
+    assert [*read_verdicts(result.expect(true).verdicts).values()] == ["holds"] * 3
+
+
 def test_equal_totals_allow_for_a_missed_host():
     """Each host that is reached sends 8 copies, and one host in about 5,000 is not."""
     texts = [f"mean traffic >= {limit}" for limit in (8, 7)]
@@ -339,6 +370,8 @@ def test_equal_totals_allow_for_a_missed_host():
         ("mean traffic <= 8", {"retention": "rounds"}),
         ("mean coverage >= 95%", {"retention": "rounds", "loss_ratio": 0.1, "repeats": 20}),
         ("mean coverage >= 90%", {"retention": "coin", "k_counter": 40, "repeats": 20}),
+        ("mean coverage >= 97%", _DIRECT | {"nodes": 32, "loss_ratio": 0.01, "repeats": 20}),
+        ("mean most_sends <= 7", _DIRECT | {"loss_ratio": 0.001}),
         ("core_packets_per_multicast <= 90", {"protocols": "tree", "nodes": 16}),
     ],
 )

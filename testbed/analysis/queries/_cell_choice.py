@@ -40,11 +40,15 @@ def parse_choice(text: str) -> dict[str, list[str]]:
     return choice
 
 
-def list_configurations(text: str) -> list[Configuration]:
-    """Returns each combination of the values that a text names: four for `push, pull,
-    nodes=16,64`."""
-    choice = parse_choice(text)
-    return [tuple(zip(choice, values, strict=True)) for values in product(*choice.values())]
+def list_configurations(bound: Bound) -> list[Configuration]:
+    """Returns each combination of the values that a claim names on either side: four for `push,
+    pull, nodes=16,64`."""
+    named = []
+    for text in filter(None, [bound.cells, bound.baseline]):
+        choice = parse_choice(text)
+        for values in product(*choice.values()):
+            named.append(tuple(zip(choice, values, strict=True)))
+    return [*dict.fromkeys(named)]
 
 
 def has_configuration(cell: Conditions, configuration: Configuration) -> bool:

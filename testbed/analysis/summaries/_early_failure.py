@@ -31,6 +31,8 @@ def estimate_failure_ratio(cell: Conditions) -> float:
     1 if that can happen, but its probability is unknown."""
     if gossips_forever(cell.protocol, cell.options):
         return 0.0
+    if cell.protocol_source == "centralized":
+        return 0.0  # no host relays, so a lost packet affects only its receiver
     if cell.protocol_source == "push_pull" and cell.options.get("termination") == "none":
         return 0.0  # hosts can pull a rumor that nobody pushes any more
     if not (cell.options.keys() >= _PUSH_OPTIONS and cell.options["retention"] in KINDS):

@@ -11,7 +11,8 @@ uniform and they have no faults. The interval also allows for multicasts that fa
 `_early_failure`. Runs that shared their random faults count as one run.
 
 A metric that changes in steps, such as a time in synchronous rounds, is often equal in all runs by
-chance. If the runs differ by at most one step, they are counted like a share.
+chance. If the runs differ by at most one step, they are counted like a share. Runs that may have
+lost no packet allow for `_unseen_repairs`.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ from testbed.analysis.metrics._registry import display, traits
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.stats._clustered import estimate_share
 from testbed.analysis.stats.estimates import Floats, Proportion
+from testbed.analysis.summaries import _unseen_repairs
 from testbed.analysis.summaries._early_failure import estimate_failure_ratio, has_uniform_targets
 
 EXTRA_KEYS = ("student_half_width", "binomial_trials")
@@ -88,6 +90,9 @@ def fit_interval(
             low = max(floor, min(low, mean + step * (least - share.value)))
             high = max(high, mean + step * (most - share.value))
             trials = runs if (low, high) != student else 0
+    increase = _unseen_repairs.estimate_increase(metric, row, samples, level, cell)
+    if increase and mean + increase > high:
+        high, trials = mean + increase, runs
     if (low, high) == student:
         return entry
     half_width = (student[1] - student[0]) / 2

@@ -158,6 +158,8 @@ def _describe_mean(cell: CellVerdict, row: Row) -> str:
     scaled: dict[str, float | None] = {name: factor * end for name, end in ends.items()}
     scaled["student_half_width"] = mean.student_half_width
     number, space, interval = text_tables.format_mean(scaled, decimals=1).partition(" ")
+    if unit == "%" and value < 1 and number in ("100", "100.0"):  # some deliveries are missing
+        number = figures.part_of(factor * value, 100)
     text = f"{number}{unit}{space}{interval}"
     if "claim" not in cell.entry:
         return text
