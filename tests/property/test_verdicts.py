@@ -17,11 +17,13 @@ from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import traits
 from testbed.analysis.queries.cell_conditions import read_conditions
 from testbed.analysis.summaries import cell_summary, figures, wording
+from testbed.analysis.summaries._comparability import Mismatch, find_mismatches
 from testbed.analysis.summaries._expect import user_claims
 from testbed.analysis.verdicts._expect import censoring
 from testbed.cli import main
 from testbed.errors import UsageError
 from testbed.experiment._bound import WITH_HOSTS, Bound
+from testbed.experiment.void_reasons import CUT_SHORT
 from testbed.reports import text_tables
 from testbed.runner import _later_claims
 from tests.generated import known_means
@@ -177,6 +179,21 @@ def test_no_verdict_uses_a_mean_without_the_unfinished_runs(seed):
             texts.append(f"mean {metric} <= 10000")
             texts.append(f"{metric}(loss_ratio=0.1) <= 100 * {metric}(loss_ratio=0)")
     assert {*read_verdicts(result.expect(texts).verdicts).values()} == {"open"}
+
+
+def test_no_verdict_or_ratio_ignores_a_run_that_a_script_did_not_wait_for():
+    texts = [
+        "mean rounds_to_all <= 20",
+        *(f"rounds_to_all <= 20 in {n}% of the runs" for n in (85, 50)),
+    ]
+    settings = {"protocols": "push", "nodes": 8, "loss_ratio": [0, 0.1], "repeats": 25, "seed": 1}
+    tables = simulate(**settings, expect=texts).tables
+    assert [*read_verdicts(judge(tables)).values()] == ["holds"] * 3
+    runs = tables.runs.copy()
+    runs.loc[0, ["voided", "reasons", "causes"]] = [True, "still spreading", CUT_SHORT]
+    tables = replace(tables, runs=runs)
+    assert [*read_verdicts(judge(tables)).values()] == ["open", "open", "holds"]
+    assert Mismatch.ABANDONED in find_mismatches("coverage", cell_summary.summarize_cells(tables))
 
 
 # 3. The route does not matter.

@@ -127,6 +127,7 @@ class Row(_FirstFields, total=False):
     has_shared_loss: bool
     """Whether packets are lost before the last link to a host. It is only present if true."""
     reach_shares: dict[str, float]
+    abandoned_runs: int
     """The fraction of hosts for `rounds_to_reach` and `seconds_to_reach`, if a claim names one."""
     slow_timer: dict[str, Any]
     laws: list[dict[str, Any]]

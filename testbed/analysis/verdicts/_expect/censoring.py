@@ -17,6 +17,7 @@ from agents.parts.retention import round_limit
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import display, traits
 from testbed.analysis.queries import _costs, cell_conditions, membership, outcomes
+from testbed.experiment import void_reasons
 from testbed.experiment._bound import Bound
 from testbed.records.tables import RunTables
 
@@ -40,6 +41,12 @@ _TO_LAST_DELIVERY = (
 _MEANS_OF_DELIVERIES = ("t_ave", "seconds_to_arrival")
 _FURTHER_TOTALS = ("status_per_message", "source_status_per_message")
 """Counts that can grow as long as hosts send, besides the metrics that are declared as costs."""
+
+
+def count_abandoned_runs(rows: pd.DataFrame) -> int:
+    """Returns the number of runs that are void because a script saved them while they were still
+    spreading. Unlike other void runs, they are the slow or failed ones."""
+    return sum(void_reasons.CUT_SHORT in str(causes).split() for causes in rows.get("causes", ()))
 
 
 def count_unfinished_without_value(metric: str, rows: pd.DataFrame) -> int:

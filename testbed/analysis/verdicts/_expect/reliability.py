@@ -69,6 +69,8 @@ def find_flaws(bound: Bound, cell: Arm, tables: RunTables) -> Iterator[Flaw]:
         yield Flaw(
             reason, Bias.UNKNOWN, cell_obstacles.suggest_skipping_clock(conditions, cell.rows)
         )
+    if (bound.of_mean or not has_numeric_limit(bound)) and not cell.blocks(least=1):
+        yield from check_abandoned_runs(cell.rows)
     if bound.metric not in metrics.names() or (
         bound.metric == censoring.EARLY_SENDS and has_numeric_limit(bound)
     ):
@@ -116,6 +118,13 @@ def check_unfinished_runs(metric: str, rows: pd.DataFrame) -> Iterator[Flaw]:
     """Yields a flaw if a figure would leave out runs because they missed a host."""
     if count := censoring.count_unfinished_without_value(metric, rows):
         reason = f"{count} of {len(rows)} runs missed a host, so they have no {metric}"
+        yield Flaw(reason, Bias.UNKNOWN)
+
+
+def check_abandoned_runs(rows: pd.DataFrame) -> Iterator[Flaw]:
+    """Yields a flaw if a figure would leave out runs that a script did not wait for."""
+    if count := censoring.count_abandoned_runs(rows):
+        reason = f"{count} of {len(rows)} runs were still spreading; wait for each rumor"
         yield Flaw(reason, Bias.UNKNOWN)
 
 
