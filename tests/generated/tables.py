@@ -102,7 +102,22 @@ def nearest_interval(
     depends on a model, so it may be anything up to the limit that the manual gives."""
     low, high = interval(metric, values, cell)
     lowest, highest = _allow_for_unseen_events(metric, values, cell)
+    highest = max(highest, fmean(values) + _allow_for_retransmission(metric, values, cell))
     return min(low, max(lowest, told[0])), max(high, min(highest, told[1]))
+
+
+def _allow_for_retransmission(metric: str, values: Sequence[float], cell: Cell) -> float:
+    """On a lossy network, runs that agree may lack a rare wait of 1 s, or a repeated multicast."""
+    is_lossy = any(way.loss_ratio for way in cell.graph.impairments())
+    if not is_lossy or cell.protocol in ("push", "pull", "push_pull") or metric in SHARES.split():
+        return 0
+    unseen, spread = _binomial(0, len(values))[1], max(values) - min(values)
+    if metric.startswith(("seconds", "median_", "longest_")):
+        return unseen if spread < 0.2 else 0
+    if metric.startswith(("rounds", "t_")):
+        round_s = cell.runs[0].row.round_s
+        return unseen / round_s if spread * round_s < 0.2 else 0
+    return 0 if spread else unseen * values[0]
 
 
 def _allow_for_unseen_events(
