@@ -26,9 +26,25 @@ def describe_loss_places(graphs: Sequence[Graph]) -> str:
         return ""
     *others, last = kinds
     places = f"{', '.join(others)} and {last}" if others else last
-    if _NEITHER in sides:
-        return f"loss applies on the {places}"
-    return f"loss applies on the {places}, {' and '.join(sorted(sides, reverse=True))} the core"
+    clause = f"loss applies on the {places}"
+    if _NEITHER not in sides:
+        clause += f", {' and '.join(sorted(sides, reverse=True))} the core"
+    return clause + _describe_bursts(graphs)
+
+
+def _describe_bursts(graphs: Sequence[Graph]) -> str:
+    """Returns a clause on bursts, which slow gossip far more than independent loss; "" if there are
+    none."""
+    impairments = set()
+    for graph in graphs:
+        for host in graph.hosts:
+            impairments |= {host.send, host.receive}
+        for link in graph.links:
+            impairments |= {link.up, link.down}
+    in_bursts = {each.burst_packets is not None for each in impairments if each.loss_ratio}
+    if True not in in_bursts:
+        return ""
+    return ", partly in bursts" if False in in_bursts else ", in bursts"
 
 
 def _find_lossy_links(graph: Graph) -> Iterator[tuple[str, str]]:

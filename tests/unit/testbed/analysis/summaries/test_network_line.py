@@ -95,6 +95,11 @@ def test_losses_that_add_up_are_given_per_path_and_per_link(loss_ratio, paramete
             "level 1 links, level 2 links and receivers' links, before and after the core",
         ),
         ("fat_tree", {"loss_ratio": 0.1}, "receivers' links, after the core"),
+        (
+            "two_subnets",
+            {"loss_ratio": 0.5, "access": "burst_packets=10"},
+            "receivers' links, after the core, in bursts",
+        ),
         ("hierarchy", {"core_delay_ms": 1}, ""),
     ],
 )
