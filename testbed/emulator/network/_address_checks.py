@@ -79,6 +79,8 @@ def _check_default_routes(addresses: Addresses, routers: Sequence[Any]) -> None:
             problem = "names no gateway"
         elif gateway is None or gateway not in _get_prefix(addresses):
             continue
+        elif owners.get(gateway) is host:
+            raise UsageError(f"{host}: its gateway {gateway} is its own address; use {router}")
         elif gateway not in owners:
             problem = "names an address that no router has"
         elif owners[gateway] not in routers and not may_forward(owners[gateway]):

@@ -53,11 +53,13 @@ def reshape(
         raise
     if not is_same_backend:
         measured = _measure_loss(old)
+    if old._backend:
+        # Both backends have counted the packets since `apply`, or the old counts have survived it.
+        new._zero = _measure_loss(new)
+    if not is_same_backend:
         old.remove()
     elif old._backend is not new._backend:
         old.close()
-    if is_same_backend:
-        new._zero = _measure_loss(new)  # its counts may have survived `apply`
     for key in measured.keys() - changed.keys():
         dropped, offered = new._zero.get(key, (0, 0))
         new._zero[key] = dropped - measured[key][0], offered - measured[key][1]

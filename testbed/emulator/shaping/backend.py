@@ -77,6 +77,8 @@ class ShapingCounts:
     if it does not count them."""
     held_bytes: int = 0
     """The size of the frames in `held`. Only the backends for cables count it."""
+    _spared: int = dataclasses.field(default=0, repr=False, compare=False)
+    """The part of `offered` that loss does not apply to: ARP and neighbour discovery."""
 
     @property
     def offered(self) -> int:

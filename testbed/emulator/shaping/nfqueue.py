@@ -187,6 +187,7 @@ class Nfqueue(Backend):
                 stranded=each["stranded"],
                 stranded_udp=each["stranded_udp"],
                 held_bytes=each["held_bytes"],
+                _spared=each["spared"],
             )
             for direction, each in self._fetch_counts(netns).items()
         }

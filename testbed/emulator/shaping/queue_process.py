@@ -92,6 +92,7 @@ class Link:
         self.counts = dict.fromkeys(
             ("passed", *(what + kind for what in NOTED for kind in ("", "_udp")), "corrupt"), 0
         )
+        self._spared = 0
 
     def note(self, what: str, udp: bool) -> None:
         """Counts one event ("lost", "full", "copies" or "stranded"), also in its UDP count if
@@ -286,7 +287,10 @@ class Queues(Lateness):
                 break
             came_ns, now_ns = convert_arrival_time(received_ns)
             met = link.medium.meet(came_ns, len(frame) - raw_sockets.HEADER_BYTES, link.held)
-            if not met and raw_sockets.is_neighbour_discovery(frame):
+            is_lossy = link.medium.impairment.loss_ratio > 0
+            is_spared = (is_lossy or not met) and raw_sockets.is_neighbour_discovery(frame)
+            link._spared += is_spared
+            if not met and is_spared:
                 delay_ms = link.medium.impairment.delay_ms
                 met = (Copy(came_ns + round(delay_ms * NS_A_MS), False),)
             elif not met:
@@ -391,6 +395,7 @@ class Queues(Lateness):
             return {
                 direction: {
                     **link.counts,
+                    "spared": link._spared,
                     "held": link.held,
                     "held_bytes": self._count_held_bytes(link),
                     "impairment": as_dict(link),

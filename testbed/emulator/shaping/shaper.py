@@ -109,7 +109,7 @@ class Shaper:
         if not self._backend.changes:
             self._resets.update(placed.keys())
         for key, shaped in self._count_ports(placed).items():
-            self._zero[key] = shaped.dropped, shaped.offered
+            self._zero[key] = shaped.dropped, shaped.offered - shaped._spared
 
     def _count_ports(self, keys: Iterable[tuple[str, str]]) -> dict[tuple[str, str], ShapingCounts]:
         """Returns the counts of some ports. A port is left out if the backend has none for it."""
@@ -132,7 +132,7 @@ class Shaper:
 
     def _subtract_zero(self, key: tuple[str, str], shaped: ShapingCounts) -> tuple[int, int]:
         dropped, offered = self._zero.get(key, (0, 0))
-        return shaped.dropped - dropped, shaped.offered - offered
+        return shaped.dropped - dropped, shaped.offered - shaped._spared - offered
 
     def redraw_states(self) -> None:
         """Makes the bursts and the jitter of the next run independent of the last run.

@@ -11,8 +11,9 @@ from typing import Any
 import pytest
 
 import testbed
-from testbed.emulator.network import _neighbours
+from testbed.emulator.network import _neighbours, impaired_links
 from testbed.emulator.shaping import Backend
+from testbed.emulator.shaping.frame_relay import Relay
 from testbed.emulator.shaping.nftables import Nftables
 from tests.network.dead_links import Star, make_prompt
 from tests.network.traffic import plausible
@@ -69,6 +70,17 @@ def test_a_cable_counts_each_direction() -> None:
 
 
 @pytest.mark.in_lab
+def test_the_arp_frames_that_a_relay_spares_have_not_crossed_a_dead_link() -> None:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(impaired_links, "FOR_CABLES", (Relay(),))
+        with testbed.Network(Star()) as net:
+            net.set_link_loss(1, "h1", "r")
+            net["h1"].cmd("ip neigh flush all nud all; ping -c1 -W0.5", net["h2"].IP())
+            assert sum(each.passed for each in net["h1"].intf().link.cable.count_sides())
+            assert get_row(net, "h1", "r")["measured_ratio"] == 1
+
+
+@pytest.mark.in_lab
 def test_a_change_that_is_undone_at_once_voids_no_run() -> None:
     with testbed.Network(Star()) as net:
         sender = net["h2"].intf()
@@ -113,6 +125,9 @@ def test_counters_sums_host_links_by_subnet() -> None:
 
     with testbed.Network("two_subnets", nodes=6) as net:
         prompt = make_prompt(net)
+        net.set_loss(1, "h6")
+        assert "r2 -> h6" in run_counters("r2")
+        net.set_loss(0)
         net.start_gossip("push")
         assert "loss" not in run_counters("")
         net.set_loss(0.5)

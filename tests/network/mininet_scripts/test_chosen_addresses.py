@@ -53,6 +53,7 @@ def test_a_router_takes_the_address_that_follows(own: Any, interface: str, addre
         ),
         ({"h1": host("10.3.7.1/24"), "h3": host("10.3.0.2/16")}, "10.3.0.0/16 at h3-eth0 overlaps"),
         ({"h1": host("10.3.0.1/24"), "h2": host("10.3.0.1/24")}, "both have 10.3.0.1"),
+        ({"h1": host("10.3.0.2/24", "10.3.0.2")}, "is its own address; use 10.3.0.254"),
         ({"h1": host("10.3.0.255/24")}, "10.3.0.255/24 is a broadcast"),
         ({"h1": host("10.3.0.1/24", "10.3.0.255")}, "10.3.0.255/24 is a broadcast"),
     ],
