@@ -37,6 +37,7 @@ OF_THE_RUN = ("run_rounds", "window_rounds", "backlog_bytes", "data_bytes")
 RATES = ("core_crossings_per_round", "idle_core_packets_per_round", "data_after_flip")
 """These two groups have the kind "time" or "cost", but are no times or totals of a spread."""
 _DIRECT = {"protocols": "centralized", "mode": "fire_and_forget"}
+_RARE_LOSS = {"nodes": 32, "loss_ratio": 0.001, "access_delay_ms": 1, "repeats": 20}
 
 
 @pytest.fixture(autouse=True)
@@ -372,6 +373,15 @@ def test_runs_that_lost_no_packet_allow_for_a_retransmission(delay_ms):
     assert [*read_verdicts(result.expect(true).verdicts).values()] == ["holds"] * 3
 
 
+def test_a_time_to_half_allows_for_a_run_in_which_most_hosts_wait():
+    """At 30% loss, 5 of 7 copies are lost in 2.9% of the runs, which then take at least 1 s."""
+    settings = {"protocols": "centralized", "nodes": 8, "repeats": 10, "seed": 1}
+    result = simulate(**settings, loss_ratio=0.3, access_delay_ms=1)
+    assert max(claims.collect_values(result, "seconds_to_half")) < 0.01
+    texts = [f"mean seconds_to_half <= {limit}" for limit in (0.01, 0.2)]
+    assert [*read_verdicts(result.expect(texts).verdicts).values()] == ["open", "holds"]
+
+
 def test_equal_totals_allow_for_a_missed_host():
     """Each host that is reached sends 8 copies, and one host in about 5,000 is not."""
     texts = [f"mean traffic >= {limit}" for limit in (8, 7)]
@@ -389,6 +399,9 @@ def test_equal_totals_allow_for_a_missed_host():
         ("mean coverage >= 90%", {"retention": "coin", "k_counter": 40, "repeats": 20}),
         ("mean coverage >= 97%", _DIRECT | {"nodes": 32, "loss_ratio": 0.01, "repeats": 20}),
         ("mean most_sends <= 7", _DIRECT | {"loss_ratio": 0.001}),
+        ("mean t_last <= 0.02", _DIRECT | _RARE_LOSS),
+        ("mean seconds_to_arrival <= 0.02", {"protocols": "centralized"} | _RARE_LOSS),
+        ("mean seconds_to_half <= 0.02", {"protocols": "centralized"} | _RARE_LOSS),
         ("core_packets_per_multicast <= 90", {"protocols": "tree", "nodes": 16}),
     ],
 )

@@ -11,32 +11,47 @@ from collections.abc import Mapping
 from typing import Any
 
 import numpy as np
+import scipy
 
 from testbed.analysis import metrics
 from testbed.analysis.metrics._registry import display, traits
 from testbed.analysis.queries import outcomes
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.stats.estimates import Floats, Proportion
+from testbed.experiment._bound import DEFAULT_HOSTS
 
 _SHORTEST_WAIT_S = 0.2
 """The minimum retransmission timeout of Linux's TCP and of the built-in protocols."""
 _FIRST_WAIT_S = 1.0
 """Their timeout before the first round-trip time has been measured [RFC 6298]."""
+_FRACTIONS_OF_HOSTS = {
+    **dict.fromkeys(("rounds_to_half", "seconds_to_half", "seconds_to_p50"), 0.5),
+    **dict.fromkeys(("rounds_to_reach", "seconds_to_reach"), DEFAULT_HOSTS),
+    "seconds_to_p95": 0.95,
+    "seconds_to_p99": 0.99,
+}
+"""The times that do not wait for every host."""
+_MEANS_OVER_HOSTS = ("t_ave", "seconds_to_arrival")
 
 
 def estimate_increase(
     metric: str, row: Mapping[str, Any], samples: Floats, level: float, cell: Conditions
 ) -> float:
     """Returns the amount, in the metric's unit. It is 0 if a run may contain a repair, or if the
-    runs almost certainly lost a packet and agree nevertheless."""
+    runs almost certainly lost a packet and no host had to wait nevertheless."""
     loss_ratio = cell.path_loss[1]
     if not (loss_ratio and cell.may_have_timers) or "retention" in cell.options:
         return 0.0
+    if _never_repairs(cell):
+        return 0.0
+    fraction = row.get("reach_shares", {}).get(metric, _FRACTIONS_OF_HOSTS.get(metric, 1.0))
+    later_hosts_waited = False
     if traits(metric).is_infinite_if_missed or metric in outcomes.ARRIVAL_TIMES:
         unit_s = 1.0 if metrics.load(metric).UNIT == "seconds" else row["round_s"]
         runs_agree = np.ptp(samples) * unit_s < _SHORTEST_WAIT_S
         per_repair = _FIRST_WAIT_S / unit_s
-    elif display(metric).cost and not _never_repairs(cell):
+        later_hosts_waited = fraction < 1 and _did_last_host_wait(row, samples * unit_s)
+    elif display(metric).cost:
         runs_agree = np.ptp(samples) == 0
         per_repair = float(samples[0])  # at worst, the whole multicast is sent again
     else:
@@ -45,10 +60,27 @@ def estimate_increase(
     deliveries = multicasts * (row["nodes"] - 1)
     # A lossy link before the last one may carry only one copy of each multicast.
     exposed = deliveries if cell.loses_only_at_receivers else multicasts
-    if not runs_agree or (1 - loss_ratio) ** (exposed * len(samples)) < 1 - level:
+    has_lost_packets = (1 - loss_ratio) ** (exposed * len(samples)) < 1 - level
+    if not runs_agree or (has_lost_packets and not later_hosts_waited):
         return 0.0
-    with_loss = 1 - (1 - loss_ratio) ** (2 * deliveries)  # each copy has an acknowledgement
-    return float(per_repair * min(with_loss, Proportion(0, len(samples)).interval(level).high))
+    delayed = 1 - (1 - loss_ratio) ** (2 * deliveries)  # each copy has an acknowledgement
+    # No host relays in this protocol, so a lost copy delays only its receiver.
+    if cell.protocol_source == "centralized" and cell.loses_only_at_receivers:
+        if metric in _MEANS_OVER_HOSTS:
+            delayed = 2 * loss_ratio
+        elif fraction < 1 and not cell.has_bursts:
+            spare_hosts = int((1 - fraction) * (row["nodes"] - 1))
+            delayed = multicasts * scipy.special.bdtrc(spare_hosts, row["nodes"] - 1, loss_ratio)
+    return float(per_repair * min(delayed, Proportion(0, len(samples)).interval(level).high))
+
+
+def _did_last_host_wait(row: Mapping[str, Any], samples_s: Floats) -> bool:
+    """Returns whether the time to reach all hosts shows a timeout, which the time to reach some of
+    them lacks. Without timeouts, the remaining hosts do not double the time."""
+    to_all_s = row.get("seconds_to_all", {}).get("mean")
+    if to_all_s is None:
+        return True
+    return bool(to_all_s >= 2 * samples_s.mean() + _SHORTEST_WAIT_S / len(samples_s))
 
 
 def _never_repairs(cell: Conditions) -> bool:
