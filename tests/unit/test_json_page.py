@@ -11,6 +11,7 @@ import pytest
 
 from testbed.analysis import metrics
 from testbed.analysis.queries import program_runs
+from testbed.analysis.verdicts._expect import censoring
 from testbed.cli import main
 from testbed.cli.commands.list import KINDS
 from testbed.emulator import lab
@@ -183,6 +184,8 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
         ("results", printed("simulate", *timer, "--set", "nodes=4", *aside)),
         ("sweep", printed("sweep", *timer, *aside, "--simulate", "--over=nodes=4")),
     ]
+    # Only a script, which needs hosts, can abandon a run.
+    monkeypatch.setattr(censoring, "count_abandoned_runs", lambda _: 1)
     # Programs need hosts, so push stands in for one that is polled.
     monkeypatch.setattr(
         program_runs, "get_programs", lambda _: {"push": {"ask": "?", "ask_s": 0.5}}
