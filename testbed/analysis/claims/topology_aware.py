@@ -447,13 +447,13 @@ def assess_slowdown(arm: Arm, baseline: Arm | None) -> Finding:
         )
     sizes = [n for n in arm.sizes if n >= SLOWDOWN_FROM and n in baseline.sizes]
     blocks = (*arm.blocks(), *baseline.blocks())
+    pairs = {n: (_list_finite_values(arm, n), _list_finite_values(baseline, n)) for n in sizes}
+    if not pairs or any(len(x) < 2 for pair in pairs.values() for x in pair):
+        blocks = blocks or ("too few runs reached every node",)
     if not blocks and (cut := _cut_short.list_reasons(arm) or _cut_short.list_reasons(baseline)):
         assumed = assume.LONG_HORIZON.text
         finding = _size_series.report_unmet_assumption(CLAIM, SLOWDOWN, arm, assumed, cut[0])
         return replace(finding, remedy=_cut_short.REMEDY)
-    pairs = {n: (_list_finite_values(arm, n), _list_finite_values(baseline, n)) for n in sizes}
-    if not pairs or any(len(x) < 2 for pair in pairs.values() for x in pair):
-        blocks = blocks or ("too few runs reached every node",)
     if blocks:
         return CLAIM.finding(SLOWDOWN, arm, blocks=blocks)
     ratios = {n: estimates.ratio(*map(estimates.mean, pair)) for n, pair in pairs.items()}
