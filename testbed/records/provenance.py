@@ -45,7 +45,7 @@ def describe_environment(protocols: Iterable[str] = ()) -> dict[str, Any]:
     """
     hashed = code_hash(protocols)
     return {
-        "version": _find_package_version("testbed"),
+        "version": _find_own_version(),
         "code": hashed,
         **_read_git_state(hashed),
         **_report_stale_modules(),
@@ -182,6 +182,14 @@ def _find_caller_uid() -> int:
         if first <= user < first + count:
             return outside + user - first
     return user
+
+
+@cache
+def _find_own_version() -> str:
+    try:
+        return str(sys.modules["testbed"].__version__)
+    except OSError:  # the packages were copied without pyproject.toml
+        return "unknown"
 
 
 @cache
