@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import warnings
 from pathlib import Path
 
@@ -22,6 +23,7 @@ ONLY_IN_STIX = "\N{SCRIPT SMALL G}"
 
 @pytest.fixture(autouse=True)
 def installed_fonts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    gc.collect()  # or the files that earlier tests left open would warn during this one
     (damaged := tmp_path / "sans.ttf").write_text("no font")
     monkeypatch.setattr(font_manager, "findSystemFonts", lambda: [str(damaged), str(STIX)])
     for name in "_find_family", "_list_font_files":  # without their caches
@@ -30,7 +32,8 @@ def installed_fonts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 def render_title(title: str) -> tuple[list[str], list[warnings.WarningMessage]]:
     with warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("always")
+        warnings.simplefilter("ignore")
+        warnings.simplefilter("always", UserWarning)  # notices, and warnings on missing glyphs
         figure, axes = _style.make_canvas()
         text = axes.set_title(title)
         _style.render(figure, ["png", "pdf"])
