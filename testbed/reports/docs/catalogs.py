@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import asdict
 from typing import Any
 
@@ -15,6 +15,9 @@ from testbed.experiment.settings import ENGINE_DESCRIPTIONS, Grid, RunSettings
 from testbed.reports.docs import interfaces
 from testbed.reports.docs.markdown import format_header, format_table
 from topologies.graph import Impairment
+
+_SHORT_HELP_CHARACTERS = 80
+"""A help text of up to one line is quicker to read again than to look up."""
 
 
 def make_pages() -> dict[str, str]:
@@ -137,12 +140,12 @@ modify one, use `--set` or copy its file from `testbed/experiment/shipped/`.
 def _make_topologies_page() -> str:
     listed = plugin_index.list_entries("topologies")
     common = [o for o in listed[0]["options"] if all(o in each["options"] for each in listed)]
-    sections = "".join(
-        f"## {each['name']}\n\n{each['about']}.\n\n"
-        + (f"{_tabulate_options(own)}\n" if own else "")
-        for each in listed
-        for own in [[option for option in each["options"] if option not in common]]
-    )
+    explained: dict[tuple[str, str], str] = {}
+    sections = ""
+    for each in listed:
+        sections += f"## {each['name']}\n\n{each['about']}.\n\n"
+        if own := [option for option in each["options"] if option not in common]:
+            sections += _tabulate_options(_link_repeated_help(own, each["name"], explained)) + "\n"
     shared = {option["name"] for option in common}
     of_files = (
         {name: getattr(each, name) for name in common[0]}
@@ -163,7 +166,7 @@ Each topology is also a script that takes the same parameters as flags; see
 You can load a network from a [CSV, GML or GraphML file](#formats-of-network-files) or a networkx
 graph. If the file gives delays between regions, `routing` defaults to `direct`.
 
-{_tabulate_options(of_files)}
+{_tabulate_options(_link_repeated_help(of_files, "networks-from-files", explained))}
 ## Parameters of all topologies
 
 In an experiment, `hosts` and `loss_ratio` come from `nodes` and `loss_ratio` in `[grid]`.
@@ -175,6 +178,19 @@ An impairment string, such as `core = "delay_ms=20,jitter_ms=2"`, can contain th
 Ratios range from 0 to 1.
 
 {format_table(("Field", "Default", "Meaning"), impairments)}"""
+
+
+def _link_repeated_help(
+    options: Iterable[Mapping[str, Any]], section: str, explained: dict[tuple[str, str], str]
+) -> Iterator[Mapping[str, Any]]:
+    """Yields the options of a section, with a link instead of a long help text that an earlier
+    section gives. `explained` records the first section for each name and help text."""
+    for option in options:
+        first = explained.setdefault((option["name"], option["help"]), section)
+        if first != section and len(option["help"]) > _SHORT_HELP_CHARACTERS:
+            yield {**option, "help": f"as for [{first}](#{first})"}
+        else:
+            yield option
 
 
 def _make_metrics_page() -> str:

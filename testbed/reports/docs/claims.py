@@ -16,8 +16,8 @@ from pathlib import Path
 
 from testbed.analysis import claims
 from testbed.analysis.stats.estimates import Interval
+from testbed.analysis.verdicts import _predicted_time, rules, target_check
 from testbed.analysis.verdicts import assumptions as assume
-from testbed.analysis.verdicts import rules, target_check
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.verdict import SUPPORTED
 from testbed.records.schema_checks import RunError
@@ -55,7 +55,8 @@ itself, and a failed check prevents the claim from holding.
 **Evidence.** *Emulated* evidence comes from running the protocol on emulated hosts. *Simulated*
 evidence comes from running it in virtual time, or from sampling a *model* of its rounds when
 millions of nodes or thousands of runs are needed. A *reference model* is an independent
-implementation that supplies a prediction.
+implementation that supplies a prediction. A claim uses both emulated and simulated evidence, unless
+its section lists only one.
 
 **The O(log N) rule.** Logarithmic growth holds if the growth exponent is at most
 {rules.EXPONENT_SUPPORTS:g} and
@@ -77,6 +78,8 @@ No claim applies to runs with `transport = "tcp"`. This page uses the
 following names for common sets of requirements:
 """
 _REQUIREMENT_SETS = {
+    "prompt delivery": (assume.NO_DUPLICATES, *assume.INSTANT),
+    "independent loss": (assume.NO_BURSTS, assume.NO_CORRUPTION),
     "ideal network": assume.UNDISTURBED,
     "clean links": assume.CLEAN_LINKS,
     "uniform loss": assume.LOSS_RATIO_ONLY,
@@ -95,6 +98,7 @@ _REQUIREMENT_SETS = {
     ),
     "complete spread": assume.SPREADS_TO_ALL,
     "synchronous model": assume.IN_STEP,
+    "unsynchronised model": _predicted_time.MODELLED,
     "saturated load": assume.SATURATED,
 }
 LECTURE = """
@@ -119,7 +123,7 @@ def make_claims_page() -> str:
         families.setdefault(claim.family, []).append(claim.id)
     members = ((family, ", ".join(ids)) for family, ids in families.items())
     requirements = (
-        (f"*{name}*", "; ".join(each.text for each in group))
+        (f"*{name}*", _join_requirements(group, defining=name))
         for name, group in _REQUIREMENT_SETS.items()
     )
     sections = [
@@ -149,6 +153,9 @@ def _format_claim_section(claim: Claim) -> str:
         for part in claim.parts.values()
         for protocol, choice in part.choices.items()
     )
+    evidence = []
+    if len(claim.evidence) == 1:
+        evidence.append(_format_list_item("Evidence", f"{claim.evidence[0]} only"))
     return "\n".join(
         [
             f"## {claim.id}: {claim.title}\n",
@@ -157,7 +164,7 @@ def _format_claim_section(claim: Claim) -> str:
             _format_list_item("Setup", ". ".join(map(_capitalize, claim.assumptions))),
             *_list_requirements(claim),
             *([_format_list_item("Target check", choices)] if choices else []),
-            _format_list_item("Evidence", " and ".join(claim.evidence)),
+            *evidence,
             _format_list_item("Code", f"`{module.replace('.', '/')}.py`"),
             "",
             _tabulate_parts(claim),
@@ -184,16 +191,19 @@ def _list_requirements(claim: Claim) -> Iterator[str]:
 
 
 def _join_requirements(
-    requirements: Iterable[assume.Assumption], stated: Iterable[assume.Assumption] = ()
+    requirements: Iterable[assume.Assumption],
+    stated: Iterable[assume.Assumption] = (),
+    defining: str = "",
 ) -> str:
     """Lists the requirements, using the name of a set wherever all of its members are required.
-    Members may also be among the requirements that are already `stated`."""
+    Members may also be among the requirements that are already `stated`. The set that the
+    list is `defining` is not used."""
     remaining = list(dict.fromkeys(each.text for each in requirements))
     required = {*remaining, *(each.text for each in stated)}
     names = []
     for name, group in sorted(_REQUIREMENT_SETS.items(), key=lambda item: -len(item[1])):
         members = {each.text for each in group}
-        if members <= required and len(members.intersection(remaining)) > 1:
+        if name != defining and members <= required and len(members.intersection(remaining)) > 1:
             names.append(f"*{name}*")
             remaining = [text for text in remaining if text not in members]
     return "; ".join([*names, *remaining])

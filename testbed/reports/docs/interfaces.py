@@ -18,6 +18,8 @@ from testbed.reports.docs.markdown import format_table
 
 _Function = ast.FunctionDef | ast.AsyncFunctionDef
 _WIDTH = 100
+_FIELDS_ELSEWHERE = {"Impairment": "[Impairments](topologies.md#impairments)"}
+"""The classes whose fields another page explains, each with a link to that section."""
 
 
 def document_module(module: ModuleType, names: Sequence[str] = (), *, members: bool = True) -> str:
@@ -73,7 +75,11 @@ def _document_class(kind: type, owners: dict[type, str]) -> Iterator[str]:
     and `owners` records under which class."""
     definition = _find_definition(kind)
     yield f"{ast.get_docstring(definition) or ''}\n"
-    if declared := list_fields(kind):
+    declared = list_fields(kind)
+    if link := _FIELDS_ELSEWHERE.get(kind.__name__):
+        fields = ", ".join(f"`{name}: {annotation}`" for name, annotation, _, _ in declared)
+        yield f"{link} gives the default and meaning of each field: {fields}.\n"
+    elif declared:
         rows = [(f"`{n}`", t and f"`{t}`", d and f"`{d}`", about) for n, t, d, about in declared]
         yield format_table(("Field", "Type", "Default", "Meaning"), rows)
     private = [base for base in kind.__mro__[1:] if base.__name__.startswith("_")]

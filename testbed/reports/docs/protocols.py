@@ -20,6 +20,7 @@ from testbed.reports.docs import markdown
 
 PAGE = markdown.REFERENCE / "protocols.md"
 ITEMS = ("Reference", "Timers", "Order")
+_USUAL_ORDER = "the order of arrival."
 PROMISES = {
     "FIFO": "each origin's multicasts are delivered in the order in which they were sent",
     "RELIABLE": "once packet loss ends, every multicast is delivered, provided that its origin and "
@@ -37,6 +38,9 @@ The first byte of a datagram is its message type. Routers keep a separate packet
 type. *Data* messages carry a payload, and *control* messages do not. A message type can declare how
 its receivers are chosen (`DRAWN`): *uniform* means at random from all other nodes, and *nested*
 means as in `topology_aware`. Both `testbed check` and the built-in claims verify this declaration.
+
+Nodes deliver multicasts in the order of arrival, unless the protocol's section gives another
+*delivery order*.
 
 Every protocol guarantees that a node delivers a multicast at most once, and only if the multicast
 was really sent and the node received its payload. Some protocols guarantee more with their default
@@ -72,11 +76,12 @@ def _format_protocol_section(plugin: Plugin, plugins: Sequence[Plugin]) -> str:
     docstring = inspect.getdoc(inspect.getmodule(plugin.protocol)) or ""
     paragraphs = docstring.split("\n\n")[:-1]
     items = parse_items(docstring)
+    order = items.get("Order", "")
     lines = [
         f"## {plugin.name}\n",
         *(f"{text}\n" for text in paragraphs if not text.startswith("Implementation:")),
         f"- *Reference:* {items.get('Reference', '')}",
-        f"- *Delivery order:* {items.get('Order', '')}",
+        *([] if order == _USUAL_ORDER else [f"- *Delivery order:* {order}"]),
         *(["- *Network:* uses multicast groups."] if plugin.protocol.GROUPS else []),
         *_list_messages(plugin),
         *_list_options(plugin, plugins),

@@ -28,6 +28,8 @@ def test_the_page_has_every_claim_with_every_part() -> None:
         claim = claims.load(name).CLAIM
         section = text.split(f"## {claim.id}: {claim.title}\n")[1].partition("\n## ")[0]
         labels = ", ".join(re.findall(r"^\| (.*?) \|", section, re.MULTILINE)).replace("*", "")
+        only = re.findall(r"Evidence:\*\* (\w+) only", section)
+        assert {*claim.evidence} == {*(only or ["emulated", "simulated"])}
         for label, part in claim.parts.items():
             assert part.choices or f", {label}," in f"{labels},".replace(" (check)", "")
             for protocol, choice in part.choices.items():
@@ -37,12 +39,18 @@ def test_the_page_has_every_claim_with_every_part() -> None:
 def test_named_sets_expand_to_exactly_the_requirements_of_each_claim() -> None:
     text = claims_page.make_claims_page()
     sets = dict(re.findall(r"^\| (\*[\w ]+\*) \| (.*) \|$", text, re.MULTILINE))
+
+    def expand(items: str) -> set[str]:
+        found: set[str] = set()
+        for item in items.split("; "):
+            found |= expand(sets[item]) if item in sets else {item}
+        return found
+
     for claim in (claims.load(name).CLAIM for name in claims.names()):
         section = text.split(f"## {claim.id}: ")[1].partition("\n## ")[0]
         for label, part in claim.parts.items():
             lines = re.findall(rf"Requirements(?: for .*`{label}`.*)?:\*\* (.*)\.", section)
-            items = (sets.get(item, item) for line in lines for item in line.split("; "))
-            listed = {each for item in items for each in item.split("; ")}
+            listed = {each for line in lines for each in expand(line)}
             assert listed == {each.text for each in (*claim.requires, *part.requires)}
 
 

@@ -30,6 +30,9 @@ def test_every_message_and_option_is_on_the_page() -> None:
     sections = dict(text.split("\n", 1) for text in protocols_page.make_page().split("\n## "))
     for plugin in map(registry.load, registry.names()):
         section = sections[plugin.name]
+        items = protocols_page.parse_items(inspect.getdoc(inspect.getmodule(plugin.protocol)) or "")
+        stated = re.findall(r"Delivery order:\* (.*)", section)
+        assert [items["Order"]] == (stated or ["the order of arrival."])
         for kind in plugin.messages.values():
             group = "Data" if kind.DATA else "Control"
             assert re.search(rf"{group} messages:.*`{kind.__name__}` \({kind.TYPE:#04x}", section)
