@@ -37,7 +37,8 @@ changes to them. Each claim's source file gives its estimator, the theoretical p
 rationale for its ranges.
 
 Claims are grouped into families, whose members share one
-[error rate](../internals/statistics.md#error-rates):
+[error rate](../internals/statistics.md#error-rates). A claim that is not listed here forms a family
+of the same name:
 """
 _RULES = f"""## Shared rules
 
@@ -71,6 +72,8 @@ independently of other nodes and earlier rounds. The choice is either *uniform* 
 nodes, or *nested* as in [topology_aware](protocols.md#topology_aware). The part
 `{target_check.CHECK}` verifies this. It allows at most {target_check.PART.margin.high:g} for the
 {target_check.PART.reason}.
+A claim's section lists the protocols that are checked. They must choose uniformly, unless they are
+marked as nested.
 
 **Requirements.** Runs that do not meet a claim's requirements get no verdict, and the output names
 the unmet requirement. The *horizon* is a run's time limit.
@@ -121,7 +124,7 @@ def make_claims_page() -> str:
     families: dict[str, list[str]] = {}
     for claim in by_id:
         families.setdefault(claim.family, []).append(claim.id)
-    members = ((family, ", ".join(ids)) for family, ids in families.items())
+    members = ((family, ", ".join(ids)) for family, ids in families.items() if ids != [family])
     requirements = (
         (f"*{name}*", _join_requirements(group, defining=name))
         for name, group in _REQUIREMENT_SETS.items()
@@ -147,8 +150,9 @@ def extract_verdicts_section(page: str) -> str:
 
 def _format_claim_section(claim: Claim) -> str:
     module = claims.load(claim.id).__name__
-    choices = "; ".join(
-        f"`{protocol}` must use {choice.law} target selection"
+    choices = ", ".join(
+        f"`{protocol}`"
+        + ("" if choice.law == "uniform" else f" ({choice.law})")
         + ("" if choice.steady else " (at most b targets per round)")
         for part in claim.parts.values()
         for protocol, choice in part.choices.items()

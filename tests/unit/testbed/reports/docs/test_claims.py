@@ -33,7 +33,8 @@ def test_the_page_has_every_claim_with_every_part() -> None:
         for label, part in claim.parts.items():
             assert part.choices or f", {label}," in f"{labels},".replace(" (check)", "")
             for protocol, choice in part.choices.items():
-                assert f"`{protocol}` must use {choice.law} target selection" in section
+                pattern = rf"Target check:.*`{protocol}`(?: \((\w+)\))?"
+                assert [each or "uniform" for each in re.findall(pattern, section)] == [choice.law]
 
 
 def test_named_sets_expand_to_exactly_the_requirements_of_each_claim() -> None:
