@@ -4,6 +4,7 @@ data, and saves them."""
 from __future__ import annotations
 
 import importlib
+import shutil
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from dataclasses import replace
@@ -79,21 +80,37 @@ def draw(
 
     `view` selects the axes of the overview plot. `start_task` is passed to `write` as `begun`.
     """
-    pending_plots = (
-        plot._replace(name=_name_plot(plot.name, view or View()))
-        for plot in sketches(tables, chosen, of, view)
-    )
-    return write(pending_plots, folder, start_task, formats)
+    paths = {}
+    for plot in sketches(tables, chosen, of, view):
+        name = _name_plot(plot.name, view or View(), is_unique=True)
+        released_name = _name_plot(plot.name, view or View(), is_unique=False)
+        for key, path in write([plot._replace(name=name)], folder, start_task, formats).items():
+            paths[released_name + key.removeprefix(name)] = path
+            if released_name != name:
+                _copy_plot(path, released_name + path.stem.removeprefix(name), formats)
+    return paths
 
 
-def _name_plot(name: str, view: View) -> str:
-    """Returns a plot's file name. A plot of some cells must not overwrite the plot of all cells."""
+def _name_plot(name: str, view: View, *, is_unique: bool) -> str:
+    """Returns a plot's file name. A plot of some cells must not overwrite the plot of all cells.
+    Unless `is_unique`, it is the name in version 0.7.0, which scripts open or use as a key."""
+    beside = view.beside if is_unique else view._beside_experiments or view.beside
     if name == OVERVIEW:
-        name = view.file_name
+        name = make_file_name(view._list_name_parts(beside), 200, checksum=is_unique)
     elif name in WITH_HUE and (view.hue or view.xscale or view.yscale):
-        name = replace(view, y=(name,), x="", col="").file_name
+        parts = replace(view, y=(name,), x="", col="")._list_name_parts(beside)
+        name = make_file_name(parts, 200, checksum=is_unique)
     where = ["where", *(f"{key}_{value}" for key, value in view.where)] if view.where else []
-    return make_file_name([name, *where], 220)
+    return make_file_name([name, *where], 220, checksum=is_unique)
+
+
+def _copy_plot(path: Path, stem: str, formats: Sequence[str]) -> None:
+    """Copies a saved plot's images, data and caption to another name."""
+    from testbed.reports.plots import _style
+
+    for ending in (*formats, "csv", "txt"):
+        if (file := path.with_suffix(f".{ending}")).exists():
+            _style.write_atomically(file.with_stem(stem), partial(shutil.copyfile, file))
 
 
 def sketches(

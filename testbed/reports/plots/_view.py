@@ -45,12 +45,12 @@ def is_file_name(name: str) -> bool:
     return Path(name).suffix[1:].lower() in ALL_FORMATS
 
 
-def make_file_name(parts: Sequence[str], max_chars: int) -> str:
-    """Joins words into a file name. If it must be cut, it ends in a checksum of the whole name."""
+def make_file_name(parts: Sequence[str], max_chars: int, *, checksum: bool = True) -> str:
+    """Joins words into a file name. If it must be cut, it ends in a `checksum` of the whole."""
     name = re.sub(r"\W", "_", "_".join(parts))
-    if len(name) > max_chars:
+    if checksum and len(name) > max_chars:
         return f"{name[: max_chars - 9]}_{zlib.crc32(name.encode()):08x}"
-    return name
+    return name[:max_chars]
 
 
 @dataclass(frozen=True)
@@ -86,6 +86,8 @@ class View:
     xlabel: str = ""
     """The user's label of the horizontal axis, as literal text."""
     ylabel: str = ""
+    _beside_experiments: tuple[str, ...] = ()
+    """The words for `beside` in the file names of version 0.7.0, which are not unique."""
 
     def __post_init__(self) -> None:
         texts = {"title": self.title, "xlabel": self.xlabel, "ylabel": self.ylabel}
@@ -137,8 +139,10 @@ class View:
     def file_name(self) -> str:
         """A file name that is made of the view's roles, such as
         `rounds_to_all_vs_loss_ratio_col_nodes`, so that no view overwrites another."""
+        return make_file_name(self._list_name_parts(self.beside), 200)
+
+    def _list_name_parts(self, beside: Sequence[str]) -> list[str]:
         roles = {"vs": self.x, "hue": self.hue, "col": self.col}
         roles |= {"xscale": self.xscale, "yscale": self.yscale}
         parts = [*(self.y or [OVERVIEW]), *(f"{k}_{name}" for k, name in roles.items() if name)]
-        parts += [f"with_{name}" for name in self.beside]
-        return make_file_name(parts, 200)
+        return [*parts, *(f"with_{name}" for name in beside)]

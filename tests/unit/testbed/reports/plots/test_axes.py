@@ -183,7 +183,29 @@ def test_other_results_and_scales_get_files_of_their_own(tmp_path: Path) -> None
     for options in (*(["--with", str(each)] for each in (*"bc", *unnamed)), ["--xscale", "log"]):
         assert main(command + options) == 0
     names = {file.stem for file in (first / "plots").glob("*.svg")}
+    names.remove(f"{TIME}_with_latency")  # a copy of the last comparison
     assert len(names) == 5 and names > {f"{TIME}_with_b", f"{TIME}_with_c", f"{TIME}_xscale_log"}
+
+
+@pytest.mark.long
+def test_a_comparison_is_also_saved_under_its_released_file_name(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    for seed, name in enumerate(("a", "b", None)):
+        simulate(tmp_path, name=name, protocols="pull", nodes=4, repeats=1, seed=seed)
+    command = ["plot", "a", "--y", TIME, "--where", "nodes=4", "--results", str(tmp_path)]
+    command += ["--size", "column", "--format", "svg", "--json"]
+    released, contents = f"{TIME}_with_latency_where_nodes_4", {}
+    for other in ("latency", "b"):
+        capsys.readouterr()
+        assert main([*command, "--with", other]) == 0
+        ((key, path),) = json.loads(capsys.readouterr().out)["plots"].items()
+        assert key == released
+        for ending in (".svg", ".csv", ".txt"):
+            file = Path(path).with_suffix(ending)
+            contents[file] = file.read_bytes()
+            assert file.with_stem(f"{released}_column").read_bytes() == contents[file]
+    assert len(contents) == 6 and all(file.read_bytes() == old for file, old in contents.items())
 
 
 @pytest.mark.long
