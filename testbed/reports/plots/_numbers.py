@@ -33,6 +33,8 @@ _attached: WeakKeyDictionary[Figure, pd.DataFrame] = WeakKeyDictionary()
 _true_x: WeakKeyDictionary[Artist, ArrayLike] = WeakKeyDictionary()
 _clocks: WeakKeyDictionary[Artist, str] = WeakKeyDictionary()
 _attached_series: WeakKeyDictionary[Axes, Sequence[Points]] = WeakKeyDictionary()
+further_tables: WeakKeyDictionary[Figure, dict[str, pd.DataFrame]] = WeakKeyDictionary()
+"""Numbers of a figure that get CSV files of their own, by the suffix of the file's name."""
 
 
 def attach_table(figure: Figure, table: pd.DataFrame) -> None:

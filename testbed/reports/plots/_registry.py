@@ -208,6 +208,8 @@ def write(
             csv_tables = {"": module.table(shown_tables)}
         else:
             csv_tables = {suffix: _numbers.read_table(figure) for suffix, figure in figures.items()}
+        for figure in figures.values():
+            csv_tables |= _numbers.further_tables.get(figure, {})
         csv_tables |= {
             key: table(shown_tables) for key, table in getattr(module, "FURTHER", {}).items()
         }

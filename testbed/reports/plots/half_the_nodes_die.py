@@ -90,15 +90,25 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     )
     legend = [(line, _LEGEND_LABELS.get(name, name)) for line, name in entries]
     _captions.add_legend(figure, axes, legend)
+    _separate_clean_series(figure)
     return figure
+
+
+def _separate_clean_series(figure: Figure) -> None:
+    """Gives the line without failures its own CSV file, because scripts expect the series of
+    version 0.7.0 in the main one."""
+    table = _numbers.read_table(figure)
+    is_clean = table["series"].str.startswith(_CLEAN)
+    _numbers.attach_table(figure, table[~is_clean])
+    _numbers.further_tables[figure] = {"_no_failures": table[is_clean]}
 
 
 def _attach_series(axes: Axes, entries: Sequence[tuple[Any, str]], lossy: Arm | None) -> None:
     """Lists the series of the CSV file: the whole group under loss, which is not drawn, and then
-    the drawn ones, with the runs without failures last."""
+    the drawn ones."""
     for line, name in entries:
         line.set_label(name)
-    series = sorted(_numbers.list_drawn_series(axes), key=lambda each: _CLEAN in each.name)
+    series = _numbers.list_drawn_series(axes)
     if lossy:
         name = "N hosts, 50% of the packets lost"
         series.insert(0, _numbers.make_means(name, lossy.cells, estimate_mean_times(lossy)))

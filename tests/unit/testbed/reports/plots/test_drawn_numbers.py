@@ -15,6 +15,7 @@ from pytest import approx
 
 from testbed.analysis.claims import node_failure
 from testbed.records._derived_tables import label_cells
+from testbed.reports import plots
 from testbed.reports.plots import (
     View,
     _numbers,
@@ -236,11 +237,14 @@ def test_half_the_nodes_die_draws_means_and_half_the_group_with_loss(tmp_path) -
     assert halved == approx(np.array([(8 * 2**0.05, *small)]))
     assert legend(axes)[1] == "N/2 hosts, 50% loss"  # these are measured
     assert [*_numbers.read_table(axes.figure)["series"].unique()] == [
-        "N hosts, 50% of the packets lost",  # the first three are those of version 0.7.0
+        "N hosts, 50% of the packets lost",  # these are the series of version 0.7.0
         "N hosts, half of them dead",
         "the lecture's prediction: like N/2 hosts with 50% loss",
-        "N hosts, no failures (simulated)",
     ]
+    plots.draw([dead, lossy], tmp_path, ["half_the_nodes_die"], formats=["svg"])
+    clean = pd.read_csv(tmp_path / "half_the_nodes_die_no_failures.csv")
+    assert {*clean["series"]} == {"N hosts, no failures (simulated)"}
+    assert clean[["x", "y"]].to_numpy() == approx(lines(axes)[-1])
     whole = _numbers.read_table(axes.figure).query("series.str.endswith('packets lost')")
     assert whole[["low", "y", "high"]].to_numpy() == approx(np.array([small, large]))
 
