@@ -236,6 +236,7 @@ class _Stored:
                 yscale=yscale or "",
                 xlabel=xlabel or "",
                 ylabel=ylabel or "",
+                _joins_costs=True,
             )
             folders = [each.run_dir for each in (self, *others)]
             results = [each._tables() for each in (self, *others)]

@@ -88,6 +88,8 @@ class View:
     ylabel: str = ""
     _beside_experiments: tuple[str, ...] = ()
     """The words for `beside` in the file names of version 0.7.0, which are not unique."""
+    _joins_costs: bool = False
+    """Whether totals and partial costs share a panel, as programs that index the axes expect."""
 
     def __post_init__(self) -> None:
         texts = {"title": self.title, "xlabel": self.xlabel, "ylabel": self.ylabel}

@@ -15,18 +15,21 @@ from testbed.reports.plots._general.cells import PlotCell
 STOPPED, SENDING = "total: stopped sending", "partial: still sending"
 """The titles of the panels."""
 FOOTNOTE = "Totals and partial counts are not comparable, so they have separate panels and scales."
+JOINED_FOOTNOTE = "Totals and partial counts share an axis here, but are not comparable."
 
 
-def split_cells(metric: str, cells: Sequence[PlotCell]) -> dict[str, list[PlotCell]]:
+def split_cells(
+    metric: str, cells: Sequence[PlotCell], *, joins_costs: bool = False
+) -> dict[str, list[PlotCell]]:
     """Returns the groups of cells whose values of a metric may share an axis, by their title. The
-    title is "" if all cells may."""
+    title is "" if all cells may. With `joins_costs`, totals and partial costs stay together."""
     by_share: dict[str, list[PlotCell]] = {}
     for cell in cells:
         for share in _equal_terms.list_host_shares(metric, [cell.row]):
             by_share.setdefault(f"{share} of the hosts", []).append(cell)
     if len(by_share) > 1:
         return by_share
-    if _equal_terms.is_fair_load(metric, [cell.row for cell in cells]):
+    if joins_costs or _equal_terms.is_fair_load(metric, [cell.row for cell in cells]):
         return {"": [*cells]}
     stopping = [_identify_protocol(c) for c in cells if not _row.has_partial_costs(c.row)]
     parts: dict[str, list[PlotCell]] = {STOPPED: [], SENDING: []}

@@ -28,12 +28,20 @@ def mixed(tmp_path_factory: pytest.TempPathFactory) -> testbed.Result:
 
 @pytest.mark.parametrize("metric", ["traffic", "core_packets_per_round"])
 def test_totals_and_partial_counts_do_not_share_an_axis(mixed: testbed.Result, metric: str) -> None:
-    figure = mixed.plot(y=metric)
+    figure = _general.draw(_general.cells_of([mixed.tables]), _general.View(y=(metric,)))
     lines = [[x.get_label() for x in each.lines if x.get_gid() == "means"] for each in figure.axes]
     assert [[name.split()[-1] for name in each] for each in lines] == [["age"], ["forever"]]
     assert figure.axes[0].get_ylim() != figure.axes[1].get_ylim()
     assert figure.axes[0].get_ylabel() != figure.axes[1].get_ylabel() != ""
     assert len(_numbers.read_table(figure)) == 4 and legibility.faults(figure) == []
+
+
+def test_a_program_still_gets_one_panel_per_metric(mixed: testbed.Result) -> None:
+    figure = mixed.plot(y=["traffic", "rounds_to_all"])
+    cost, time = figure.axes
+    assert "only until" in cost.get_ylabel().replace("\n", " ") and "rounds" in time.get_ylabel()
+    assert "share an axis here, but are not comparable" in _style.captions[figure]
+    assert "not comparable" not in _style.captions[mixed.plot(y="rounds_to_all")]
 
 
 def test_a_users_axes_still_take_one_metric_each(mixed: testbed.Result) -> None:
