@@ -15,7 +15,7 @@ from testbed.emulator.shaping import Backend
 from testbed.emulator.shaping.nftables import Nftables
 from tests import kernel_features
 from tests.network import dead_links
-from topologies import catalog
+from topologies import Impairment, catalog
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
@@ -60,6 +60,15 @@ def test_delayed_packets_survive_the_change_of_another_link() -> None:
         sender.sendto(b"x", (net["h3"].IP(), 7007))
         net["h2"].intf().config(delay="2ms")
         assert receiver.recv(8) == b"x"
+
+
+def test_set_loss_keeps_a_direct_change_of_another_port() -> None:
+    with testbed.Network("two_subnets", nodes=4, access_delay_ms=1) as net:
+        net.shaping.change("r1", "p0", Impairment(loss_ratio=1))  # towards h1
+        net.set_loss(1, "h2")
+        assert not reaches(net, "h3", "h1", 0.1) and not reaches(net, "h3", "h2", 0.1)
+        net.set_loss(0, "h1")
+        assert reaches(net, "h3", "h1", 20)
 
 
 def test_a_change_restores_rules_that_the_user_has_deleted() -> None:
