@@ -1,6 +1,7 @@
 """Finds the addresses that a user has chosen, and with which hosts could not reach each other.
 
-A choice that cannot work is an error. One that a script's own routes might repair gets a warning.
+A choice that cannot work is an error. One that a script might repair with its own routes, NAT or
+proxy ARP gets a warning.
 """
 
 from __future__ import annotations
@@ -48,7 +49,11 @@ def check_subnets(subnets: Sequence[Addresses], routers: Sequence[Any]) -> None:
     for addresses in sorted(routed, key=_get_prefix):
         around = [each for each in around if _get_prefix(each).overlaps(_get_prefix(addresses))]
         for outer in around:
-            _report_overlap(outer, addresses, routers)
+            problem = _describe_overlap(outer, addresses, routers)
+            # NAT needs an outside network, which two sites and the link between them lack.
+            if len(routed) == 3 and _are_sites_with_one_prefix(outer, addresses, routers):
+                raise UsageError(problem)
+            warn(f"{problem}, or hosts may be unreachable without NAT or proxy ARP\n")
         around.append(addresses)
 
 
@@ -60,7 +65,7 @@ def _check_addresses(addresses: Addresses) -> None:
     owners: dict[IPv4Address, Any] = {}
     for end, own in addresses.items():
         if own.ip in owners:
-            raise UsageError(f"{owners[own.ip]} and {end} both have {own.ip}; change one of them")
+            warn(f"{owners[own.ip]} and {end} both have {own.ip}; change one of them\n")
         owners[own.ip] = end
         is_broadcast = own.network.prefixlen < 31 and own.ip == own.network.broadcast_address
         if is_broadcast or own.ip.is_multicast or own.ip.is_loopback:
@@ -93,12 +98,17 @@ def _check_default_routes(addresses: Addresses, routers: Sequence[Any]) -> None:
         )
 
 
-def _report_overlap(one: Addresses, other: Addresses, routers: Sequence[Any]) -> None:
+def _describe_overlap(one: Addresses, other: Addresses, routers: Sequence[Any]) -> str:
     first, second = (min(each, key=lambda end: end.node in routers) for each in (one, other))
-    problem = (
+    return (
         f"{_get_prefix(one)} at {first} overlaps {_get_prefix(other)} at {second}, but a router "
         "separates them; give each subnet its own prefix"
     )
-    if first.node not in routers and second.node not in routers:
-        raise UsageError(problem)
-    warn(f"{problem}, or some hosts may be unreachable\n")
+
+
+def _are_sites_with_one_prefix(one: Addresses, other: Addresses, routers: Sequence[Any]) -> bool:
+    """Returns whether two subnets have the same prefix, and each has hosts and its own router."""
+    nodes = [{end.node for end in each} for each in (one, other)]
+    if _get_prefix(one) != _get_prefix(other) or nodes[0] & nodes[1]:
+        return False
+    return all(each.difference(routers) for each in nodes)

@@ -170,6 +170,8 @@ def compute_routes(found: Sequence[Subnet], routers: Sequence[Any], start: Any) 
     waiting: list[tuple[float, int, Any, tuple[Any, IPv4Address] | None]]
     waiting = [(0, next(serials), start, None)]
     passed, reached = set(), set()
+    # Subnets behind NAT may share a prefix, and a route to another one would replace the local one.
+    local = {subnet.prefix for _, subnet in joined[start]}
     while waiting:
         cost, _, router, hop = heapq.heappop(waiting)
         if router in passed:
@@ -178,7 +180,7 @@ def compute_routes(found: Sequence[Subnet], routers: Sequence[Any], start: Any) 
         for end, subnet in joined[router]:
             if subnet not in reached:
                 reached.add(subnet)
-                if hop:
+                if hop and subnet.prefix not in local:
                     assert subnet.prefix
                     yield Route(subnet.prefix, hop[1], hop[0])
             cost_there = cost + float(end.params.get("igp_metric") or 1)

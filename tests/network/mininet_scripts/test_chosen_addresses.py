@@ -51,8 +51,6 @@ def test_a_router_takes_the_address_that_follows(own: Any, interface: str, addre
             {"h1": host("10.3.0.1/24"), "h3": host("10.3.0.2/24")},
             "10.3.0.0/24 at h1-eth0 overlaps 10.3.0.0/24 at h3-eth0",
         ),
-        ({"h1": host("10.3.7.1/24"), "h3": host("10.3.0.2/16")}, "10.3.0.0/16 at h3-eth0 overlaps"),
-        ({"h1": host("10.3.0.1/24"), "h2": host("10.3.0.1/24")}, "both have 10.3.0.1"),
         ({"h1": host("10.3.0.2/24", "10.3.0.2")}, "is its own address; use 10.3.0.254"),
         ({"h1": host("10.3.0.255/24")}, "10.3.0.255/24 is a broadcast"),
         ({"h1": host("10.3.0.1/24", "10.3.0.255")}, "10.3.0.255/24 is a broadcast"),
@@ -77,6 +75,8 @@ def test_addresses_that_cannot_work_are_rejected(own: Any, said: str) -> None:
             "h2: defaultRoute = 'via 10.3.0.2' names an address that no router has",
         ),
         ({"h1": host("10.3.0.5/24"), "between": {"ip": "10.3.0.1/30"}}, "overlaps 10.3.0.0/30"),
+        ({"h1": host("10.3.7.1/24"), "h3": host("10.3.0.2/16")}, "10.3.0.0/16 at h3-eth0 overlaps"),
+        ({"h1": host("10.3.0.1/24"), "h2": host("10.3.0.1/24")}, "both have 10.3.0.1"),
     ],
 )
 def test_addresses_that_need_further_routes_get_a_warning(own: Any, said: str) -> None:
@@ -85,6 +85,27 @@ def test_addresses_that_need_further_routes_get_a_warning(own: Any, said: str) -
         patch.setattr(_address_checks, "warn", warnings.append)
         Network(Sites(**own)).stop()
     assert len(warnings) == 1 and said in warnings[0]
+
+
+class Homes(Topo):
+    """Two homes use the same private subnet, and a server is at their provider."""
+
+    def build(self) -> None:
+        provider = self.addRouter("isp")
+        self.addLink(self.addHost("server"), provider)
+        for number in 1, 2:
+            home = self.addRouter(f"home{number}")
+            self.addLink(home, provider)
+            self.addLink(self.addHost(f"h{number}", ip="192.168.1.2/24"), home)
+
+
+def test_subnets_behind_nat_may_have_the_same_prefix() -> None:
+    rules = "add table nat; add chain nat out { type nat hook postrouting priority 100; }"
+    with Network(Homes()) as net:
+        for number in 1, 2:
+            home = net[f"home{number}"]
+            assert not home.cmd(f"nft '{rules}; add rule nat out ip saddr 192.168.1.2 masquerade'")
+            assert " 1 received" in net[f"h{number}"].cmd(f"ping -c1 -W5 {net['server'].IP()}")
 
 
 @pytest.mark.parametrize(
