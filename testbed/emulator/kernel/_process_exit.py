@@ -55,8 +55,8 @@ def kill_group(group: int) -> None:
     with suppress(ProcessLookupError, FileNotFoundError):
         os.killpg(group, signal.SIGKILL)
         # Their parent is gone, and the process that adopts them may never reap them.
-        for pid in filter(str.isdecimal, os.listdir("/proc")):
-            while _lives_in_group(pid, group) and time.monotonic() < deadline_s:
+        for pid in list_group(group):
+            while _lives_in_group(str(pid), group) and time.monotonic() < deadline_s:
                 time.sleep(0.002)
 
 
