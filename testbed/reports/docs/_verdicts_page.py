@@ -85,8 +85,9 @@ def describe_validation(run: Path) -> str:
         return run.resolve().name
     manifest = schema_checks.read_document(path)
     machine, changed = manifest["machine"], " with local changes" if manifest["modified"] else ""
+    seed = "" if "--seed" in manifest["command"] else f" with seed {manifest['seed']}"
     return (
-        f"`{manifest['command']}` with seed {manifest['seed']}, "
+        f"`{manifest['command']}`{seed}, "
         f"at commit {manifest['commit'][:7]}{changed}, on {machine['cores']} cores "
         f"({machine['cpu']}) with {machine['memory_mb'] / 1024:.0f} GiB of memory "
         f"and Linux {manifest['kernel'].partition('-')[0]}"
