@@ -1,4 +1,4 @@
-"""What a verdict on a built-in claim rests on: the evidence for its required parts, and its
+"""The basis of a verdict on a built-in claim: the evidence for its required parts, and its
 relation to the lecture."""
 
 from __future__ import annotations

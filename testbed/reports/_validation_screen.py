@@ -104,7 +104,7 @@ def _list_clocks(held: Sequence[Standing]) -> set[str]:
 
 
 def _describe_relations(standings: Sequence[Standing]) -> Iterator[ScreenLine]:
-    """Yields the claims by their relation to the lecture, with what was added or corrected."""
+    """Yields the claims by their relation to the lecture, with each addition or correction."""
     relations = _claim_evidence.get_relations(standings)
     if relations:
         yield BLANK

@@ -21,7 +21,7 @@ class Relation:
     kind: str
     """One of `KINDS`."""
     note: str = ""
-    """What was added or corrected, or where the claim comes from."""
+    """The added assumption, the correction, or the source of the claim."""
 
     def __str__(self) -> str:
         return f"{self.kind}: {self.note}" if self.note else self.kind

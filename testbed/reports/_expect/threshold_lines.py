@@ -218,7 +218,7 @@ def _list_reasons(cell: CellVerdict) -> Sequence[str]:
 
 
 def _list_notes(cell: CellVerdict) -> list[str]:
-    """Returns what a figure omits, except for what the title or the table's remarks say."""
+    """Returns the omissions of a figure, unless the title or the table's remarks state them."""
     if cell.verdict is None:
         return []
     stated = [_caveat.find_count_note(cell.verdict), _describe_slow_timer(cell)]
