@@ -188,7 +188,7 @@ def _find_caller_uid() -> int:
 def _find_own_version() -> str:
     try:
         return str(sys.modules["testbed"].__version__)
-    except OSError:  # the packages were copied without pyproject.toml
+    except (OSError, KeyError, ValueError):  # the packages were copied without their pyproject.toml
         return "unknown"
 
 

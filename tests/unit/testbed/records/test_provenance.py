@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import pytest
+
+from testbed import commit
 from testbed.records import provenance
 
 
@@ -14,3 +17,11 @@ def test_the_hash_changes_with_a_file_while_a_program_goes_on(tmp_path, monkeypa
         own.write_text(text)
         hashes += [provenance.code_hash([users]), provenance.code_hash()]
     assert hashes[:2] == hashes[4:] and len(set(hashes)) == 4
+
+
+@pytest.mark.parametrize("text", [None, "[tool.ruff]", '[project]\ndynamic = ["version"]', "["])
+def test_packages_that_were_copied_into_a_project_have_no_version(text, tmp_path, monkeypatch):
+    if text is not None:
+        (tmp_path / "pyproject.toml").write_text(text)
+    monkeypatch.setattr(commit, "set_up_file", lambda name: tmp_path / name)
+    assert provenance._find_own_version.__wrapped__() == "unknown"
