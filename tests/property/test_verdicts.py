@@ -382,6 +382,25 @@ def test_a_time_to_half_allows_for_a_run_in_which_most_hosts_wait():
     assert [*read_verdicts(result.expect(texts).verdicts).values()] == ["open", "holds"]
 
 
+@pytest.mark.parametrize(
+    ("metric", "true_mean_s", "settings"),
+    [
+        # One of 7 copies is lost in 1.4% of the runs, and TCP sends it again after 0.2 s.
+        ("seconds_to_all", 0.0048, _DIRECT | {"transport": "tcp", "loss_ratio": 0.002}),
+        # A copy has 21 fragments, so 0.4% of the hosts wait for 1 s.
+        ("seconds_to_arrival", 0.006, {"payload_bytes": 30_000, "loss_ratio": 0.0002}),
+        # 95% of 18 live hosts are all of them, and one waits for 1 s in 1.7% of the runs.
+        ("seconds_to_p95", 0.019, {"nodes": 22, "dead_ratio": 0.2, "loss_ratio": 0.001}),
+    ],
+    ids=["tcp", "fragments", "dead hosts"],
+)
+def test_the_interval_allows_for_each_cause_of_a_retransmission(metric, true_mean_s, settings):
+    settings = {"protocols": "centralized", "nodes": 8, "repeats": 10, "seed": 2} | settings
+    result = simulate(**settings, access_delay_ms=1)
+    assert max(claims.collect_values(result, metric)) < 0.003
+    assert result.summary[0][metric]["high"] > true_mean_s
+
+
 def test_equal_totals_allow_for_a_missed_host():
     """Each host that is reached sends 8 copies, and one host in about 5,000 is not."""
     texts = [f"mean traffic >= {limit}" for limit in (8, 7)]

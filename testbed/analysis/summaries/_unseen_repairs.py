@@ -42,7 +42,7 @@ def estimate_increase(
     loss_ratio = cell.path_loss[1]
     if not (loss_ratio and cell.may_have_timers) or "retention" in cell.options:
         return 0.0
-    if _never_repairs(cell):
+    if _never_repairs(cell) and not cell.over_tcp:
         return 0.0
     fraction = row.get("reach_shares", {}).get(metric, _FRACTIONS_OF_HOSTS.get(metric, 1.0))
     later_hosts_waited = False
@@ -51,7 +51,7 @@ def estimate_increase(
         runs_agree = np.ptp(samples) * unit_s < _SHORTEST_WAIT_S
         per_repair = _FIRST_WAIT_S / unit_s
         later_hosts_waited = fraction < 1 and _did_last_host_wait(row, samples * unit_s)
-    elif display(metric).cost:
+    elif display(metric).cost and not _never_repairs(cell):  # TCP's repairs are no messages
         runs_agree = np.ptp(samples) == 0
         per_repair = float(samples[0])  # at worst, the whole multicast is sent again
     else:
@@ -63,14 +63,16 @@ def estimate_increase(
     has_lost_packets = (1 - loss_ratio) ** (exposed * len(samples)) < 1 - level
     if not runs_agree or (has_lost_packets and not later_hosts_waited):
         return 0.0
-    delayed = 1 - (1 - loss_ratio) ** (2 * deliveries)  # each copy has an acknowledgement
+    copy_loss = 1 - (1 - loss_ratio) ** cell.packets_a_message
+    # Each copy has an acknowledgement.
+    delayed = 1 - ((1 - copy_loss) * (1 - loss_ratio)) ** deliveries
     # No host relays in this protocol, so a lost copy delays only its receiver.
     if cell.protocol_source == "centralized" and cell.loses_only_at_receivers:
         if metric in _MEANS_OVER_HOSTS:
-            delayed = 2 * loss_ratio
-        elif fraction < 1 and not cell.has_bursts:
+            delayed = 2 * copy_loss
+        elif fraction < 1 and not (cell.has_bursts or _may_lack_hosts(row)):
             spare_hosts = int((1 - fraction) * (row["nodes"] - 1))
-            delayed = multicasts * scipy.special.bdtrc(spare_hosts, row["nodes"] - 1, loss_ratio)
+            delayed = multicasts * scipy.special.bdtrc(spare_hosts, row["nodes"] - 1, copy_loss)
     return float(per_repair * min(delayed, Proportion(0, len(samples)).interval(level).high))
 
 
@@ -81,6 +83,11 @@ def _did_last_host_wait(row: Mapping[str, Any], samples_s: Floats) -> bool:
     if to_all_s is None:
         return True
     return bool(to_all_s >= 2 * samples_s.mean() + _SHORTEST_WAIT_S / len(samples_s))
+
+
+def _may_lack_hosts(row: Mapping[str, Any]) -> bool:
+    """Returns whether hosts may be dead or cut off, so that a percentile can spare fewer."""
+    return bool(row.get("fault_kinds") or row.get("hosts_dead", {}).get("mean"))
 
 
 def _never_repairs(cell: Conditions) -> bool:
