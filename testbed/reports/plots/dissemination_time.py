@@ -17,7 +17,7 @@ from matplotlib.figure import Figure
 from numpy.typing import NDArray
 
 from testbed.analysis.queries import program_runs
-from testbed.analysis.stats import estimates, growth_fit
+from testbed.analysis.stats import _growth, estimates, growth_fit
 from testbed.analysis.summaries import _settings
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules, user_protocols
@@ -124,7 +124,8 @@ def _make_footnote(all_series: Sequence[Series], names: Sequence[str]) -> str:
         sentences.append("The prediction comes from an independent reference simulation.")
     fits = []
     for series, name in zip(all_series, names, strict=True):
-        if fit := _fit_logarithm(series):
+        fit = _fit_logarithm(series)
+        if fit and _growth.Growth(series.means).law not in (_growth.LINEAR, _growth.POWER):
             fits.append(f"{_format_fit(fit)} for {name}")
     if fits:
         sentences.append(f"Rounds, fitted: {'; '.join(fits)}.")

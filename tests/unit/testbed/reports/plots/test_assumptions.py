@@ -1,5 +1,7 @@
 """A plot draws a prediction only for the networks to which it applies."""
 
+import math
+
 import pytest
 from matplotlib.text import Text
 
@@ -13,6 +15,8 @@ from testbed.reports.plots import (
     infection_curve,
     reliability,
 )
+from testbed.simulator.oracles.reference import Epidemic
+from tests import synthetic
 
 pytestmark = pytest.mark.long
 
@@ -69,6 +73,17 @@ def test_the_reference_has_one_level_of_subnets(words, topology, applies):
 def test_no_line_is_fitted_to_the_fast_runs_alone(words, horizon, fitted):
     given = {"protocols": "push", "nodes": [4, 8, 16], "repeats": 10, "loss_ratio": 0.9}
     assert ("fitted:" in words(dissemination_time, "latency", **given, **horizon)) == fitted
+
+
+@pytest.mark.parametrize(("law", "fitted"), [(math.log, True), (math.sqrt, False), (float, False)])
+def test_the_caption_states_no_logarithm_for_polynomial_growth(law, fitted):
+    def draw(nodes, fan_out, rng):
+        time = 20 * law(nodes) + rng.random()
+        return Epidemic([0, *[time] * (nodes - 1)], [-1] + [0] * (nodes - 1), [], [])
+
+    tables = synthetic.latency((4, 8, 16, 32, 64), 10, protocols={"push": draw})
+    texts = dissemination_time.draw([tables]).findobj(Text)
+    assert any("fitted:" in text.get_text() for text in texts) == fitted
 
 
 def test_panels_are_in_the_order_of_their_fan_out(words):
