@@ -44,14 +44,16 @@ def check_subnets(subnets: Sequence[Addresses], routers: Sequence[Any]) -> None:
         _check_addresses(addresses)
         if len(routed) > 1:
             _check_default_routes(addresses, routers)
+    with_hosts = [each for each in routed if any(end.node not in routers for end in each)]
+    # NAT needs an outside network, which two sites and the link between them lack.
+    has_no_outside = len(routed) == 3 and len(with_hosts) == 2
     # Prefixes overlap only by nesting, and in this order a prefix precedes those within it.
     around: list[Addresses] = []
     for addresses in sorted(routed, key=_get_prefix):
         around = [each for each in around if _get_prefix(each).overlaps(_get_prefix(addresses))]
         for outer in around:
             problem = _describe_overlap(outer, addresses, routers)
-            # NAT needs an outside network, which two sites and the link between them lack.
-            if len(routed) == 3 and _are_sites_with_one_prefix(outer, addresses, routers):
+            if has_no_outside and _are_sites_with_one_prefix(outer, addresses, routers):
                 raise UsageError(problem)
             warn(f"{problem}, or hosts may be unreachable without NAT or proxy ARP\n")
         around.append(addresses)

@@ -90,8 +90,8 @@ def test_addresses_that_need_further_routes_get_a_warning(own: Any, said: str) -
 class Homes(Topo):
     """Two homes use the same private subnet, and a server is at their provider."""
 
-    def build(self) -> None:
-        provider = self.addRouter("isp")
+    def build(self, routed: bool) -> None:
+        provider = self.addRouter("isp") if routed else self.addSwitch("s1")
         self.addLink(self.addHost("server"), provider)
         for number in 1, 2:
             home = self.addRouter(f"home{number}")
@@ -99,9 +99,10 @@ class Homes(Topo):
             self.addLink(self.addHost(f"h{number}", ip="192.168.1.2/24"), home)
 
 
-def test_subnets_behind_nat_may_have_the_same_prefix() -> None:
+@pytest.mark.parametrize("routed", [True, False])
+def test_subnets_behind_nat_may_have_the_same_prefix(routed: bool) -> None:
     rules = "add table nat; add chain nat out { type nat hook postrouting priority 100; }"
-    with Network(Homes()) as net:
+    with Network(Homes(routed)) as net:
         for number in 1, 2:
             home = net[f"home{number}"]
             assert not home.cmd(f"nft '{rules}; add rule nat out ip saddr 192.168.1.2 masquerade'")
