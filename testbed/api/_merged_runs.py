@@ -4,7 +4,8 @@ Both tables now have that column, so pandas adds suffixes. Scripts for 0.7.0 use
 columns, and may give one of them the plain name. The restored column then makes way for it.
 """
 
-from contextlib import suppress
+import warnings
+from contextlib import AbstractContextManager, suppress
 from typing import Any
 
 import pandas as pd
@@ -40,16 +41,19 @@ class ResultFrame(pd.DataFrame, metaclass=_AnyFrame):
             del self[column]
         super().insert(loc, column, *args, **kwargs)
 
-    def rename(self, *args: Any, **kwargs: Any) -> Any:
-        renamed = super().rename(*args, **kwargs)
-        table = self if renamed is None else renamed
-        for name in self._restored:
-            if [*table.columns].count(name) == 2:  # the restored column is the later one
-                position = [*table.columns].index(name)
-                own = table.iloc[:, position]
-                del table[name]
-                pd.DataFrame.insert(table, position, name, own)
-        return renamed
+    def __setattr__(self, attribute: str, value: Any) -> None:
+        """Drops a restored column if another one gets its name. `rename` and `set_axis` also
+        assign to `columns`."""
+        restored = self._restored if attribute == "columns" else ()
+        unique = [name for name in restored if [*self.columns].count(name) == 1]
+        super().__setattr__(attribute, value)
+        for name in unique:
+            if [*self.columns].count(name) == 2:  # the restored column is the later one
+                position = [*self.columns].index(name)
+                own = self.iloc[:, position]
+                del self[name]
+                with _hide_fragmentation():
+                    pd.DataFrame.insert(self, position, name, own)
 
     def merge(self, right: Any, *args: Any, **kwargs: Any) -> Any:
         with suppress(pd.errors.MergeError):  # a restored column may need a suffix that is taken
@@ -69,11 +73,17 @@ class ResultFrame(pd.DataFrame, metaclass=_AnyFrame):
         combined.added_settings, combined._restored = self.added_settings, self._restored
         for name in (*self.added_settings, *getattr(other, "added_settings", ())):
             if name in self and name not in combined:
-                with suppress(KeyError):  # it is a key or in two tables of runs, unlike in 0.6.0
+                # A KeyError means that it is a key or in two tables of runs, unlike in 0.6.0.
+                with suppress(KeyError), _hide_fragmentation():
                     tables = _drop_added(self, [name]), _drop_added(other, [name])
                     combined[name] = method(*tables, *args, **kwargs)[name].array
                     combined._restored += (name,)
         return combined
+
+
+def _hide_fragmentation() -> AbstractContextManager[None]:
+    """pandas warns of each column that is added to such a wide table, but the user added none."""
+    return warnings.catch_warnings(action="ignore", category=pd.errors.PerformanceWarning)
 
 
 def _drop_added(table: Any, names: Any) -> Any:

@@ -38,6 +38,8 @@ def test_a_merge_has_the_plain_and_the_suffixed_names(result):
     [
         lambda table, _: table.rename(columns={"dead_ratio_x": "dead_ratio"}),
         lambda table, _: table.rename(columns=lambda name: name.removesuffix("_y"), inplace=True),
+        lambda table, _: setattr(table, "columns", table.columns.str.removesuffix("_x")),
+        lambda table, _: table.set_axis(table.columns.str.removesuffix("_x"), axis=1),
         lambda table, _: table.insert(0, "dead_ratio", table.dead_ratio_x),
         lambda table, cells: table.merge(cells, on="cell"),
     ],
@@ -51,6 +53,12 @@ def test_a_script_may_restore_the_plain_name_itself(result, workaround):
     if expected is None:
         changed, expected = ours, former
     pd.testing.assert_frame_equal(changed, expected)
+
+
+@pytest.mark.filterwarnings("error::pandas.errors.PerformanceWarning")
+def test_a_merge_of_the_whole_tables_causes_no_warning(result):
+    merged = result.runs.merge(result.cells, on="cell")
+    assert merged.rename(columns={"dead_ratio_x": "dead_ratio"}).dead_ratio.tolist() == DEAD
 
 
 def test_the_plain_column_comes_from_the_other_table(result):
