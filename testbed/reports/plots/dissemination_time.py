@@ -125,11 +125,18 @@ def _make_footnote(all_series: Sequence[Series], names: Sequence[str]) -> str:
     fits = []
     for series, name in zip(all_series, names, strict=True):
         fit = _fit_logarithm(series)
-        if fit and _growth.Growth(series.means).law not in (_growth.LINEAR, _growth.POWER):
+        if fit and not _contradicts_logarithm(series):
             fits.append(f"{_format_fit(fit)} for {name}")
     if fits:
         sentences.append(f"Rounds, fitted: {'; '.join(fits)}.")
     return " ".join([*sentences, _captions.describe_conditions(arms)])
+
+
+def _contradicts_logarithm(series: Series) -> bool:
+    growth = _growth.Growth(series.means)
+    if growth.law in (_growth.LINEAR, _growth.POWER):
+        return True
+    return growth.has_enough_sizes and growth.surely_exceeds_log
 
 
 def _fit_logarithm(series: Series) -> tuple[float, float] | None:

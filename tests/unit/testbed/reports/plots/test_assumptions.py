@@ -75,7 +75,11 @@ def test_no_line_is_fitted_to_the_fast_runs_alone(words, horizon, fitted):
     assert ("fitted:" in words(dissemination_time, "latency", **given, **horizon)) == fitted
 
 
-@pytest.mark.parametrize(("law", "fitted"), [(math.log, True), (math.sqrt, False), (float, False)])
+@pytest.mark.parametrize(
+    ("law", "fitted"),
+    [(math.log, True), (math.sqrt, False), (float, False), (lambda n: 1 + n * n / 100, False)],
+    ids=["log N", "sqrt N", "N", "no single power"],
+)
 def test_the_caption_states_no_logarithm_for_polynomial_growth(law, fitted):
     def draw(nodes, fan_out, rng):
         time = 20 * law(nodes) + rng.random()
