@@ -20,6 +20,7 @@ from testbed._spelling import spell_option
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.spread import select_correct_nodes, tabulate_delays
 from testbed.analysis.summaries import _settings
+from testbed.analysis.summaries._equal_terms import describe_round_lengths
 from testbed.analysis.theory import logistic
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts import rules
@@ -68,6 +69,10 @@ class _Series(NamedTuple):
     style: _style.SeriesStyle
     name: str = ""
     """Its name in the legend, if cells share a panel."""
+
+    @property
+    def round_s(self) -> float:
+        return float(self.arm.values("round_s", self.cell.nodes)[0])
 
 
 def draw(tables: Sequence[RunTables], view: View | None = None) -> Figure | None:
@@ -153,7 +158,7 @@ def _draw_panels(
         times = np.geomspace(min(max(first, end / 1e4), end / 10), end, 300)
     entries: dict[str, Any] = {}
     for panel, (name, own) in zip(panels, groups, strict=True):
-        rounds_s = [float(each.arm.values("round_s", each.cell.nodes)[0]) for each in own]
+        rounds_s = [each.round_s for each in own]
         for each, round_s in zip(own, rounds_s, strict=True):
             if end < 1:  # the axis has seconds, and its unit is the panel's longest round
                 each = each._replace(curves=each.curves * round_s / max(rounds_s))
@@ -226,6 +231,9 @@ def _make_footnote(
     )
     if counts == "1":
         shown = f"A single run per {unit}: a multicast from one host."
+    if len({f"{each.round_s:.3g}" for each in series}) > 1:
+        lengths = describe_round_lengths((each.cell.protocol, each.round_s) for each in series)
+        shown += f" The {lengths}."
     return (
         f"{shown} {'Predicted: the independent reference. ' if has_prediction else ''}"
         f"{absences}{_captions.describe_conditions(cells)}"

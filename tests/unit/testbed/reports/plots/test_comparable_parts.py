@@ -80,3 +80,11 @@ def test_the_footnote_counts_the_runs_of_each_panel(mixed: testbed.Result) -> No
     ]
     figure = _general.draw(cells, _general.View(y=("traffic", "core_packets_per_round")))
     assert "10 runs for traffic, and of 2 runs for core load" in _style.captions[figure]
+
+
+def test_infection_curves_say_if_their_rounds_differ(mixed: testbed.Result, tmp_path: Path) -> None:
+    fast = testbed.simulate("latency", results=tmp_path, round_s=0.1, **SMALL)
+    slow = testbed.simulate("latency", results=tmp_path, round_s=1, **SMALL | {"protocols": "pull"})
+    caption = _style.captions[fast.plot("infection_curve", beside=slow)]
+    assert "round lengths differ (1 s for pull, 0.1 s for push)" in caption
+    assert "round lengths" not in _style.captions[mixed.plot("infection_curve")]
