@@ -43,6 +43,8 @@ _LATE_ROUNDS = 0.02
 """Late timers can move a time in emulation by about this fraction of a round."""
 _OF_ONE_DELIVERY = ("longest_to_last", "median_to_last", "rounds_to_agreement")
 """Times that are no means over deliveries, besides the times to reach some of the hosts."""
+_OF_LAST_UPDATE = ("outdated",)
+"""Fractions of hosts that depend on one multicast per run, however many were sent."""
 
 
 def fit_interval(
@@ -76,7 +78,7 @@ def fit_interval(
             binomial = Proportion(round(mean * deliveries), deliveries).interval(level)
             if binomial.low < low or binomial.high > high:
                 low, high, trials = min(low, binomial.low), max(high, binomial.high), deliveries
-        if deliveries and (is_rare or is_binary):
+        if (deliveries or metric in _OF_LAST_UPDATE) and (is_rare or is_binary):
             wider = _allow_for_whole_failures(metric, row, cell, (low, high), runs, level)
             if wider != (low, high):
                 (low, high), trials = wider, runs
@@ -122,7 +124,7 @@ def _allow_for_whole_failures(
     has_failed = is_low != (traits(metric).better == "less")
     if failures < _NEGLIGIBLE * (high - low) or (has_failed and not has_common_cause):
         return ends
-    if not (has_common_cause or row.get("has_shared_loss")):
+    if not (has_common_cause or row.get("has_shared_loss") or metric in _OF_LAST_UPDATE):
         runs *= max(1, round(_get_mean(row, "multicasts_sent")))  # each one fails by itself
     unseen = Proportion(0, runs).interval(level).high
     if is_low:

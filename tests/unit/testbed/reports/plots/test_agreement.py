@@ -19,7 +19,7 @@ from tests.tiers import further
 pytestmark = pytest.mark.long
 
 OPTIONS: dict[str, Any] = {"repeats": 2, "seed": 1, "plots": False, "progress": False}
-SAMPLE = ("latency", "core_load")
+SAMPLE = ("latency", "core_load", "missed_updates")
 """The built-in experiments that are in the long tier."""
 
 
@@ -56,6 +56,8 @@ def agrees(stated: list[float], note: str, point: dict[Any, Any]) -> bool:
 def test_the_plot_of_a_built_in_experiment_agrees_with_its_table(name: str, tmp_path: Path) -> None:
     smallest = min(cell.nodes for cell in load(name, variant="quick").cells)
     options = OPTIONS | {"variant": "quick", "nodes": smallest}
+    if name in ("limit_more_subnets", "limit_small_subnet"):  # their subnets set the sizes
+        del options["nodes"]
     if name in ("news", "news_check"):  # their programs cannot be simulated
         options["protocols"] = "push"
     assert list_disagreements(testbed.simulate(name, results=tmp_path, **options)) == []
