@@ -67,6 +67,7 @@ def test_set_loss_keeps_a_direct_change_of_another_port() -> None:
         net.shaping.change("r1", "p0", Impairment(loss_ratio=1))  # towards h1
         net.set_loss(1, "h2")
         assert not reaches(net, "h3", "h1", 0.1) and not reaches(net, "h3", "h2", 0.1)
+        assert [*net.link_losses()["links"]] == [2]
         net.set_loss(0, "h1")
         assert reaches(net, "h3", "h1", 20)
 
