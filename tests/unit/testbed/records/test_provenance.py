@@ -19,7 +19,16 @@ def test_the_hash_changes_with_a_file_while_a_program_goes_on(tmp_path, monkeypa
     assert hashes[:2] == hashes[4:] and len(set(hashes)) == 4
 
 
-@pytest.mark.parametrize("text", [None, "[tool.ruff]", '[project]\ndynamic = ["version"]', "["])
+@pytest.mark.parametrize(
+    "text",
+    [
+        None,
+        "[tool.ruff]",
+        '[project]\ndynamic = ["version"]',
+        "[",
+        '[project]\nname = "thesis"\nversion = "2.3"',
+    ],
+)
 def test_packages_that_were_copied_into_a_project_have_no_version(text, tmp_path, monkeypatch):
     if text is not None:
         (tmp_path / "pyproject.toml").write_text(text)
