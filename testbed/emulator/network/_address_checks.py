@@ -45,7 +45,7 @@ def check_subnets(subnets: Sequence[Addresses], routers: Sequence[Any]) -> None:
         if len(routed) > 1:
             _check_default_routes(addresses, routers)
     with_hosts = [each for each in routed if any(end.node not in routers for end in each)]
-    # NAT needs an outside network, which two sites and the link between them lack.
+    # Two sites with nothing but a link between them have no server to reach through NAT.
     has_no_outside = len(routed) == 3 and len(with_hosts) == 2
     # Prefixes overlap only by nesting, and in this order a prefix precedes those within it.
     around: list[Addresses] = []
