@@ -45,7 +45,8 @@ def test_publishing_replaces_the_files_and_only_the_marked_text(root: Path) -> N
     names = {"core_load.png", "core_load.csv", "verdicts.csv", "provenance.json"}
     assert {file.name for file in folder.iterdir()} == names
     assert len(pd.read_csv(folder / "verdicts.csv")) == len(run_directory.read_verdicts(run))
-    assert "with seed 7, at commit 8815552, on 2 cores" in (root / "results/README.md").read_text()
+    origin = (root / "results/README.md").read_text()
+    assert "--seed 7" in origin and "`, at commit 8815552, on 2 cores" in origin
     readme = (root / "README.md").read_text()
     assert readme.startswith("above") and readme.endswith("below") and "stale" not in readme
     assert "published quick validation" in readme and "(docs/images/core_load.png)" in readme
