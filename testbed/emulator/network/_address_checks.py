@@ -19,6 +19,9 @@ from topologies.formats._spellings import parse_gateway
 Addresses = Mapping[Any, IPv4Interface]
 """The addresses of one subnet, by interface."""
 
+enabled = True
+"""False while a script is read for an experiment, which replaces addresses that cannot work."""
+
 
 def find_gateway(host: Any) -> IPv4Address | None:
     """Returns the IPv4 gateway that a host's parameter `defaultRoute` names, if any. A gateway with
@@ -39,6 +42,8 @@ def may_forward(host: Any) -> bool:
 
 def check_subnets(subnets: Sequence[Addresses], routers: Sequence[Any]) -> None:
     """Checks the addresses of all subnets. Raises UsageError."""
+    if not enabled:
+        return
     routed = [each for each in subnets if any(end.node in routers for end in each)]
     for addresses in routed:
         _check_addresses(addresses)

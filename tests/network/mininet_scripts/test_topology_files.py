@@ -207,6 +207,23 @@ class Star(Topo):
     assert catalog.build(name).cores == {"c0"}
 
 
+@pytest.mark.parametrize("address", ["10.3.0.2/24", "10.4.0.255/24"])
+def test_an_experiment_replaces_addresses_that_cannot_work(write: Write, address: str) -> None:
+    name = write(f"""
+from testbed.emulator import Topo
+
+class Sites(Topo):
+    def build(self):
+        west, east = self.addRouters("west", "east")
+        self.addLink(west, east)
+        self.addLink(self.addHost("h1", ip="10.3.0.1/24"), west)
+        self.addLink(self.addHost("h2", ip="{address}"), east)
+""")
+    graph = catalog.build(name)
+    assert {host.name for host in graph.hosts} == {"h1", "h2"}
+    assert "its addresses (the experiment chooses others)" in graph.left_out
+
+
 SIZED = """
 from testbed.emulator import Topo
 
