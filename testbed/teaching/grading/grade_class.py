@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import signal
 import subprocess
 import sys
 import warnings
@@ -36,6 +37,10 @@ PATIENCE_S = 4 * grade_one.SECONDS
 KEPT = _uploads.KEPT
 _NAME_BYTES = 200
 """Of a file that is named after a solution. File systems allow 255."""
+
+
+class _Interrupted(Exception):
+    """A solution's process was told to stop, so its failure must not be cached."""
 
 
 def find_solutions(folder: Path) -> dict[str, Path]:
@@ -218,7 +223,10 @@ def _diagnose_with_cache(solution: Submission, question: str, kept: Path, code: 
     file = kept / f"{_make_digest(solution.upload.data, solution.file, question, code)}.json"
     if file.is_file():
         return json.loads(file.read_text(encoding="utf-8"))
-    document = _diagnose_in_subprocess(_copy_solution(solution, kept), question)
+    try:
+        document = _diagnose_in_subprocess(_copy_solution(solution, kept), question)
+    except _Interrupted as error:
+        return _make_failure_document(str(error), "crash")
     atomic_files.write_atomically(file, json.dumps(document))
     return document
 
@@ -239,6 +247,10 @@ def _diagnose_in_subprocess(path: Path, question: str) -> Any:
         return _make_failure_document(
             f"did not finish within {PATIENCE_S:.0f} s; is it waiting for something?", "crash"
         )
+    # Ctrl-C still reaches the process between its fork and the start of its own session.
+    for stop in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        if done.returncode == -stop:
+            raise _Interrupted(f"was interrupted by {stop.name}; grade it again")
     if not done.stdout:
         return _make_failure_document(
             f"was terminated for exceeding a resource limit ({grade_one.SECONDS} s, "

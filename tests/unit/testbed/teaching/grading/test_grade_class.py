@@ -4,6 +4,10 @@ from __future__ import annotations
 
 import ast
 import csv
+import os
+import signal
+import subprocess
+import sys
 import threading
 from pathlib import Path
 
@@ -94,17 +98,46 @@ def test_the_assignment_is_the_one_that_most_files_name(tmp_path: Path) -> None:
 
 
 def test_ctrl_c_loses_no_grade(tmp_path: Path) -> None:
-    """benchmarks/grading.py does the same with 100 students."""
+    """With one processor, the solutions are graded in order. The third one waits for a pipe, so
+    Ctrl-C always arrives while it runs. benchmarks/grading.py interrupts a class of 100."""
     folder, output = tmp_path / "class", tmp_path / "out"
     right = grading.write(folder, 6)
-    assert grading.grade(folder, output, until=2) == grading.INTERRUPTED
+    pipe, third = tmp_path / "pipe", folder / sorted(right)[2]
+    os.mkfifo(pipe)
+    third.write_text(f"raise ValueError(open({str(pipe)!r}).read())")
+    right[sorted(right)[2]] = False
+    command = ["taskset", "-c", str(min(os.sched_getaffinity(0)))]
+    command += [sys.executable, "-m", "testbed", "grade", str(folder), "--output", str(output)]
+    with subprocess.Popen(command, cwd=grading.ROOT, process_group=0) as process:
+        with pipe.open("w") as waiting:
+            pipe.unlink()
+            os.killpg(process.pid, signal.SIGINT)  # as a terminal does
+            waiting.write("ran to its end")
+        assert process.wait() == grading.INTERRUPTED
     before = grading.kept(output)
-    assert 2 <= len(before) < 6
+    assert 3 <= len(before) < 6
     assert grading.grade(folder, output) == 0
     after = grading.kept(output)
     assert before.items() <= after.items() and len(after) == 6
     rows = csv.DictReader((output / "grades.csv").open(encoding="utf-8"))
     assert {row["file"]: row["passed"] == "yes" for row in rows} == right
+    assert "ValueError: ran to its end" in (output / "grades.csv").read_text(encoding="utf-8")
+
+
+@pytest.mark.parametrize("name", ["INT", "TERM", "HUP"])
+def test_an_interrupted_solution_is_graded_again(tmp_path: Path, monkeypatch, name: str) -> None:
+    """Ctrl-C also reaches a new process that has not yet left the terminal's session."""
+    folder, output, interrupted = tmp_path / "class", tmp_path / "out", tmp_path / "python"
+    folder.mkdir()
+    (folder / "push.py").write_text(solution())
+    interrupted.write_text(f"#!/bin/sh\nkill -s {name} $$\n")
+    interrupted.chmod(0o755)
+    with monkeypatch.context() as patch:
+        patch.setattr(sys, "executable", str(interrupted))
+        (first,) = grade_class.grade(folder, PUSH, output, Progress())
+    (second,) = grade_class.grade(folder, PUSH, output, Progress())
+    assert second.points == 10
+    assert first.feedback == (f"was interrupted by SIG{name}; grade it again",)
 
 
 def test_a_folder_without_solutions_is_refused(tmp_path: Path) -> None:
