@@ -19,8 +19,9 @@ from topologies.formats._spellings import parse_gateway
 Addresses = Mapping[Any, IPv4Interface]
 """The addresses of one subnet, by interface."""
 
-enabled = True
-"""False while a script is read for an experiment, which replaces addresses that cannot work."""
+is_live = True
+"""False while a script is read for an experiment. The experiment replaces addresses that cannot
+work, so only those that the kernel rejects are errors."""
 
 
 def find_gateway(host: Any) -> IPv4Address | None:
@@ -42,8 +43,6 @@ def may_forward(host: Any) -> bool:
 
 def check_subnets(subnets: Sequence[Addresses], routers: Sequence[Any]) -> None:
     """Checks the addresses of all subnets. Raises UsageError."""
-    if not enabled:
-        return
     routed = [each for each in subnets if any(end.node in routers for end in each)]
     for addresses in routed:
         _check_addresses(addresses)
@@ -58,7 +57,7 @@ def check_subnets(subnets: Sequence[Addresses], routers: Sequence[Any]) -> None:
         around = [each for each in around if _get_prefix(each).overlaps(_get_prefix(addresses))]
         for outer in around:
             problem = _describe_overlap(outer, addresses, routers)
-            if has_no_outside and _are_sites_with_one_prefix(outer, addresses, routers):
+            if is_live and has_no_outside and _are_sites_with_one_prefix(outer, addresses, routers):
                 raise UsageError(problem)
             warn(f"{problem}, or hosts may be unreachable without NAT or proxy ARP\n")
         around.append(addresses)
@@ -75,7 +74,7 @@ def _check_addresses(addresses: Addresses) -> None:
             warn(f"{owners[own.ip]} and {end} both have {own.ip}; change one of them\n")
         owners[own.ip] = end
         is_broadcast = own.network.prefixlen < 31 and own.ip == own.network.broadcast_address
-        if is_broadcast or own.ip.is_multicast or own.ip.is_loopback:
+        if (is_live and is_broadcast) or own.ip.is_multicast or own.ip.is_loopback:
             raise UsageError(
                 f"{end}: {own} is a broadcast, multicast or loopback address; choose another one"
             )

@@ -207,9 +207,7 @@ class Star(Topo):
     assert catalog.build(name).cores == {"c0"}
 
 
-@pytest.mark.parametrize("address", ["10.3.0.2/24", "10.4.0.255/24"])
-def test_an_experiment_replaces_addresses_that_cannot_work(write: Write, address: str) -> None:
-    name = write(f"""
+SITES = """
 from testbed.emulator import Topo
 
 class Sites(Topo):
@@ -218,8 +216,17 @@ class Sites(Topo):
         self.addLink(west, east)
         self.addLink(self.addHost("h1", ip="10.3.0.1/24"), west)
         self.addLink(self.addHost("h2", ip="{address}"), east)
-""")
-    graph = catalog.build(name)
+"""
+
+
+def test_an_address_that_the_kernel_rejects_is_explained(write: Write) -> None:
+    with pytest.raises(GraphError, match="multicast or loopback address; choose another one"):
+        catalog.build(write(SITES.format(address="224.1.0.5/24")))
+
+
+@pytest.mark.parametrize("address", ["10.3.0.2/24", "10.4.0.255/24"])
+def test_an_experiment_replaces_addresses_that_cannot_work(write: Write, address: str) -> None:
+    graph = catalog.build(write(SITES.format(address=address)))
     assert {host.name for host in graph.hosts} == {"h1", "h2"}
     assert "its addresses (the experiment chooses others)" in graph.left_out
 
