@@ -140,6 +140,13 @@ def test_an_interrupted_solution_is_graded_again(tmp_path: Path, monkeypatch, na
     assert first.feedback == (f"was interrupted by SIG{name}; grade it again",)
 
 
+def test_sigint_during_a_solution_is_not_cached(tmp_path: Path) -> None:
+    (tmp_path / "push.py").write_text("import signal; signal.raise_signal(signal.SIGINT)")
+    (grade,) = grade_class.grade(tmp_path, PUSH, tmp_path / "out", Progress())
+    assert grade.feedback == ("was interrupted by SIGINT; grade it again",)
+    assert not grading.kept(tmp_path / "out")
+
+
 def test_a_folder_without_solutions_is_refused(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="no solutions found"):
         grade_class.find_solutions(tmp_path)
