@@ -230,7 +230,7 @@ def test_each_core_gets_the_requested_agent_processes_in_separate_sessions(
     graph = two_subnets.build(hosts=64)
     with Session(graph, ["push"], tmp_path, crews_per_core=2) as session:
         pids = [*session.fleet.pids.values()]
-        assert len(pids) == 2 * machine.count_processors()
+        assert len(pids) == min(graph.nodes, 2 * machine.count_processors())
         assert [os.getsid(pid) for pid in pids] == pids
         spread(session, 0.5)
         assert session.finish().complaints == []

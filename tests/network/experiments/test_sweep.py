@@ -38,7 +38,8 @@ def answers(document: dict[str, Any]) -> list[dict[str, Any]]:
 
 
 def test_a_repeatedly_killed_sweep_gives_the_results_of_an_undisturbed_one(tmp_path: Path) -> None:
-    more = ("--simulate", "--workers", "2", "--repeats", "20", "--over", "loss_ratio=0,0.2")
+    # With this many runs, the remaining trials take seconds, so both kills interrupt one.
+    more = ("--simulate", "--workers", "2", "--repeats", "1000", "--over", "loss_ratio=0,0.2")
     undisturbed = sweep(tmp_path / "undisturbed", *more)
     folder = tmp_path / "killed"
     first = kill_after(1, folder, *more)
