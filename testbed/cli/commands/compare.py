@@ -98,10 +98,13 @@ def _finite_or_none(value: Any) -> Any:
 def show(found: Comparison, output: Path | None) -> None:
     from testbed.analysis.summaries.differences import format_condition_value
     from testbed.reports import _effects_table, text_tables
+    from testbed.reports._expect import verdict_blocks
     from testbed.reports.terminal import Terminal
 
     console = Terminal()
     answer, columns, notes = _effects_table.prepare_comparison(found)
+    if not found.has_chosen_metrics:
+        verdict_blocks.show(console, found._claims)
     _effects_table.show(console, answer)
     named = found.labels == found.names
     if not named:  # names of runs are too long for a column

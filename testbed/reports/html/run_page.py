@@ -134,6 +134,7 @@ def comparison(found: Comparison) -> str:
     from testbed.analysis.summaries.differences import format_condition_value
     from testbed.analysis.summaries.headline import ALIKE
     from testbed.reports import _effects_table, text_tables
+    from testbed.reports._expect import verdict_blocks
     from testbed.reports.html import charts, rendering
 
     strips = [
@@ -149,6 +150,7 @@ def comparison(found: Comparison) -> str:
         "compare.html",
         found=found,
         **_effects_table.make_template_values(found._answer),
+        claims=verdict_blocks.make_blocks(found._claims),
         strips=strips,
         words=format_condition_value,
         texts=text_tables.format_difference,
