@@ -8,8 +8,8 @@ from typing import Any, NamedTuple
 
 import pandas as pd
 
+from testbed._interactive import user_netems
 from testbed._interactive.layout import natural_sort_key
-from topologies.parts.impairments import Impairment
 
 _COLUMNS = {
     "sender": "str",
@@ -26,7 +26,7 @@ _COLUMNS = {
 class _Direction(NamedTuple):
     sender: str
     receiver: str
-    impairment: Impairment
+    loss_ratio: float
     backend: str
     counts: tuple[int, int] | None
     """The packets (dropped, offered); None if the backend has no count."""
@@ -34,7 +34,7 @@ class _Direction(NamedTuple):
 
 def tabulate_losses(net: Any) -> pd.DataFrame:
     """Returns the table of `Network.link_losses`."""
-    lossy = [each for each in _list_directions(net) if each.impairment.loss_ratio]
+    lossy = [each for each in _list_directions(net) if each.loss_ratio]
     subnet_of: dict[str, str] = {}
     for subnet, hosts in net._map_subnet_hosts().items() if lossy else ():
         for host in hosts:
@@ -42,7 +42,7 @@ def tabulate_losses(net: Any) -> pd.DataFrame:
     groups: defaultdict[tuple[Any, ...], list[_Direction]] = defaultdict(list)
     for each in lossy:
         ends = [name if name not in subnet_of else f"{subnet_of[name]} hosts" for name in each[:2]]
-        groups[*ends, each.impairment.loss_ratio, each.backend == "netem"].append(each)
+        groups[*ends, each.loss_ratio, each.backend == "netem"].append(each)
     rows = []
     for (sender, receiver, ratio, is_netem), own in groups.items():
         if len(own) == 1:
@@ -58,17 +58,25 @@ def tabulate_losses(net: Any) -> pd.DataFrame:
 
 
 def _list_directions(net: Any) -> Iterator[_Direction]:
+    replaced = set()
+    for sender, receiver, ratio in user_netems.list_losses(net):
+        yield _Direction(sender, receiver, round(ratio, 9), "netem", None)  # netem has 32 bits
+        if net.shaping and net.shaping.backend == "netem":
+            replaced.add((sender, receiver))
     if net.graph is not None and net.shaping:
         counts = net.shaping._measure_loss()
         for key, port in net._select_ports(lambda *_: True).items():
             ends = (port.to, port.router) if port.inward else (port.router, port.to)
-            yield _Direction(*ends, port.impairment, net.shaping.backend, counts.get(key))
+            if ends not in replaced:
+                ratio = port.impairment.loss_ratio
+                yield _Direction(*ends, ratio, net.shaping.backend, counts.get(key))
     for link in [*net.links]:
         cable, ends = getattr(link, "cable", None), (link.intf1, link.intf2)
         if cable and all(ends):
             for side, measured in enumerate(cable._measure_sides()):
                 names = ends[side].node.name, ends[1 - side].node.name
-                yield _Direction(*names, cable.impairment(side), cable._shaping.backend, measured)
+                ratio = cable.impairment(side).loss_ratio
+                yield _Direction(*names, ratio, cable._shaping.backend, measured)
 
 
 def format_losses(table: pd.DataFrame) -> str:
@@ -79,7 +87,8 @@ def format_losses(table: pd.DataFrame) -> str:
         if not pd.isna(row["offered"]):
             measured = f"{100 * row['measured_ratio']:.3g}%" if row["offered"] else "-"
             cells = [str(row["offered"]), str(row["dropped"]), measured]
-        rows[place] = [row["links"], *cells, f"{100 * row['configured_ratio']:.4g}%"]
+        ratio = row["configured_ratio"]
+        rows[place] = [row["links"], *cells, "unknown" if pd.isna(ratio) else f"{100 * ratio:.4g}%"]
     heads = ["links", "packets", "dropped", "measured", "configured"]
     shown = pd.DataFrame.from_dict(rows, orient="index", columns=heads)
     shown.index = pd.Index(table["sender"] + " -> " + table["receiver"])

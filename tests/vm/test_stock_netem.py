@@ -15,7 +15,7 @@ from testbed.records.tables import RunTables
 from tests.agreement import bare_probes, comparison, levels
 from tests.agreement.figures import ROUNDS
 from tests.agreement.rows import ROWS, SECTIONS
-from tests.network import dead_links
+from tests.network import dead_links, tc_losses
 from tests.vm import stock_kernel
 from topologies import catalog
 
@@ -46,16 +46,20 @@ def traces(stock_kernel_here: None, request: pytest.FixtureRequest) -> dict[str,
     names = [item.callspec.params["name"] for item in selected]
     with tempfile.TemporaryDirectory() as temporary:
         folder = Path(temporary)
-        wanted = {name: trains(name, folder) for name in names if name not in dead_links.CASES}
         changes = [name for name in names if name in dead_links.CASES]
+        by_tc = [name for name in names if name in tc_losses.CASES]
+        wanted = {name: trains(name, folder) for name in names if name not in changes + by_tc}
         (folder / "trains.pickle").write_bytes(pickle.dumps(wanted))
         code = (
             f"from {bare_probes.__name__} import main; main(); "
-            f"from {dead_links.__name__} import main; main({changes})"
+            f"from {dead_links.__name__} import main; main({changes}); "
+            f"from {tc_losses.__name__} import main; main({by_tc})"
         )
         assert stock_kernel.run(["python", "-c", code], folder) == 0
-        measured = pickle.loads((folder / "traces.pickle").read_bytes())
-        return measured | pickle.loads((folder / "dead_links.pickle").read_bytes())
+        measured = {}
+        for file in "traces", "dead_links", "tc_losses":
+            measured |= pickle.loads((folder / f"{file}.pickle").read_bytes())
+        return measured
 
 
 @pytest.mark.parametrize("name", NAMES)
@@ -84,3 +88,24 @@ def test_each_level_loses_its_own_share(name: str, traces: dict[str, bare_probes
 def test_no_datagram_crosses_a_dead_link(name: str, traces: dict[str, dead_links.Outcome]) -> None:
     assert traces[name].leaks == {}
     assert "netem" in traces[name].backends
+
+
+SET_WITH_TC = {
+    # The bursts of h3 begin with probability 0.1 and end with 0.3, so it loses 0.1 / 0.4.
+    "change_a_topo": {"h2->r": ("0.4", False), "h3->r": ("0.25", False), "h4->r": ("nan", False)},
+    "change_a_graph": {
+        "h1->r1": ("0.3", False),
+        "h3->r2": ("0.5", False),
+        "r0->r2": ("0.1", True),
+        "r1->h1": ("0.2", True),
+        "r2->r0": ("0.1", True),
+    },
+}
+
+
+@pytest.mark.parametrize("name", SET_WITH_TC)
+def test_loss_that_is_set_with_tc_is_shown(name: str, traces: dict[str, tc_losses.Shown]) -> None:
+    rows, text = traces[name]
+    assert rows == SET_WITH_TC[name]
+    assert "loss set with tc: h" in text and "no loss is set" not in text
+    assert "no count" in text and "nan" not in text

@@ -1,0 +1,63 @@
+"""Sets loss with `tc` on a kernel that has netem, and records what the prompt then shows."""
+
+from __future__ import annotations
+
+import io
+import pickle
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import testbed
+from testbed.emulator import lab
+from testbed.emulator.shell import tc_emulation
+from tests.network.dead_links import Star, make_prompt
+
+
+class Shown(NamedTuple):
+    rows: dict[str, tuple[str, bool]]
+    """The configured loss of each direction, and whether it has a count."""
+    text: str
+
+
+def _run_tc(node: Any, words: str) -> None:
+    status, _, complaint = tc_emulation.execute(node.netns, ["qdisc", *words.split()])
+    assert not status, complaint
+
+
+def _show(net: Any) -> Shown:
+    prompt = make_prompt(net)
+    prompt.stdout = io.StringIO()
+    prompt.do_loss("")
+    prompt.do_counters("")
+    table = net.link_losses()
+    directions = table["sender"] + "->" + table["receiver"]
+    assert directions.is_unique
+    values = zip(table["configured_ratio"].map(str), table["offered"].notna(), strict=True)
+    return Shown(dict(zip(directions, values, strict=True)), prompt.stdout.getvalue())
+
+
+def change_a_topo() -> Shown:
+    with testbed.Network(Star()) as net:
+        _run_tc(net["h1"], "change dev h1-eth0 root netem delay 2ms")
+        net["h2"].intf().config(bw=10, loss=20)
+        _run_tc(net["h2"], "change dev h2-eth0 parent 5:1 netem loss 40%")
+        _run_tc(net["h3"], "replace dev h3-eth0 root netem loss gemodel 10% 30%")
+        _run_tc(net["h4"], "replace dev h4-eth0 root netem loss state 5%")
+        return _show(net)
+
+
+def change_a_graph() -> Shown:
+    links = "r0-r2 loss_ratio=0.1, burst_packets=3; h1 loss_ratio=0.2"
+    with testbed.Network("two_subnets", nodes=4, core_delay_ms=1, links=links) as net:
+        assert net.shaping.backend == "netem"
+        _run_tc(net["h1"], "replace dev h1-eth0 root netem loss 30%")
+        _run_tc(net["h3"], "replace dev h3-eth0 root netem loss 50%")
+        return _show(net)
+
+
+CASES = {case.__name__: case for case in (change_a_topo, change_a_graph)}
+
+
+def main(names: list[str]) -> None:
+    shown = {name: lab.call(CASES[name]) for name in names}
+    Path("tc_losses.pickle").write_bytes(pickle.dumps(shown))
