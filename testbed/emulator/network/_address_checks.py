@@ -1,7 +1,7 @@
 """Finds the addresses that a user has chosen, and with which hosts could not reach each other.
 
-A choice that cannot work is an error. One that a script might repair with its own routes, NAT or
-proxy ARP gets a warning.
+An address that the kernel cannot use is an error. Any other choice gets a warning, because a script
+may repair it later with its own routes, NAT or proxy ARP.
 """
 
 from __future__ import annotations
@@ -18,10 +18,6 @@ from topologies.formats._spellings import parse_gateway
 
 Addresses = Mapping[Any, IPv4Interface]
 """The addresses of one subnet, by interface."""
-
-is_live = True
-"""False while a script is read for an experiment. The experiment replaces addresses that cannot
-work, so only those that the kernel rejects are errors."""
 
 
 def find_gateway(host: Any) -> IPv4Address | None:
@@ -41,6 +37,10 @@ def may_forward(host: Any) -> bool:
     return len(host.intfs) > 1 or not host.inNamespace
 
 
+def is_broadcast(address: IPv4Address, prefix: IPv4Network) -> bool:
+    return prefix.prefixlen < 31 and address == prefix.broadcast_address
+
+
 def check_subnets(subnets: Sequence[Addresses], routers: Sequence[Any]) -> None:
     """Checks the addresses of all subnets. Raises UsageError."""
     routed = [each for each in subnets if any(end.node in routers for end in each)]
@@ -48,17 +48,12 @@ def check_subnets(subnets: Sequence[Addresses], routers: Sequence[Any]) -> None:
         _check_addresses(addresses)
         if len(routed) > 1:
             _check_default_routes(addresses, routers)
-    with_hosts = [each for each in routed if any(end.node not in routers for end in each)]
-    # Two sites with nothing but a link between them have no server to reach through NAT.
-    has_no_outside = len(routed) == 3 and len(with_hosts) == 2
     # Prefixes overlap only by nesting, and in this order a prefix precedes those within it.
     around: list[Addresses] = []
     for addresses in sorted(routed, key=_get_prefix):
         around = [each for each in around if _get_prefix(each).overlaps(_get_prefix(addresses))]
         for outer in around:
             problem = _describe_overlap(outer, addresses, routers)
-            if is_live and has_no_outside and _are_sites_with_one_prefix(outer, addresses, routers):
-                raise UsageError(problem)
             warn(f"{problem}, or hosts may be unreachable without NAT or proxy ARP\n")
         around.append(addresses)
 
@@ -73,11 +68,10 @@ def _check_addresses(addresses: Addresses) -> None:
         if own.ip in owners:
             warn(f"{owners[own.ip]} and {end} both have {own.ip}; change one of them\n")
         owners[own.ip] = end
-        is_broadcast = own.network.prefixlen < 31 and own.ip == own.network.broadcast_address
-        if (is_live and is_broadcast) or own.ip.is_multicast or own.ip.is_loopback:
-            raise UsageError(
-                f"{end}: {own} is a broadcast, multicast or loopback address; choose another one"
-            )
+        if own.ip.is_multicast or own.ip.is_loopback:
+            raise UsageError(f"{end}: {own} is a multicast or loopback address; choose another one")
+        if is_broadcast(own.ip, own.network):
+            warn(f"{end}: {own} is a broadcast address, so it is unreachable; choose another one\n")
 
 
 def _check_default_routes(addresses: Addresses, routers: Sequence[Any]) -> None:
@@ -91,7 +85,7 @@ def _check_default_routes(addresses: Addresses, routers: Sequence[Any]) -> None:
         elif gateway is None or gateway not in _get_prefix(addresses):
             continue
         elif owners.get(gateway) is host:
-            raise UsageError(f"{host}: its gateway {gateway} is its own address; use {router}")
+            problem = "names the host's own address"
         elif gateway not in owners:
             problem = "names an address that no router has"
         elif owners[gateway] not in routers and not may_forward(owners[gateway]):
@@ -110,11 +104,3 @@ def _describe_overlap(one: Addresses, other: Addresses, routers: Sequence[Any]) 
         f"{_get_prefix(one)} at {first} overlaps {_get_prefix(other)} at {second}, but a router "
         "separates them; give each subnet its own prefix"
     )
-
-
-def _are_sites_with_one_prefix(one: Addresses, other: Addresses, routers: Sequence[Any]) -> bool:
-    """Returns whether two subnets have the same prefix, and each has hosts and its own router."""
-    nodes = [{end.node for end in each} for each in (one, other)]
-    if _get_prefix(one) != _get_prefix(other) or nodes[0] & nodes[1]:
-        return False
-    return all(each.difference(routers) for each in nodes)

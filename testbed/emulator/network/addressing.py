@@ -145,6 +145,8 @@ def _give_gateways_to_routers(
     for gateway, host in subnet._gateways.items():
         if not spare or gateway not in prefix or gateway in chosen:
             continue
+        if _address_checks.is_broadcast(gateway, prefix):
+            continue
         owner = next((end for end, own in given.items() if own == gateway), None)
         if owner is not None:
             if owner.node in routers:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any
 
 import pytest
 
+from testbed.emulator.kernel.netlink import NetlinkError
 from testbed.emulator.network import Network, Topo, _address_checks
 from testbed.errors import UsageError
 
@@ -44,21 +46,30 @@ def test_a_router_takes_the_address_that_follows(own: Any, interface: str, addre
         assert net.pingAll(timeout="5") == 0
 
 
+@pytest.fixture
+def warnings() -> Iterator[list[str]]:
+    printed: list[str] = []
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(_address_checks, "warn", printed.append)
+        yield printed
+
+
+@pytest.mark.parametrize("ip", ["127.1.0.5/24", "224.1.0.5/24"])
+def test_addresses_that_cannot_work_are_rejected(ip: str) -> None:
+    with pytest.raises(UsageError, match=f"h1-eth0: {ip} is a multicast or loopback address"):
+        Network(Sites(h1=host(ip)))
+
+
 @pytest.mark.parametrize(
-    ("own", "said"),
-    [
-        (
-            {"h1": host("10.3.0.1/24"), "h3": host("10.3.0.2/24")},
-            "10.3.0.0/24 at h1-eth0 overlaps 10.3.0.0/24 at h3-eth0",
-        ),
-        ({"h1": host("10.3.0.2/24", "10.3.0.2")}, "is its own address; use 10.3.0.254"),
-        ({"h1": host("10.3.0.255/24")}, "10.3.0.255/24 is a broadcast"),
-        ({"h1": host("10.3.0.1/24", "10.3.0.255")}, "10.3.0.255/24 is a broadcast"),
-    ],
+    ("gateway", "said"),
+    [("10.3.0.2", "names the host's own address"), ("10.3.0.255", "an address that no router has")],
 )
-def test_addresses_that_cannot_work_are_rejected(own: Any, said: str) -> None:
-    with pytest.raises(UsageError, match=said):
-        Network(Sites(**own))
+def test_a_gateway_that_the_kernel_rejects_is_explained(
+    gateway: str, said: str, warnings: list[str]
+) -> None:
+    with pytest.raises(NetlinkError, match="invalid gateway"):
+        Network(Sites(h1=host("10.3.0.2/24", gateway)))
+    assert len(warnings) == 1 and said in warnings[0] and "'via 10.3.0.254'" in warnings[0]
 
 
 @pytest.mark.parametrize(
@@ -77,14 +88,24 @@ def test_addresses_that_cannot_work_are_rejected(own: Any, said: str) -> None:
         ({"h1": host("10.3.0.5/24"), "between": {"ip": "10.3.0.1/30"}}, "overlaps 10.3.0.0/30"),
         ({"h1": host("10.3.7.1/24"), "h3": host("10.3.0.2/16")}, "10.3.0.0/16 at h3-eth0 overlaps"),
         ({"h1": host("10.3.0.1/24"), "h2": host("10.3.0.1/24")}, "both have 10.3.0.1"),
+        ({"h1": host("10.3.0.255/24")}, "10.3.0.255/24 is a broadcast"),
     ],
 )
-def test_addresses_that_need_further_routes_get_a_warning(own: Any, said: str) -> None:
-    warnings: list[str] = []
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(_address_checks, "warn", warnings.append)
-        Network(Sites(**own)).stop()
+def test_addresses_that_need_further_routes_get_a_warning(
+    own: Any, said: str, warnings: list[str]
+) -> None:
+    Network(Sites(**own)).stop()
     assert len(warnings) == 1 and said in warnings[0]
+
+
+def test_proxy_arp_can_join_two_sites_with_one_prefix(warnings: list[str]) -> None:
+    with Network(Sites(h1=host("10.3.0.5/24"), h3=host("10.3.0.6/24"))) as net:
+        assert len(warnings) == 1
+        assert "10.3.0.0/24 at h1-eth0 overlaps 10.3.0.0/24 at h3-eth0" in warnings[0]
+        for router, peer, far in ("west", "east", "10.3.0.6"), ("east", "west", "10.3.0.5"):
+            net[router].cmd(f"echo 1 >/proc/sys/net/ipv4/conf/{router}-eth1/proxy_arp")
+            assert not net[router].cmd(f"ip route add {far} via {net[peer].IP(f'{peer}-eth0')}")
+        assert " 1 received" in net["h1"].cmd("ping -c1 -W20 10.3.0.6")
 
 
 class Homes(Topo):
