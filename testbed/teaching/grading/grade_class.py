@@ -226,6 +226,7 @@ def _diagnose_with_cache(solution: Submission, question: str, kept: Path, code: 
     try:
         document = _diagnose_in_subprocess(_copy_solution(solution, kept), question)
     except _Interrupted as error:
+        _warn_about_files([solution], f"{error}, unless it sends that signal itself")
         return _make_failure_document(str(error), "crash")
     atomic_files.write_atomically(file, json.dumps(document))
     return document

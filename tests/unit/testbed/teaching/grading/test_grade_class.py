@@ -134,7 +134,8 @@ def test_an_interrupted_solution_is_graded_again(tmp_path: Path, monkeypatch, na
     interrupted.chmod(0o755)
     with monkeypatch.context() as patch:
         patch.setattr(sys, "executable", str(interrupted))
-        (first,) = grade_class.grade(folder, PUSH, output, Progress())
+        with pytest.warns(Notice, match=f"push.py: was interrupted by SIG{name}"):
+            (first,) = grade_class.grade(folder, PUSH, output, Progress())
     (second,) = grade_class.grade(folder, PUSH, output, Progress())
     assert second.points == 10
     assert first.feedback == (f"was interrupted by SIG{name}; grade it again",)
@@ -142,7 +143,8 @@ def test_an_interrupted_solution_is_graded_again(tmp_path: Path, monkeypatch, na
 
 def test_sigint_during_a_solution_is_not_cached(tmp_path: Path) -> None:
     (tmp_path / "push.py").write_text("import signal; signal.raise_signal(signal.SIGINT)")
-    (grade,) = grade_class.grade(tmp_path, PUSH, tmp_path / "out", Progress())
+    with pytest.warns(Notice, match="unless it sends that signal itself"):
+        (grade,) = grade_class.grade(tmp_path, PUSH, tmp_path / "out", Progress())
     assert grade.feedback == ("was interrupted by SIGINT; grade it again",)
     assert not grading.kept(tmp_path / "out")
 
