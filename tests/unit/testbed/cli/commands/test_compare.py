@@ -41,3 +41,18 @@ def test_only_the_compared_configurations_have_verdicts(capsys):
     text = capsys.readouterr().out
     assert re.findall(r"For fan_out = (\d)", text) == ["1", "3"]
     assert text.count("refuted") == 2
+
+
+def test_a_verdict_on_part_of_a_result_says_so(capsys):
+    wide = SMALL | {"nodes": [16, 64]}
+    testbed.simulate("latency", name="wide", expect="mean rounds_to_all <= 3.5", **wide)
+    testbed.simulate("latency", name="small", **SMALL)
+    assert main(["compare", "wide", "small"]) == 0
+    assert "For wide (compared configurations only): mean rounds" in capsys.readouterr().out
+
+
+def test_a_validation_is_not_called_damaged(capsys):
+    main(["validate", "C1", "--simulate", "--quick", "--seed", "1"])
+    folder = "results/validation/latest"
+    assert main(["compare", folder, folder]) == 2
+    assert "is a validation; compare one of its experiments: " in capsys.readouterr().err
