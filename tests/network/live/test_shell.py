@@ -129,10 +129,11 @@ def test_lines_that_are_pasted_together_are_all_commands() -> None:
         assert "and 3" in shown
         os.write(terminal, b"gun\n")  # the last line was not complete
         assert "\nbegun" in reads(terminal, "mininet> ")
-        os.write(terminal, b"h1 cat\n")
-        time.sleep(0.5)  # what is typed later is for the program
+        # Once the shell shows a program's output, it passes typed lines to the program.
+        os.write(terminal, b"h1 sh -c 'echo $((6*7)); exec sed -u s/^/got:/'\n")
+        reads(terminal, "42\n")
         os.write(terminal, b"typed\n")
-        assert reads(terminal, "typed\n")
+        assert "got:typed" in reads(terminal, "got:typed\n")
         os.write(terminal, b"\x03")
         reads(terminal, "mininet> ")
         os.write(terminal, b"gos\t topo\t round_s=60\n")
