@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from testbed import experiment
+from testbed import experiment, machine
 from testbed.emulator import lab
 from testbed.emulator.kernel import namespaces
 from testbed.errors import TestbedError
@@ -191,8 +191,12 @@ def emulated(folder: Path) -> Path:
     ids=["for any file", "at the start", "in a run"],
 )
 def test_a_lab_without_room_for_traces_raises_an_error_with_the_path(
-    tmp_path: Path, room: str, words: str
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, room: str, words: str
 ) -> None:
+    # Each processor has an agent process, which reserves 4 MB for its trace. With three or more,
+    # 13 MB would run out before the first run.
+    monkeypatch.setattr(machine, "count_processors", lambda: 2)
+
     def full() -> None:
         namespaces.mount("none", "/run", "tmpfs", 0, room)
         emulated(tmp_path)
