@@ -58,8 +58,7 @@ class ResultFrame(pd.DataFrame, metaclass=_AnyFrame):
     def merge(self, right: Any, *args: Any, **kwargs: Any) -> Any:
         with suppress(pd.errors.MergeError):  # a restored column may need a suffix that is taken
             return self._combine(pd.DataFrame.merge, right, *args, **kwargs)
-        unrestored = self.drop(columns=[*self._restored], errors="ignore")
-        return pd.DataFrame.merge(unrestored, right, *args, **kwargs)
+        return pd.DataFrame.merge(_drop_restored(self), _drop_restored(right), *args, **kwargs)
 
     def join(self, other: Any, *args: Any, **kwargs: Any) -> Any:
         with suppress(ValueError):  # without suffixes, `join` rejects columns that both tables have
@@ -84,6 +83,11 @@ class ResultFrame(pd.DataFrame, metaclass=_AnyFrame):
 def _hide_fragmentation() -> AbstractContextManager[None]:
     """pandas warns of each column that is added to such a wide table, but the user added none."""
     return warnings.catch_warnings(action="ignore", category=pd.errors.PerformanceWarning)
+
+
+def _drop_restored(table: Any) -> Any:
+    restored = getattr(table, "_restored", ())
+    return table.drop(columns=[*restored], errors="ignore") if restored else table
 
 
 def _drop_added(table: Any, names: Any) -> Any:

@@ -94,3 +94,17 @@ def test_a_pickle_holds_a_plain_table(result):
     assert type(loaded) is pd.DataFrame and loaded.attrs == {"by": "me"}
     assert runs[["run"]].compare(loaded[["run"]]).empty
     pd.testing.assert_frame_equal(loaded, result.runs)
+
+
+@pytest.mark.parametrize(
+    "derive",
+    [
+        lambda result: result.cells[["cell", "dead_ratio"]],
+        lambda result: result.runs[["cell", "dead_ratio"]].drop_duplicates(),
+    ],
+)
+def test_a_merged_table_may_be_on_the_right(result, derive):
+    left, cells = derive(result), result.cells[["cell", "dead_ratio"]]
+    former = pd.merge(left, pd.merge(result.runs, cells, on="cell"), on="cell")
+    ours = left.merge(result.runs.merge(cells, on="cell"), on="cell")
+    pd.testing.assert_frame_equal(ours, former)
