@@ -46,9 +46,10 @@ def test_only_the_compared_configurations_have_verdicts(capsys):
 def test_a_verdict_on_part_of_a_result_says_so(capsys):
     wide = SMALL | {"nodes": [16, 64]}
     testbed.simulate("latency", name="wide", expect="mean rounds_to_all <= 3.5", **wide)
-    testbed.simulate("latency", name="small", **SMALL)
+    testbed.simulate("latency", name="small", expect="mean rounds_to_all <= 9", **SMALL)
     assert main(["compare", "wide", "small"]) == 0
-    assert "For wide (compared configurations only): mean rounds" in capsys.readouterr().out
+    text = capsys.readouterr().out
+    assert "For wide (compared configurations only): mean" in text and "For small: mean" in text
 
 
 def test_a_validation_is_not_called_damaged(capsys):
