@@ -58,16 +58,14 @@ def tabulate_losses(net: Any) -> pd.DataFrame:
 
 
 def _list_directions(net: Any) -> Iterator[_Direction]:
-    replaced = set()
-    for sender, receiver, ratio in user_netems.list_losses(net):
+    by_tc = user_netems.read_losses(net)
+    for sender, receiver, ratio in by_tc.queues:
         yield _Direction(sender, receiver, round(ratio, 9), "netem", None)  # netem has 32 bits
-        if net.shaping and net.shaping.backend == "netem":
-            replaced.add((sender, receiver))
     if net.graph is not None and net.shaping:
         counts = net.shaping._measure_loss()
         for key, port in net._select_ports(lambda *_: True).items():
             ends = (port.to, port.router) if port.inward else (port.router, port.to)
-            if ends not in replaced:
+            if ends not in by_tc.replaced:
                 ratio = port.impairment.loss_ratio
                 yield _Direction(*ends, ratio, net.shaping.backend, counts.get(key))
     for link in [*net.links]:

@@ -1,4 +1,4 @@
-"""Finds the lossy netem queues that a user has made with `tc` on a kernel that has netem.
+"""Finds the loss that a user has set or removed with `tc` on a kernel that has netem.
 
 No shaper knows these queues. Their counts are left out, because `tc qdisc change` does not reset
 them, so they may include packets of an earlier setting.
@@ -6,31 +6,50 @@ them, so they may include packets of an earlier setting.
 
 from __future__ import annotations
 
-import math
 from collections.abc import Iterator
-from typing import Any
+from contextlib import suppress
+from typing import Any, NamedTuple
 
 from testbed._interactive.layout import get_peer_node
 from testbed.emulator.network.links import channel_of
 from testbed.emulator.shaping.netem import Netem
+from testbed.errors import TestbedError
+from topologies.parts.impairments import PERFECT
 
 
-def list_losses(net: Any) -> Iterator[tuple[str, str, float]]:
-    """Yields the sender, the receiver and the loss ratio of each queue. The ratio is NaN if it
+class UserLosses(NamedTuple):
+    queues: list[tuple[str, str, float]]
+    """The sender, the receiver and the loss ratio of each lossy queue. The ratio is NaN if it
     cannot be derived from the queue's loss model."""
-    shaped = net._read_losses() if net.shaping and net.shaping.backend == Netem.name else {}
+    replaced: set[tuple[str, str]]
+    """The directions in which the loss that the testbed has set no longer applies."""
+
+
+def read_losses(net: Any) -> UserLosses:
+    is_netem = net.graph is not None and net.shaping and net.shaping.backend == Netem.name
+    shaped = net._read_port_impairments() if is_netem else {}
+    found = UserLosses([], set())
+    for direction, ratios in _list_loss_ratios(net):
+        own = shaped.get(direction, PERFECT)
+        # netem rounds each probability to 32 bits, and a burst multiplies the error by its length.
+        tolerance = Netem.resolution * (own.burst_packets or 1) * 2
+        if not abs(sum(ratios) - own.loss_ratio) <= tolerance:
+            found.queues.extend((*direction, ratio) for ratio in ratios)
+            if direction in shaped:
+                found.replaced.add(direction)
+    return found
+
+
+def _list_loss_ratios(net: Any) -> Iterator[tuple[tuple[str, str], list[float]]]:
+    """Yields each direction of a link, with the loss of each netem queue at its sender."""
     by_namespace: dict[Any, dict[str, list[float]]] = {}
     for node in (*net.hosts, *net.routers, *net.switches):
         namespace = node if node.inNamespace else None
         if namespace not in by_namespace:
-            with channel_of(node) as channel:
+            with suppress(OSError, TestbedError), channel_of(node) as channel:  # it may be stopped
                 by_namespace[namespace] = Netem._read_loss_ratios(channel)
-        ratios = by_namespace[namespace]
-        for intf in node.intfList() if ratios else ():
-            if not intf.link:
-                continue
-            direction = node.name, get_peer_node(intf).name
-            for ratio in ratios.get(intf.name, ()):
-                # netem rounds each of the four probabilities of a burst model.
-                if not math.isclose(ratio, shaped.get(direction, 0), rel_tol=1e-4, abs_tol=1e-9):
-                    yield *direction, ratio
+        for intf in node.intfList() if namespace in by_namespace else ():
+            link = intf.link
+            if getattr(link, "intf1", None) and link.intf2:
+                ratios = by_namespace[namespace].get(intf.name, [])
+                yield (node.name, get_peer_node(intf).name), ratios

@@ -47,10 +47,11 @@ def change_a_topo() -> Shown:
 
 
 def change_a_graph() -> Shown:
-    links = "r0-r2 loss_ratio=0.1, burst_packets=3; h1 loss_ratio=0.2"
+    links = "r0-r2 loss_ratio=0.01, burst_packets=30; h1 loss_ratio=0.2; h2 loss_ratio=0.1"
     with testbed.Network("two_subnets", nodes=4, core_delay_ms=1, links=links) as net:
         assert net.shaping.backend == "netem"
         _run_tc(net["h1"], "replace dev h1-eth0 root netem loss 30%")
+        _run_tc(net["h2"], "replace dev h2-eth0 root netem delay 1ms")
         _run_tc(net["h3"], "replace dev h3-eth0 root netem loss 50%")
         return _show(net)
 

@@ -96,9 +96,10 @@ SET_WITH_TC = {
     "change_a_graph": {
         "h1->r1": ("0.3", False),
         "h3->r2": ("0.5", False),
-        "r0->r2": ("0.1", True),
+        "r0->r2": ("0.01", True),
         "r1->h1": ("0.2", True),
-        "r2->r0": ("0.1", True),
+        "r1->h2": ("0.1", True),
+        "r2->r0": ("0.01", True),
     },
 }
 
@@ -108,4 +109,5 @@ def test_loss_that_is_set_with_tc_is_shown(name: str, traces: dict[str, tc_losse
     rows, text = traces[name]
     assert rows == SET_WITH_TC[name]
     assert "loss set with tc: h" in text and "no loss is set" not in text
+    assert "h2->r1" not in text and text.count("h1->r1") <= 1  # `tc` has replaced their loss
     assert "no count" in text and "nan" not in text

@@ -160,3 +160,11 @@ def test_each_level_of_a_result_has_its_own_loss(tmp_path: Path) -> None:
         dropped, offered = map(int, re.findall(r"(\d+) of (\d+)", line.replace(",", ""))[0])
         assert offered > 500 and plausible(dropped, offered, ratio)
         assert line in page
+
+
+@pytest.mark.in_lab
+def test_a_stopped_host_does_not_hide_the_loss_of_others() -> None:
+    with testbed.Network(Star()) as net:
+        net.set_loss(0.5, "h2")
+        net["h3"].stop()
+        assert get_row(net, "r", "h2")["configured_ratio"] == 0.5
