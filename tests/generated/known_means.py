@@ -42,6 +42,9 @@ class Case(NamedTuple):
 _COIN = {"nodes": 16, "retention": "coin", "k_counter": 12, "loss_ratio": 0.2}
 _SYNC = {"nodes": 16, "fan_out": 4, "timing": "sync"}
 _COUNTER = {"nodes": 8, "retention": "counter", "k_counter": 8, "loss_ratio": 0.5}
+_DIRECT = {"protocols": "centralized", "nodes": 16}
+_BURSTS = _DIRECT | {"loss_ratio": 0.01, "access": "burst_packets=2"}
+_QUEUE = {"protocol.rate_mbit": 1, "core": "delay_ms=2,jitter_ms=2,queue_packets=4"}
 CASES = {
     "source may stop": Case("coverage", 30, _COIN, (0.75, 1)),
     "hosts missed": Case("hosts_missed", 30, _COIN, (0, 4)),
@@ -78,6 +81,15 @@ CASES = {
     "continuous time": Case("rounds_to_all", 10, {"nodes": 16}, (2, 4)),
     "skewed time": Case(
         "rounds_to_all", 20, {"nodes": 8, "fan_out": 1, "loss_ratio": 0.5}, (4, 14)
+    ),
+    "repairs in bursts": Case("seconds_to_all", 50, _BURSTS, (0, 6)),
+    "bursts, more runs": Case("seconds_to_all", 200, _BURSTS, (0, 3)),
+    "corrupted copies": Case(
+        "seconds_to_all", 20, _DIRECT | {"access": "corrupt_ratio=0.001"}, (0, 0.5)
+    ),
+    "full queue": Case("seconds_to_all", 20, _DIRECT | _QUEUE, (0, 0.5)),
+    "half of a tree": Case(
+        "seconds_to_half", 20, {"protocols": "tree", "nodes": 16, "loss_ratio": 0.01}, (0, 8)
     ),
 }
 

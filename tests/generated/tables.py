@@ -150,7 +150,8 @@ def _allow_for_retransmission(metric: str, values: Sequence[float], cell: Cell) 
     """On a lossy network, runs that agree may lack a repair, or a repeated multicast."""
     ways, is_tcp = cell.graph.impairments(), cell.run["transport"] == "tcp"
     may_repair = is_tcp or cell.protocol not in GOSSIP
-    if not (may_repair and any(way.loss_ratio for way in ways)) or metric in SHARES.split():
+    may_lose = any(way.loss_ratio or way.corrupt_ratio or way.queue_packets for way in ways)
+    if not (may_repair and may_lose) or metric in SHARES.split():
         return 0
     unseen, spread = _binomial(0, len(values))[1], max(values) - min(values)
     outliers = [each - min(values) for each in values if each - min(values) > spread / 10]
@@ -167,7 +168,7 @@ def _allow_for_retransmission(metric: str, values: Sequence[float], cell: Cell) 
     shows_repair = spread * unit_s >= max(0.2, round_s / 2) and (of_rare or lost_some)
     if shows_repair and not any(way.burst_packets for way in ways):
         return of_rare
-    return unseen * 40 * max(1, round_s) / unit_s
+    return max(of_rare, unseen * 40 * max(1, round_s) / unit_s)
 
 
 def _allow_for_unseen_events(

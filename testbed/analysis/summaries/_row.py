@@ -31,7 +31,7 @@ class Entry(TypedDict, total=False):
     differences need the first one. The second is 0 if the interval was only cut."""
     unseen_repair: dict[str, float]
     """Only there if `high` allows for a repair that the runs may lack: its assumed `size` in the
-    metric's unit, and the number of `runs` that would contain one."""
+    metric's unit, and the number of `runs` that ends the allowance, or 0 if none does."""
 
 
 class _FirstFields(TypedDict, total=False):

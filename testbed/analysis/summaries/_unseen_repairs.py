@@ -19,6 +19,8 @@ from testbed.analysis.metrics._registry import display, traits
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.stats.estimates import Floats, Proportion
 from testbed.analysis.summaries._protocol_facts import get_facts, has_independent_copies
+from testbed.experiment._path_ranges import LOSS_RATIO, compute_path_range
+from topologies.parts import _effects
 
 _SHORTEST_WAIT_S = 0.2
 """The minimum retransmission timeout of Linux's TCP and of the built-in protocols."""
@@ -36,11 +38,14 @@ def estimate_increase(
 ) -> tuple[float, dict[str, float]]:
     """Returns the amount in the metric's unit, and the entry's `unseen_repair`. That is empty if
     the runs show a repair, or almost certainly lost a packet for which no host had to wait."""
-    loss_ratio, own_wait_s = cell.path_loss[1], get_facts(cell).repair_wait_s(cell.options)
-    if not 0 < loss_ratio < 1 or (own_wait_s == 0 and not cell.over_tcp):
+    own_wait_s = get_facts(cell).repair_wait_s(cell.options)
+    if own_wait_s == 0 and not cell.over_tcp:
         return 0.0, {}
-    burst_packets = max(each.burst_packets or 1 for each in cell.impairments)
-    packets_to_loss = math.log((1 - level) / 2) / math.log1p(-loss_ratio / burst_packets)
+    loss_ratio = _compute_highest_loss(cell)
+    may_overflow = cell.may_overflow and not cell.skips_idle_time  # virtual time has no queues
+    if not (0 < loss_ratio < 1 or may_overflow):
+        return 0.0, {}
+    packets_to_loss = _count_packets_to_loss(loss_ratio, level, cell)
     fraction = row.get("reach_shares", {}).get(metric, traits(metric).waits_for)
     later_hosts_waited = False
     if fraction:
@@ -63,21 +68,45 @@ def estimate_increase(
     multicasts = row.get("multicasts_sent", {}).get("mean") or 1
     receivers = max(1, row["nodes"] - 1)
     # Unless every receiver has this loss, it may affect only one copy of each multicast.
-    affects_all = cell.loses_only_at_receivers and cell.uniform_loss
+    affects_all = cell.loses_only_at_receivers and cell.uniform_loss and not cell.corrupts
     exposed = multicasts * (receivers if affects_all else 1)
-    runs = math.ceil(packets_to_loss / exposed)
-    if has_repair or (len(samples) >= runs and not later_hosts_waited):
-        return _count_rare_repairs(samples, level), {}
+    # With bursts, the rare long ones dominate the mean, and runs with a few losses lack them.
+    is_lasting = cell.has_bursts or later_hosts_waited or math.isinf(packets_to_loss)
+    runs = 0 if is_lasting else math.ceil(packets_to_loss / exposed)
+    observed = _count_rare_repairs(samples, level)
+    if has_repair or len(samples) >= runs > 0:
+        return observed, {}
     copy_loss = 1 - (1 - loss_ratio) ** cell.packets_a_message
     # Each copy has an acknowledgement.
     delayed = 1 - ((1 - copy_loss) * (1 - loss_ratio)) ** (multicasts * receivers)
-    if has_independent_copies(cell):
+    if may_overflow:  # how often a queue is full is unknown
+        delayed = 1.0
+    elif has_independent_copies(cell):
         if traits(metric).mean_over == "deliveries":
             delayed = 2 * copy_loss
         elif 0 < fraction < 1:
             delayed = scipy.special.bdtrc(int((1 - fraction) * receivers), receivers, copy_loss)
     unseen = Proportion(0, len(samples)).interval(level).high
-    return float(size * min(delayed, unseen)), {"size": size, "runs": runs}
+    assumed = float(size * min(delayed, unseen))
+    if cell.has_bursts and observed > assumed:
+        return observed, {}
+    return assumed, {"size": size, "runs": runs}
+
+
+def _compute_highest_loss(cell: Conditions) -> float:
+    """Returns the highest loss on a path, with all impairments that lose a fraction of packets."""
+    if _effects.list_used_fields(cell.impairments, "loses") in ([], ["loss_ratio"]):
+        return cell.path_loss[1]  # this avoids building the network
+    of_all_causes = LOSS_RATIO._replace(of_link=_effects.compute_loss_ratio)
+    return compute_path_range(cell.graph, of_all_causes)[1]
+
+
+def _count_packets_to_loss(loss_ratio: float, level: float, cell: Conditions) -> float:
+    """Returns how many packets almost certainly include a lost one; infinite if that is unknown."""
+    if not 0 < loss_ratio < 1:
+        return math.inf
+    burst_packets = max(each.burst_packets or 1 for each in cell.impairments)
+    return math.log((1 - level) / 2) / math.log1p(-loss_ratio / burst_packets)
 
 
 def _count_rare_repairs(samples: Floats, level: float) -> float:

@@ -29,7 +29,7 @@ def describe_repair(metric: str, entry: Mapping[str, Any]) -> tuple[str, ...]:
 def estimate_runs(entry: Mapping[str, Any], gap: float, runs: int, level: float) -> dict[str, int]:
     """Returns the `repeats` at which the interval may exclude a limit `gap` above the mean. The
     allowance shrinks like 1/n, and Student's interval like 1/sqrt(n). An allowance for a repair
-    also ends as soon as the runs should contain one."""
+    may also end at a given number of runs."""
     repair = entry.get("unseen_repair") if gap > 0 else None
     width = entry["high" if gap > 0 else "low"] - entry["mean"]
     if repair:

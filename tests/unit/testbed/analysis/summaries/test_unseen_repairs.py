@@ -3,6 +3,7 @@
 import numpy as np
 import pytest
 
+from testbed.analysis.queries._link_use import LinkUse
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.summaries import _intervals, cell_summary
 from testbed.analysis.verdicts._expect import allowances
@@ -20,7 +21,7 @@ EVEN = [0.04 * run for run in range(10)]
 def fit(protocol, values=EQUAL, metric="seconds_to_all", round_s=0.5, traffic=1, **conditions):
     entry = cell_summary.summarize_values(values) | {"n": len(values)}
     row = {"nodes": 16, "round_s": round_s, "traffic": {"mean": traffic}, metric: entry}
-    cell = Conditions(protocol, nodes=16, loss_ratio=0.001, **conditions)
+    cell = Conditions(protocol, nodes=16, **{"loss_ratio": 0.001} | conditions)
     return _intervals.fit_interval(metric, row, np.array(values), 0.95, cell)
 
 
@@ -76,6 +77,7 @@ def test_an_equal_cost_allows_for_a_repeated_multicast():
         ([*EQUAL, 1], {"round_s": 10, "defines_on_timer": False}, True),
         ([*EQUAL, 1], {}, False),
         ([*EQUAL, 1], BURSTS, True),
+        ([0.0] * 5000, BURSTS, True),
         (EVEN, {}, True),
         (EVEN, {"traffic": 50}, False),  # 0.999 ** (10 * 16 * 50 / 2) < 0.025
         (EVEN, {"defines_on_timer": False}, True),
@@ -85,6 +87,37 @@ def test_an_equal_cost_allows_for_a_repeated_multicast():
 )
 def test_the_allowance_ends_if_the_runs_contain_a_repair(values, settings, allows):
     assert ("unseen_repair" in fit("mine", values, **settings)) == allows
+
+
+@pytest.mark.parametrize("access", ["corrupt_ratio=0.001", "loss_ratio=0.001,corrupt_ratio=0.002"])
+def test_corruption_counts_as_loss(access):
+    arriving = (0.999 if "loss" not in access else 0.999 * 0.998) ** 2  # over two access links
+    entry = fit("centralized", loss_ratio=0, parameters={"access": access})
+    assert entry["high"] == pytest.approx(1 - arriving**30)
+
+
+@pytest.mark.parametrize(
+    ("settings", "increase"),
+    [
+        ({}, 1 - 0.025**0.1),
+        ({"link_use": LinkUse(0.1, may_overflow=False, transmission_ms=0)}, 0),
+        ({"run": RunSettings(clock="skip")}, 0),
+    ],
+)
+def test_a_queue_that_may_overflow_counts_as_loss(settings, increase):
+    entry = fit("centralized", loss_ratio=0, parameters={"core": "queue_packets=4"}, **settings)
+    assert entry["high"] == pytest.approx(increase)
+
+
+def test_with_bursts_the_advised_runs_narrow_the_allowance_enough():
+    entry = fit("centralized", [0.0] * 50, **BURSTS)
+    runs = allowances.estimate_runs(entry, 0.035, 50, 0.95)["repeats"]
+    assert fit("centralized", [0.0] * runs, **BURSTS)["high"] < 0.035 < entry["high"]
+
+
+def test_many_runs_with_bursts_still_allow_for_more_of_the_observed_repairs():
+    values = [0.0] * 4900 + [30] * 100
+    assert fit("srm", values, **BURSTS)["high"] == fit("srm", values)["high"]
 
 
 def test_a_single_repair_does_not_show_how_rare_repairs_are():
