@@ -18,7 +18,7 @@ lost no packet allow for `_unseen_repairs`.
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -199,6 +199,27 @@ def widen_host_counts(row: dict[str, Any]) -> None:
         entry.setdefault("student_half_width", (entry["high"] - entry["low"]) / 2)
         entry["low"], entry["high"] = max(0.0, min(ends)), min(float(row["nodes"]), max(ends))
         entry["binomial_trials"] = residue["binomial_trials"]
+
+
+def cap_partial_times(row: dict[str, Any], names: Iterable[str]) -> None:
+    """Cuts the interval of each time to reach some of the hosts at the upper end of the time to
+    reach all of them, which is no shorter in any run."""
+    is_complete_stream = "longest_to_last" in row and _get_mean(row, "delivery_ratio") == 1
+    to_all = row.get("longest_to_last" if is_complete_stream else "seconds_to_all", {})
+    if to_all.get("high") is None:
+        return
+    for name in names:
+        if not (0 < traits(name).waits_for < 1 or traits(name).mean_over == "deliveries"):
+            continue
+        entry, most = row[name], to_all["high"]
+        if metrics.load(name).UNIT != "seconds":
+            most = row.get("rounds_to_all", {}).get("high") or most / row["round_s"]
+        if entry["high"] is not None and entry["mean"] <= most < entry["high"]:
+            entry.setdefault("student_half_width", (entry["high"] - entry["low"]) / 2)
+            entry.setdefault("binomial_trials", 0)
+            entry["high"] = most
+            if "unseen_repair" in entry:
+                entry["unseen_repair"]["is_cut"] = True
 
 
 def _find_range(metric: str, row: Mapping[str, Any], samples: Floats) -> tuple[float, float]:

@@ -31,7 +31,8 @@ class Entry(TypedDict, total=False):
     differences need the first one. The second is 0 if the interval was only cut."""
     unseen_repair: dict[str, float]
     """Only there if `high` allows for a repair that the runs may lack: its assumed `size` in the
-    metric's unit, and the number of `runs` that ends the allowance, or 0 if none does."""
+    metric's unit, and the number of `runs` that ends the allowance, or 0 if none does. It also has
+    `is_cut` if `high` is that of the time to reach all hosts instead."""
 
 
 class _FirstFields(TypedDict, total=False):

@@ -16,7 +16,7 @@ from testbed.analysis.verdicts._more_runs_advice import RESERVE, scale_settings
 
 def describe_repair(metric: str, entry: Mapping[str, Any]) -> tuple[str, ...]:
     """Returns a note if the interval allows for a repair, or else nothing."""
-    if "unseen_repair" not in entry:
+    if "unseen_repair" not in entry or entry["unseen_repair"].get("is_cut"):
         return ()
     effect = "repeat the whole multicast"
     if traits(metric).waits_for:

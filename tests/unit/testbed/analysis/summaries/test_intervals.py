@@ -118,6 +118,19 @@ def test_counts_of_hosts_are_as_uncertain_as_the_residue():
     assert missed.binomial_trials == 25 and not missed.scatters
 
 
+def test_a_time_to_half_is_cut_only_by_a_finite_time_to_all():
+    half = summarise("seconds_to_half", [1, 2, 3])
+    student = half["seconds_to_half"].copy()
+    missed = {"seconds_to_all": cell_summary.summarize_values([3, 3, np.inf])}
+    _intervals.cap_partial_times(half | missed, ["seconds_to_half"])
+    assert half["seconds_to_half"] == student
+    row = half | summarise("seconds_to_all", [3, 3, 3])
+    _intervals.cap_partial_times(row, ["seconds_to_half"])
+    mean = figures.figure("seconds_to_half").mean(row)
+    assert mean.high == 3000
+    assert mean.estimate.se == pytest.approx(estimates.mean([1000, 2000, 3000]).se)
+
+
 def test_a_cut_interval_does_not_make_a_test_bolder():
     row = summarise("seconds_to_all", [0.1, 0.2, 3])
     mean = figures.figure("seconds_to_all").mean(row)

@@ -3,6 +3,7 @@
 import numpy as np
 import pytest
 
+import testbed
 from testbed.analysis.queries._link_use import LinkUse
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.summaries import _intervals, cell_summary
@@ -118,6 +119,24 @@ def test_with_bursts_the_advised_runs_narrow_the_allowance_enough():
 def test_many_runs_with_bursts_still_allow_for_more_of_the_observed_repairs():
     values = [0.0] * 4900 + [30] * 100
     assert fit("srm", values, **BURSTS)["high"] == fit("srm", values)["high"]
+
+
+@pytest.mark.parametrize(
+    ("settings", "whole", "parts"),
+    [
+        ({}, "rounds_to_all", ["rounds_to_half", "t_ave"]),
+        ({}, "seconds_to_all", ["seconds_to_half", "seconds_to_p50", "seconds_to_arrival"]),
+        ({"kind": "stream", "messages": 2}, "longest_to_last", ["seconds_to_p50"]),
+    ],
+)
+def test_some_hosts_are_reached_no_later_than_all(settings, whole, parts, tmp_path):
+    """A few runs repair a loss, but half of the hosts never wait for that."""
+    quiet = {"plots": False, "progress": False, "results": tmp_path}
+    lossy = {"protocols": "tree", "nodes": 16, "loss_ratio": 0.01, "repeats": 20, "seed": 1}
+    [row] = testbed.simulate("latency", **lossy, **settings, **quiet).summary
+    assert row[parts[0]]["high"] == row[whole]["high"] > 0
+    assert not allowances.describe_repair(parts[0], row[parts[0]])
+    assert all(row[part]["high"] <= row[whole]["high"] for part in parts)
 
 
 def test_a_single_repair_does_not_show_how_rare_repairs_are():
