@@ -9,6 +9,8 @@ from testbed.analysis.summaries import _intervals, cell_summary, figures
 from testbed.analysis.summaries._early_failure import estimate_failure_ratio
 from testbed.reports import text_tables
 
+_KILL = {"fault_kinds": ["kill"]}
+
 
 def summarise(metric, values, **fields):
     row = {
@@ -43,10 +45,20 @@ def test_the_table_has_an_interval_that_is_possible(metric, values, text):
     assert column.cells == [text]
 
 
-@pytest.mark.parametrize("fields", [{"fault_kinds": ["kill"]}, {"protocol": "tree"}])
+@pytest.mark.parametrize("fields", [_KILL, {"hosts_dead": {"mean": 1}}, {"protocol": "tree"}])
 def test_hosts_that_may_fail_together_are_no_independent_trials(fields):
     row = summarise("residue", [0] * 25, **fields)
     assert row["residue"]["high"] == pytest.approx(1 - 0.025 ** (1 / 25))
+    assert row["residue"]["binomial_trials"] == 25
+
+
+def test_a_fault_may_cause_a_whole_multicast_to_fail():
+    """With one miss in 25 runs, only the allowance for whole failures reaches the exact limit."""
+    values, cell = np.array([0] * 24 + [1 / 64]), Conditions(options={"retention": "forever"})
+    row = {"nodes": 64, "residue": cell_summary.summarize_values(values)}
+    assert _intervals.fit_interval("residue", row, values, 0.95, cell)["high"] < 0.004
+    with_fault = _intervals.fit_interval("residue", row | _KILL, values, 0.95, cell)
+    assert with_fault["high"] == pytest.approx(1 - 0.025 ** (1 / 25))
 
 
 @pytest.mark.parametrize(
