@@ -42,7 +42,8 @@ class Case(NamedTuple):
 _COIN = {"nodes": 16, "retention": "coin", "k_counter": 12, "loss_ratio": 0.2}
 _SYNC = {"nodes": 16, "fan_out": 4, "timing": "sync"}
 _COUNTER = {"nodes": 8, "retention": "counter", "k_counter": 8, "loss_ratio": 0.5}
-_DIRECT = {"protocols": "centralized", "nodes": 16}
+# The sender never gives up, or a rare run would make the mean infinite.
+_DIRECT = {"protocols": "centralized", "nodes": 16, "max_tries": 100, "horizon_rounds": 600}
 _BURSTS = _DIRECT | {"loss_ratio": 0.01, "access": "burst_packets=2"}
 _QUEUE = {"protocol.rate_mbit": 1, "core": "delay_ms=2,jitter_ms=2,queue_packets=4"}
 CASES = {
@@ -88,6 +89,9 @@ CASES = {
         "seconds_to_all", 20, _DIRECT | {"access": "corrupt_ratio=0.001"}, (0, 0.5)
     ),
     "full queue": Case("seconds_to_all", 20, _DIRECT | _QUEUE, (0, 0.5)),
+    "repairs by gossip": Case(
+        "seconds_to_all", 25, {"protocols": "pbcast", "nodes": 16, "loss_ratio": 0.01}, (0, 8)
+    ),
     "half of a tree": Case(
         "seconds_to_half", 20, {"protocols": "tree", "nodes": 16, "loss_ratio": 0.01}, (0, 8)
     ),
