@@ -88,3 +88,17 @@ def test_a_count_is_a_limit_if_some_runs_ended_too_early_to_tell(tmp_path, capsy
     assert 20 < finished < 40
     _, line = show_blocks(cut, capsys, "rounds_to_all <= 9 in 30% of the runs")
     assert line == f"  push  holds    met by at least {finished} of 40 runs"
+
+
+@pytest.mark.long
+def test_a_logarithmic_claim_that_holds_says_once_what_looks_the_same(tmp_path, capsys):
+    settings = {"nodes": [16, 32, 64, 128, 256], "repeats": 3, "seed": 1, "plots": False}
+    runs = testbed.simulate(
+        "latency", protocols="centralized", order=["list", "random"], results=tmp_path, **settings
+    )
+    note = "Over these sizes, a small power of N can look the same as log N."
+    _, *lines, last = show_blocks(runs, capsys, "traffic = O(log N)")
+    assert len(lines) == 2 and all("holds" in line and "power" not in line for line in lines)
+    assert last == note
+    for claim in "traffic = O(1)", "most_sends = O(log N)":  # one holds, and one is refuted
+        assert note not in show_blocks(runs, capsys, claim)
