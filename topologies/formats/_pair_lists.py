@@ -29,6 +29,8 @@ TITLE_ROWS = 20
 """The header is among so many rows."""
 _MOST_COLUMNS = 1000
 _TIMELIKE = re.compile(r"(^|_)(time|value|ms|us)$")
+_UNITLESS_LOSS = ("packet_loss", "packetloss")
+"""Shadow's names for a ratio. Other files use them for a percentage."""
 _MOST_PAIRS = 3 / 4
 """A chain of three routers and a ring of four have two thirds of all pairs."""
 
@@ -77,7 +79,20 @@ def read_pair_list(
             f"the column {unknown[0]} could be delay_ms or rtt_ms; rename or remove it"
         )
     _note_unread_columns([name for at, name in others.items() if at not in columns], notes)
+    for at in columns:
+        if headings[at] in _UNITLESS_LOSS:
+            _note_loss_unit(pairs, headings[at], at, notes)
     return _build_link_mesh(pairs, header, columns, notes)
+
+
+def _note_loss_unit(pairs: nx.DiGraph, heading: str, at: int, notes: list[str]) -> None:
+    """Adds a note if the column `at` has a loss other than 0 without a percent sign."""
+    cells = (row[at] for *_, rows in pairs.edges.data("rows") for _, row in rows)
+    if any(cell.strip("0.") and not is_empty(cell) and "%" not in cell for cell in cells):
+        notes.append(
+            f"{heading} is interpreted as a ratio, so 0.3 means 30%; for percentages, use the "
+            "heading loss_percent"
+        )
 
 
 def _has_regions(header: list[str], title: str, pairs: Collection[tuple[str, str]]) -> bool:
@@ -194,7 +209,7 @@ def _parse_link_heading(heading: str) -> _Column | None:
     if loss := re.fullmatch(
         r"(?:packet_?|link_)?loss(_rate|_ratio)?(_percent(?:age)?|_pct)?", name
     ):
-        if loss[2] or loss[1] == "_ratio" or heading in ("packet_loss", "packetloss"):
+        if loss[2] or loss[1] == "_ratio" or heading in _UNITLESS_LOSS:
             units = {"%": 0.01, "": 0.01 if loss[2] else 1}
             return _Column("loss_ratio", units, "use a non-negative number")
         remedy = "could be a ratio or a percentage; call the column loss_ratio or loss_percent"

@@ -11,8 +11,8 @@ table and remarks below it are skipped. A list may also be one of links, see `_p
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
-from itertools import chain, islice, takewhile, zip_longest
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import chain, filterfalse, islice, takewhile, zip_longest
 
 import networkx as nx
 
@@ -34,7 +34,7 @@ _MARGIN = re.compile(
 def read(rows: Iterable[Row], notes: list[str]) -> Mesh:
     """Returns the mesh of a matrix or a list of pairs. Raises GraphError. Whatever is assumed or
     left out adds a sentence to `notes`."""
-    rest = ((line, cells) for line, cells in rows if not cells[0].startswith("#"))
+    rest = _drop_comments(rows)
     head = [*islice(rest, 2 * _pair_lists.TITLE_ROWS)]
     for at, (_, cells) in enumerate(head[: _pair_lists.TITLE_ROWS]):
         header, body = [*map(normalize_cell, cells)], chain(head[at + 1 :], rest)
@@ -55,6 +55,42 @@ def read(rows: Iterable[Row], notes: list[str]) -> Mesh:
         "is not a table of round-trip times or links; name the same regions in the first row and "
         "the first column, or begin with the line from,to,rtt_ms or source,target,delay_ms"
     )
+
+
+def _drop_comments(rows: Iterable[Row]) -> Iterator[Row]:
+    """Yields the rows that do not start with `#`. A comment above them is kept if it is the only
+    header of a list, as `numpy.savetxt` writes it."""
+    rows = iter(rows)
+    head = [*islice(rows, 2 * _pair_lists.TITLE_ROWS)]
+    body = [row for row in head if not _is_comment(row)]
+    for line, (first, *others) in reversed([*takewhile(_is_comment, head)]):
+        cells = [first.lstrip("# "), *others]
+        if _names_ends(cells):
+            if _starts_with_pair([row for row in body if len(row[1]) >= len(cells)]):
+                yield line, cells
+            break
+    yield from filterfalse(_is_comment, chain(body, rows))
+
+
+def _is_comment(row: Row) -> bool:
+    return row[1][0].startswith("#")
+
+
+def _names_ends(cells: list[str]) -> bool:
+    headings = [*map(_headings.normalize_heading, cells)]
+    return bool(_headings.find_end_columns(headings) or _headings.find_numbered_ends(headings))
+
+
+def _starts_with_pair(rows: Sequence[Row]) -> bool:
+    """Returns whether the first row is an entry of a list, and not a header."""
+    if not rows:
+        return False
+    (_, cells), *below = rows
+    if any(cell[:1].isdigit() for cell in cells):
+        return True
+    # In a matrix, times follow the name of each row. In a list, a second name does.
+    has_times = any(cell[:1].isdigit() for _, row in below for cell in row[1:2])
+    return not (has_times or _names_ends(cells))
 
 
 def _take_matrix_rows(body: Iterable[Row]) -> list[Row]:

@@ -243,6 +243,10 @@ def test_a_list_of_links_is_a_network_of_routers(read):
     [
         LINKS.replace(",", ";").replace(".", ","),
         LINKS.replace("delay_ms", "one_way_delay_ms"),
+        "# " + LINKS,
+        "# Measured in May\n#" + LINKS.replace("\n", "\n# from the plan\n", 1),
+        "#,source,target,delay_ms,loss_ratio,rate_mbit\n1,a,b,10.5,0.3,1000\n2,b,c,20,0,",
+        "# from,to,rtt_ms\n" + LINKS,
         "Checked with ping\n" + LINKS + "a,a,1,0,5",
         "From;To;Latency;Loss;Bandwidth\na;b;10,5 ms;30,0%;1 Gbps\nb;c;20 ms;0;",
         "node1,node2,Delay (us),Loss (%),Capacity (Gbit/s)\na,b,10500,30,1\nb,c,20000,,",
@@ -270,6 +274,8 @@ def test_links_are_read_as_people_save_them(read, saved):
         ("src_port,dst_port,src_node,dst_node,rtt_ms\n1,2,a,b,8", 4, "ignored: src_port"),
         ("from,to,rtt_worst,rtt_avg\na,b,90,10", 5, "ignored: rtt_worst"),
         ("source / destination (columns),a,b\na,1,10\nb,90,1", 5, ""),
+        ("# from,to,rtt_ms\na,b,10", 5, ""),
+        ("# from,to,rtt_ms\nrtt_ms,a,b\na,2,40\nb,40,2", 20, ""),
         ("from,to,rtt_ms\na,b,10\nb,A,10", 5, "same name: 'a' and 'A'"),
         ("from;to;date;rtt_ms\na;b;01.05.2024;20,5", 10.25, "ignored: date"),
     ],
@@ -278,6 +284,28 @@ def test_the_time_between_two_regions(read, table, delay_ms, note):
     graph, notes = read("csv", table)
     assert (len(graph.routers), between(graph, "a", "b")) == (2, (delay_ms, 0))
     assert note in notes
+
+
+@pytest.mark.parametrize("rows", ["a,b\nb,c", "node1,node2,4\nnode2,node3,4", "1,2,4\n2,3,4"])
+def test_no_link_below_a_commented_heading_is_taken_for_the_heading(read, rows):
+    heading = "# source,target,delay_ms" if "4" in rows else "# source,target"
+    assert len(read("csv", f"{heading}\n{rows}")[0].links) == 2
+
+
+@pytest.mark.parametrize(
+    ("heading", "value", "loss_ratio", "is_assumed"),
+    [
+        ("packet_loss", "0.3", 0.3, True),
+        ("packet_loss", "0.3%", 0.003, False),
+        ("packet_loss", "0", 0, False),
+        ("loss_percent", "0.3", 0.003, False),
+        ("loss_ratio", "0.3", 0.3, False),
+    ],
+)
+def test_the_assumed_unit_of_a_loss_is_stated(read, heading, value, loss_ratio, is_assumed):
+    graph, notes = read("csv", f"source,target,delay_ms,{heading}\na,b,1,{value}")
+    assert between(graph, "a", "b") == (1, loss_ratio)
+    assert ("loss_percent" in notes) == is_assumed
 
 
 def test_latencies_of_all_pairs_are_round_trips(read):
