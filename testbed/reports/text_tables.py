@@ -234,14 +234,10 @@ def _describe_missing_metrics(groups: Sequence[Group], metrics: Sequence[str]) -
 
 
 def make_comparison_columns(found: Comparison) -> list[Column]:
-    """Returns the columns of a comparison table. An undecided row says how many more runs would
-    decide it."""
+    """Returns the columns of a comparison table."""
     rows, (first, second) = found.rows, found.labels
     names = [", ".join(filter(None, (row.label, row.conditions))) for row in rows]
-    verdicts = [
-        f"open: {row.more_runs:,} more runs" if row.more_runs else row.verdict for row in rows
-    ]
-    verdicts = [word if row.tested else "no test" for word, row in zip(verdicts, rows, strict=True)]
+    verdicts = [row.verdict if row.tested else "no test" for row in rows]
     texts = [format_difference(row) for row in rows]
     return [
         Column("metric", names, folds=True),

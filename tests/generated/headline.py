@@ -775,8 +775,7 @@ class Headline:
         comparisons.SENTENCE: _comparison,
         rf"the HTML report lists ({NUMBER}) more comparisons?": _more_lines,
         r"with (?:(\d) runs per cell|so few runs), even a large difference may not be "
-        f"significant(?:; increase repeats)?|about {NUMBER} more runs of each are needed to "
-        f"compare (?:{comparisons.NOUN})": _few_runs,
+        "significant(?:; increase repeats)?": _few_runs,
         "(?:there is no core|the chosen core may be wrong|topology_aware avoids the chosen|(no "
         "packet crossed) the core)[^;]*; the busiest (?:router|switch) is (.+)": _busiest_for_core,
         r"the comparison excludes (?:(\d+) of \d+ cells|runs (.+)|(.+)): (?:(faults left "

@@ -208,6 +208,7 @@ def test_the_interval_of_a_ratio_covers_it_and_agrees_with_that_of_the_differenc
     assert binom.ppf(0.001, trials, 0.95) <= covered <= binom.ppf(0.999, trials, 0.95)
 
 
+@pytest.mark.short
 def test_a_time_that_omits_missed_hosts_is_not_tested() -> None:
     push = {"push": synthetic.push_for_one_round}
     early = synthetic.latency((8, 16, 32), 12, protocols=push, seed=2)
@@ -215,3 +216,22 @@ def test_a_time_that_omits_missed_hosts_is_not_tested() -> None:
     assert [row.tested for row in found.rows] == [False] * 3
     notes = text_tables.list_comparison_notes(found)
     assert "rounds to last: no test where runs missed hosts" in notes
+
+
+@pytest.mark.short
+def test_a_count_that_was_cut_short_on_one_side_is_not_tested(tmp_path: Path) -> None:
+    common: dict[str, Any] = {"protocols": "push", "nodes": 16, "repeats": 5, "seed": 1}
+    whole, cut = (
+        testbed.simulate("latency", horizon_rounds=n, results=tmp_path, plots=False, **common)
+        for n in (40, 2)
+    )
+    names = ["most_early_sends", "added_core_packets"]  # each is detected by another check
+    found = differences.compare(Group("a", whole.tables), Group("b", cut.tables), names)
+    assert [row.note for row in found.rows] == ["horizon_rounds cut the count short"] * 2
+    assert not any(row.tested for row in found.rows)
+
+
+def test_an_open_difference_has_its_number_of_runs_only_in_the_data() -> None:
+    found = differences.compare(Group("a", drawn(1)), Group("b", drawn(2)), TIME)
+    assert any(row.more_runs for row in found.rows)
+    assert {*text_tables.make_comparison_columns(found)[-1].cells} == {"open"}

@@ -201,7 +201,7 @@ def test_a_dominated_protocol_is_not_among_the_best() -> None:
     assert [each.name for each in headline.compared(rows).best] == best  # a released name
 
 
-def test_runs_that_do_not_decide_say_how_many_more_would() -> None:
+def test_an_unclear_difference_promises_no_number_of_runs() -> None:
     def said(runs: int) -> str:
         means = {"push": 1.3, "pull": 1.2}
         half = student.ppf(0.975, runs - 1) * 0.22 / np.sqrt(runs)
@@ -209,11 +209,8 @@ def test_runs_that_do_not_decide_say_how_many_more_would() -> None:
             [row(name, runs, half, rounds_to_all=x) for name, x in means.items()]
         )
 
-    few = said(10)
-    assert few.startswith(f"Pull against push: {TIME} was 1.2 against 1.3 rounds (unclear). ")
-    more = int(re.search(r"About (\d+) more runs of each are needed", few)[1])
-    assert "are needed" in said(10 + more // 2)
-    assert said(11 + more).endswith("was 1.2 against 1.3 rounds (0.92 times).")
+    assert said(10) == f"Pull against push: {TIME} was 1.2 against 1.3 rounds (unclear)."
+    assert said(100).endswith("was 1.2 against 1.3 rounds (0.92 times).")
 
 
 @pytest.mark.parametrize(("half", "said"), [(0.5, "unclear"), (0.01, "1.04 times")])
