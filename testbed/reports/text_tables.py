@@ -51,8 +51,6 @@ from testbed.records.fidelity._balance import NOT_CHECKED
 from testbed.reports import _marks
 from testbed.reports._marks import TableEntry
 
-_PER_HOST_COSTS = ("traffic", "sent_bytes")
-"""Costs that are divided by N, although dead hosts send nothing."""
 _PARTIAL_COST_MARK = "*"
 """Marks a cost that was counted for only part of a run: in the heading if that holds for all rows,
 or else in the entry."""
@@ -385,7 +383,7 @@ def make_metric_column(figure: Figure, rows: Sequence[Row], *, narrow: bool = Fa
         figures.figure("noticed").mean(row).value < 1 for row in rows
     ):
         note = "detection times exclude missing reports"
-    if figure.metric in _PER_HOST_COSTS and any(figures.hosts("dead", row) > 0 for row in rows):
+    if _equal_terms.includes_dead_hosts(figure.metric, rows):
         note = "per-host costs are averaged over all hosts, including dead ones"
     if figure.metric == _cheapest.MBIT:
         note = "Mbit/s is the sum over all directions"

@@ -4,6 +4,7 @@ footnote on conditions."""
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import combinations, starmap
 from typing import Any
@@ -138,6 +139,25 @@ def describe_period(name: str, cells: Sequence[PlotCell]) -> str:
         return "over unequal periods: only some protocols stop"
     period = _kinds.describe_load_period(name, rows)
     return period.replace("the last host had it", "the last delivery")
+
+
+def describe_scope(name: str, cells: Sequence[PlotCell]) -> str:
+    """Returns a phrase for the axis of a metric that includes more than its name suggests."""
+    if _equal_terms.includes_dead_hosts(name, [cell.row for cell in cells]):
+        return "including dead hosts"
+    if name.startswith("busiest_router_") and any(map(_has_local_busiest_router, cells)):
+        return "including traffic within a subnet"
+    return ""
+
+
+def _has_local_busiest_router(cell: PlotCell) -> bool:
+    """Returns whether the busiest router forwards packets between the hosts of one subnet."""
+    if "busiest_router" not in cell.row or cell.conditions.graph.lan != "routed":
+        return False
+    graph = cell.conditions.graph
+    sizes = Counter(host.subnet for host in graph.hosts)
+    gateways = {graph.router(each.router).title for each in graph.subnets if sizes[each.name] > 1}
+    return cell.row["busiest_router"] in gateways
 
 
 def describe_axis(name: str, cells: Sequence[PlotCell]) -> tuple[str, str]:

@@ -326,13 +326,13 @@ def test_the_load_is_of_a_whole_multicast_if_some_died_out(cell: PlotCell) -> No
     assert metrics[-1] in ("added_core_packets", "busiest_link_packets_per_multicast")
 
 
-def test_predictions_are_not_joined_and_missing_ones_are_named(cell: PlotCell) -> None:
+def test_predictions_are_not_joined_and_missing_ones_are_not_listed(cell: PlotCell) -> None:
     cells = [replace(cell, settings={**cell.settings, "nodes": n}) for n in (8, 16, 65536)]
     theory = {8: 3.0, 16: 4.0, 65536: math.nan}
     figure = _general.draw(cells, View(y=(TIME,)), predict=lambda c, _: theory[c.settings["nodes"]])
     (marks,) = (line for line in figure.axes[0].lines if line.get_gid() == "predicted")
     assert marks.get_linestyle() == "None"
-    assert "No prediction of time to reach all hosts for 65,536 hosts" in _style.captions[figure]
+    assert "prediction" not in _style.captions[figure]
 
 
 def test_one_cell_of_a_grid_is_named_by_two_settings() -> None:
@@ -381,3 +381,23 @@ def test_points_that_are_moved_aside_have_their_true_size_in_the_table() -> None
     rows = _numbers.read_table(result.plot("dissemination_time"))
     assert {*rows[rows["series"].str.endswith("runs")]["x"]} == {4, 8, 16}
     assert [*rows.dropna(subset="low")["x"]] == [4, 8, 16]
+
+
+@pytest.mark.parametrize(
+    ("metric", "settings", "remark"),
+    [
+        ("traffic", {"dead_ratio": [0, 0.5]}, "including dead hosts"),
+        ("traffic", {"loss_ratio": [0, 0.5]}, ""),
+        ("busiest_router_packets_per_round", {}, "including traffic within a subnet"),
+        ("busiest_router_packets_per_round", {"lan": "switched"}, ""),
+        ("busiest_router_packets_per_multicast", {"nodes": 2, "fan_out": 1}, ""),
+    ],
+)
+def test_an_axis_says_what_its_metric_includes(
+    tmp_path: Path, metric: str, settings: dict[str, Any], remark: str
+) -> None:
+    grid = {"nodes": 8, "repeats": 2, "results": tmp_path, "plots": False} | settings
+    cells = _general.cells_of([testbed.simulate("latency", **grid, **QUIET).tables])
+    (axes,) = _general.draw(cells, View(y=(metric,))).axes
+    label = " ".join(f"{axes.get_xlabel()} {axes.get_ylabel()}".split())
+    assert remark in label and ("including" in label) == bool(remark)
