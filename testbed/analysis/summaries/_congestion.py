@@ -2,7 +2,8 @@
 
 A link is congested in a measurement, such as a run, if it was offered more than it could carry in
 that whole time. Shorter overloads, the hosts' links and rates that a fault changes are not
-examined, so no line says that there was no congestion.
+examined, so no line says that there was no congestion. An overload that ends within one round is a
+burst that the queue absorbs, and gets no line.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 import numpy as np
+import pandas as pd
 
 from testbed.analysis.queries import _backlog, loads
 from testbed.analysis.queries._link_use import ETHERNET_BYTES
@@ -32,6 +34,8 @@ class Overload(NamedTuple):
     rate_mbit: float
     time_ratio: float
     """The fraction of the cell's time that these measurements cover."""
+    longest_rounds: float
+    """The longest time that a link of the cell needed to carry its overloads of one run."""
 
 
 def describe_runs(tables: Sequence[RunTables]) -> list[str]:
@@ -56,7 +60,8 @@ def describe_early_counts(tables: RunTables) -> Iterator[str]:
 
 
 def describe_overloads(overloads: Sequence[Overload], cells: int) -> list[str]:
-    """Returns a line on the worst of the overloads in so many cells; none without overloads."""
+    """Returns a line on the worst of the overloads in so many cells, if one lasted a round."""
+    overloads = [each for each in overloads if each.longest_rounds >= 1]
     if not overloads:
         return []
     worst = max(overloads, key=lambda each: each.offered_mbit / each.rate_mbit)
@@ -93,15 +98,16 @@ def _find_worst_link(
     counted = replace(load, carried=1.0)
     mbit = 8e-6 * (counted.values("bytes") + ETHERNET_BYTES * counted.values("packets"))
     mbit *= [1 - way.loss_ratio for way in ways]  # a lost packet takes no time on the link
-    seconds = (
-        load.values("rounds") * tables.runs.loc[tables.runs["cell"] == load.cell, "round_s"].max()
-    )
+    round_s = tables.runs.loc[tables.runs["cell"] == load.cell, "round_s"].max()
+    seconds = load.values("rounds") * round_s
     is_congested = (seconds > 0) & (mbit / rate_mbit > seconds)
     if not is_congested.any():
         return
     congested_s = (seconds * is_congested).sum(axis=0)
     offered_mbit = (mbit * is_congested).sum(axis=0) / np.where(congested_s, congested_s, 1)
     worst = int(np.argmax(offered_mbit / rate_mbit))
+    batches = tables.batches["batch"].to_numpy()[load.batches]  # a run may be measured in parts
+    busy_s = pd.DataFrame(mbit / rate_mbit * is_congested).groupby(batches).sum()
     yield Overload(
         cell=load.cell,
         title=f"{cell.protocol} with {cell.nodes:,} hosts",
@@ -109,4 +115,5 @@ def _find_worst_link(
         offered_mbit=offered_mbit[worst],
         rate_mbit=rate_mbit[worst],
         time_ratio=congested_s[worst] / seconds.sum(axis=0)[worst],
+        longest_rounds=busy_s.to_numpy().max() / round_s,
     )

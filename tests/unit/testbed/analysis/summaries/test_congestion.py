@@ -46,6 +46,27 @@ def test_a_link_that_keeps_up_is_not_named(tmp_path: Path, links: str) -> None:
     assert select_lines(simulate(tmp_path, f"r0-r1 {links}")) == []
 
 
+@pytest.mark.short
+def test_lost_packets_are_not_offered_to_the_link(tmp_path: Path) -> None:
+    tables = simulate(tmp_path, "r0-r1 rate_mbit=0.2,loss_ratio=0.5").tables
+    (overload,) = _congestion.find_overloads(tables)
+    assert overload.offered_mbit == pytest.approx(float(OFFERED) / 2, rel=0.01)
+
+
+@pytest.mark.parametrize(("rate_mbit", "lines"), [(1, 0), (0.001, 1)])
+def test_an_overload_is_named_only_if_it_lasts_a_round(
+    tmp_path: Path, rate_mbit: float, lines: int
+) -> None:
+    """At 1 Mbit/s, only all runs together keep the link busy for more than a round."""
+    settings = {"nodes": 32, "repeats": 30, "core": f"rate_mbit={rate_mbit}", "seed": 1}
+    settings["round_s"] = 0.1
+    result = testbed.simulate(
+        "latency", protocols="tree", results=tmp_path, plots=False, **settings
+    )
+    assert [*_congestion.find_overloads(result.tables)]
+    assert len(select_lines(result)) == lines
+
+
 def test_a_sweep_names_its_worst_cell(tmp_path: Path) -> None:
     links = [f"r0-r1 rate_mbit={rate}" for rate in (0.4, 0.1, 5)]
     path = write_experiment(tmp_path, links[0])
