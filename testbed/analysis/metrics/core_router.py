@@ -38,7 +38,7 @@ from testbed.records.tables import RunTables
     shown_in={"rounds": 60},
 )
 def core_packets_per_round(tables: RunTables) -> pd.Series[float]:
-    """Packets that cross the core in all directions.
+    """Packets that the core forwards in all directions, even onto a lossy or congested link.
 
     They are averaged while the message spreads, or in a saturated run while all hosts gossip. A
     program's packets may carry several multicasts at once, so they are counted for each period
