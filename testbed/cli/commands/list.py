@@ -21,18 +21,27 @@ if TYPE_CHECKING:
 
 KINDS = ("protocols", "programs", "topologies", "experiments", "claims", "metrics", "plots")
 _CHOICES = (*KINDS, "results")
+_GENERAL_EXPERIMENTS = ("latency", "core_load", "lossy_hierarchy", "lossy_hierarchy_load")
+"""These suit any protocol and size. Each of the others studies one question."""
 
 
 @click.command("list")
-@click.argument("kind", metavar="|".join(_CHOICES), shell_complete=lambda *_: list(_CHOICES))
+@click.argument(
+    "kind", required=False, metavar=f"[{'|'.join(_CHOICES)}]", shell_complete=lambda *_: [*_CHOICES]
+)
 @results_option
 @as_json
-def list_(kind: str, as_json: bool, results: Path = Path("results")) -> int:
+def list_(kind: str | None, as_json: bool, results: Path = Path("results")) -> int:
     """Lists all protocols, topologies and so on, with their options.
 
     `results` lists the stored runs, sweeps and validations, the newest last. Commands such as
     `testbed show` and `testbed plot` accept a result's folder or its name.
     """
+    if kind is None:
+        if as_json:
+            raise UsageError(f"--json: name the kind to list, one of {', '.join(_CHOICES)}")
+        click.echo("\n".join(f"testbed list {each}" for each in _CHOICES))
+        return 0
     if kind == "results":
         _list_results(results, as_json)
         return 0
@@ -43,6 +52,12 @@ def list_(kind: str, as_json: bool, results: Path = Path("results")) -> int:
     entries = plugin_index.list_entries(kind)
     if as_json:
         print_json({"schema": 1, "kind": kind, "entries": entries})
+    elif kind == "experiments":
+        by_name = {entry["name"]: entry for entry in entries}
+        click.echo("General experiments:")
+        show([by_name.pop(name) for name in _GENERAL_EXPERIMENTS if name in by_name])
+        click.echo("\nExperiments on specific questions:")
+        show([*by_name.values()])
     else:
         show(entries)
     return 0

@@ -21,7 +21,7 @@ _SCALES = click.Choice(["linear", "log"], case_sensitive=False)
 
 
 @click.command()
-@click.argument("run", shell_complete=runs)
+@click.argument("run", required=False, shell_complete=runs)
 @click.argument("names", nargs=-1, metavar="[PLOT ...]", shell_complete=names_of("plots"))
 @click.option(
     "--x",
@@ -94,7 +94,7 @@ _SCALES = click.Choice(["linear", "log"], case_sensitive=False)
 @results_option
 @as_json
 def plot(
-    run: str,
+    run: str | None,
     names: tuple[str, ...],
     further: tuple[str, ...],
     results: Path,
@@ -117,7 +117,8 @@ def plot(
     """Redraws a result's plots, or plots a metric against a setting.
 
     RUN is the name or folder of a result, the name of an experiment (for its newest result), or
-    `latest` (the newest result that is not a sweep). PLOT is a name from `testbed list plots`.
+    `latest` (the newest result that is not a sweep). The default is the newest result of any kind.
+    PLOT is a name from `testbed list plots`.
 
     With --x, --y, --hue or --col, the command draws one plot, and picks suitable values for those
     you omit. Without these options or a PLOT, it draws all plots that apply to the result. The data

@@ -57,7 +57,7 @@ def complaint(capsys: pytest.CaptureFixture[str], *arguments: str) -> str:
     [
         (["vaildate"], ["unknown command vaildate", "did you mean validate"]),
         (["list", "protocol"], ["unknown kind protocol", "did you mean protocols?"]),
-        (["list"], ["Missing argument", "protocols"]),
+        (["list", "--json"], ["name the kind", "protocols"]),
         (["run", "--frobnicate"], ["--frobnicate"]),
         (["run", "latency", "--quick", "--full"], ["--quick --full", "choose one"]),
         (["run", "latency", "--set", "protocol=3"], ["protocol = 3", "give a string"]),
@@ -382,3 +382,18 @@ def test_the_shell_completes_names(typed: str, found: str) -> None:
     *before, word = typed.split()
     shell = ShellComplete(cli.cli, {}, "testbed", "_TESTBED_COMPLETE")
     assert found in [item.value for item in shell.get_completions(before, word)]
+
+
+def test_list_without_a_kind_prints_the_kinds(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["list"]) == 0
+    assert {"protocols", "experiments", "results"} < {*capsys.readouterr().out.split()}
+
+
+def test_the_general_experiments_are_listed_first(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["list", "experiments", "--json"]) == 0
+    names = [entry["name"] for entry in json.loads(capsys.readouterr().out)["entries"]]
+    assert main(["list", "experiments"]) == 0
+    lines = capsys.readouterr().out.splitlines()
+    printed = [line.split()[0] for line in lines if line and not line.endswith(":")]
+    assert lines[0] == "General experiments:" and printed[:2] == ["latency", "core_load"]
+    assert sorted(printed) == names
