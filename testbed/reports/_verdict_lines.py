@@ -40,9 +40,9 @@ def describe_health(reasons: Sequence[str], limit: int | None) -> Iterator[str]:
         yield f"{len(reasons) - len(shown)} more, in health.json"
 
 
-def describe_claims(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
+def describe_claims(verdicts: Sequence[Verdict], *, needs_decision: bool) -> Iterator[ScreenLine]:
     """Yields a line for each claim that holds or is refuted, and one for all others that were
-    judged."""
+    judged. With `needs_decision`, it yields nothing unless some claim holds or is refuted."""
     standings = _registry.standings([row for row in verdicts if row.claim != BOUND])
     standings = [each for each in standings if each.word not in _UNJUDGED]
     lines = [
@@ -50,6 +50,8 @@ def describe_claims(verdicts: Sequence[Verdict]) -> Iterator[ScreenLine]:
         for each in standings
         if each.word in _DECIDED
     ]
+    if needs_decision and not lines:
+        return
     if others := [each for each in standings if each.word not in _DECIDED]:
         lines.append((_summarize_standings(others), ""))
     for at, (text, style) in enumerate(lines, 1):

@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from testbed.analysis.summaries._long_note import LongNote
 from testbed.experiment import Experiment
 from testbed.experiment._sources import FOLDER, PLACEHOLDER, Sources
 from testbed.records import atomic_files, unfinished
@@ -124,7 +125,7 @@ def describe_copies(manifest: Mapping[str, Any]) -> Iterator[str]:
     """Yields a line on the user's copied files, and one on the other files that a repeat needs."""
     reasons = manifest.get("not_copied", {})
     if kept := sorted(manifest.get("sources", {}).keys() - reasons.keys()):
-        yield f"Copied to {FOLDER}/: {_join_names(kept)}."
+        yield LongNote(f"Copied to {FOLDER}/: {_join_names(kept)}.")
     needed = [f"{name} ({why})" for name, why in sorted(reasons.items())]
     needed += [f"{each} (a virtual environment)" for each in manifest.get("environments", ())]
     for name, listing in sorted(manifest.get("listed", {}).items()):

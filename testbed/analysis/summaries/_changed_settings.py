@@ -55,6 +55,23 @@ def find_changed_settings(
     return {key: _shorten_value(" or ".join(texts)) for key, texts in values.items()}
 
 
+def is_variation(manifest: Manifest) -> bool:
+    """Returns whether the user ran a built-in experiment with other settings, protocols or
+    repeats."""
+    if manifest.get("experiment_file") or "script" in manifest:
+        return False
+    steps = manifest.get("arguments", ())
+    has_options = any(step.get("protocols") or step.get("repeats") for step in steps)
+    return has_options or any(_list_typed_settings(manifest))
+
+
+def has_added_runs(manifest: Manifest) -> bool:
+    """Returns whether an extension raised the number of runs or rounds."""
+    steps = manifest.get("arguments", [])[1:]
+    keys = {*map(_make_name, find_changed_settings([{"arguments": steps}]))}
+    return any(step.get("repeats") for step in steps) or bool(keys & {"repeats", "rounds"})
+
+
 def format_changed_line(
     manifests: Iterable[Manifest], rows: Sequence[Row] | None, swept: Sequence[str] = ()
 ) -> str:

@@ -54,17 +54,43 @@ def test_details_and_json_include_the_notes_omitted_from_the_screen(tmp_path, mo
         assert main([*command, "--no-plots", *options]) == 0
         return capfd.readouterr().out
 
-    assert printed().splitlines()[-4:-1] == [
+    assert printed().splitlines()[-3:-1] == [
         "",
         "network: hierarchy, 8 hosts in 4 subnets; core r0; no loss or delay",
-        "Copied to sources/: mine.py.",
     ]
     page, _ = content.load_content((tmp_path / "results/latency/latest").resolve())
     assert any(note.startswith("Your protocol mine reaches every host") for note in page.notes)
     for text in (printed("--details"), printed("--json")):
-        assert all(
-            each in text for each in ("7 routers", "groups: 2", "your protocol mine reaches")
-        )
+        notes = "7 routers", "groups: 2", "your protocol mine reaches", "sources/: mine.py."
+        assert all(each in text for each in notes)
+
+
+@pytest.mark.parametrize(
+    ("options", "is_warned"),
+    [
+        (["--set", "loss_ratio=0.1"], False),
+        (["--set", "loss_ratio=0.1", "--expect", "mean rounds_to_all <= 50"], True),
+        (["--repeats", "9"], True),
+        (["--set", "run.repeats=9"], True),
+    ],
+)
+def test_an_extension_warns_only_of_repeated_tests(tmp_path, capfd, options, is_warned):
+    common = ["--no-plots", "--results", str(tmp_path)]
+    assert main([*SMALL, "--seed", "1", *common]) == 0
+    main(["simulate", "--extend", "latest", *options, *common])
+    assert ("collected in 2 steps" in capfd.readouterr().out) == is_warned
+    main(["show", "--details", "--results", str(tmp_path)])
+    assert "collected in 2 steps" in capfd.readouterr().out
+
+
+def test_plot_uses_the_newest_result_by_default(tmp_path, monkeypatch, capfd):
+    monkeypatch.chdir(tmp_path)
+    for loss in ("0,0.1", "0,0.2"):
+        assert main([*SMALL, "--set", f"loss_ratio={loss}", "--no-plots"]) == 0
+    capfd.readouterr()
+    assert main(["plot", "--output", "a.pdf", "--json"]) == 0
+    assert str((tmp_path / "results/latency/latest").resolve()) in capfd.readouterr().out
+    assert (tmp_path / "a.pdf").read_bytes().startswith(b"%PDF")
 
 
 def test_a_run_on_another_machine_has_details_too(tmp_path, monkeypatch, capfd):
@@ -84,7 +110,7 @@ def test_at_most_12_lines_follow_the_table(name, topology, tmp_path, monkeypatch
     options = f"--set topology={topology} --set nodes=8,16,32 --repeats 10 --seed 1 --no-plots"
     assert main(["simulate", name, *options.split()]) == 0
     _, first_words, rest = capfd.readouterr().out.partition("\nMeans of ")
-    assert first_words and "claims: " in rest
+    assert first_words and "network: " in rest
     assert len(rest.splitlines()) + 1 <= 12  # with the line on the plots
 
 

@@ -174,6 +174,29 @@ def test_a_refuted_claim_has_a_line_and_open_claims_share_one(capsys) -> None:
     )
 
 
+@pytest.mark.parametrize(
+    ("typed", "file", "other", "is_shown"),
+    [
+        ({}, "", INCONCLUSIVE, True),
+        ({"settings": ["nodes=100"]}, "", INCONCLUSIVE, False),
+        ({"protocols": ["push"]}, "", INCONCLUSIVE, False),
+        ({"repeats": 5}, "", INCONCLUSIVE, False),
+        ({"settings": ["nodes=100"]}, "", REFUTED, True),
+        ({"settings": ["nodes=100"]}, "mine.toml", INCONCLUSIVE, True),
+    ],
+)
+def test_a_changed_experiment_mentions_claims_only_if_one_is_decided(
+    capsys, monkeypatch, typed, file, other, is_shown
+) -> None:
+    manifest = {"arguments": [{"settings": [], **typed}], "experiment_file": file}
+    monkeypatch.setattr(Outcome, "_manifest", manifest | {"experiment": {"cells": []}})
+    rows = [
+        verdict(claim=claim, evidence="simulated", verdict=word, reasons=("a reason",))
+        for claim, word in (("C12", INCONCLUSIVE), ("C11", other))
+    ]
+    assert ("C12" in of_experiment(capsys, [summary_row()], rows)) == is_shown
+
+
 def test_warnings_on_bounds_need_no_details(capsys) -> None:
     bound = {"claim": "expect", "evidence": "simulated", "verdict": INCONCLUSIVE}
     rows = [
