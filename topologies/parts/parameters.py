@@ -326,7 +326,7 @@ def fill(
 
     A default that an alternative replaces becomes None. With `only_used`, it is left out, and so
     are levels and alternatives that are not given. A single field, such as `access.delay_ms`, joins
-    its impairment.
+    its impairment. In a built-in topology, a list of sizes sets the default number of subnets.
     """
     known = add_named_parameters(describe(build), values)
     for name in values:
@@ -346,6 +346,11 @@ def fill(
             with suggest_ratio_name(name, values.get(name), known):
                 value = parameter.check(values[name]) if name in values else parameter.default
             filled[name] = value
+    listed = filled.get("hosts_per_subnet")
+    # In a user's topology, a parameter with one of these names may mean something else.
+    if isinstance(listed, tuple) and build.__module__.startswith("topologies."):
+        for name in known.keys() & {"subnets", "leaves"} - values.keys():
+            filled[name] = known[name].check(len(listed))
     for name in (name for name in values if "." in name):
         head, _, single = name.partition(".")
         filled[head] = set_impairment_fields(head, filled[head], {single: values[name]})
