@@ -44,13 +44,11 @@ def draw(gossips: Sequence[HasSeries]) -> Figure:
     last_round = max(each.last_news_round for each in series) + _ROUNDS_AFTER
     lines: dict[str, Any] = {}
     marks: dict[str, list[tuple[float, str, str]]] = {name: [] for name in names}
+    arms = [(each.protocol, _label_series(place, series)) for place, each in enumerate(series)]
+    styles = _style.line_styles([*dict.fromkeys(arms)])
     with _style.style_context():
-        for place, each in enumerate(series):
-            name = _name_series(each, series)
-            if len(series) <= _NAMED:
-                name = f"{place + 1}. {name}" + (f" from {each.source}" if each.source else "")
-            label = ", ".join([name, *each.remarks])
-            style = _style.nth_style([*lines, label].index(label))
+        for each, (protocol, label) in zip(series, arms, strict=True):
+            style = styles[protocol, label]
             looks: Any = {"color": style.colour, "linestyle": style.line, "linewidth": 1.8}
             lines[label] = Line2D([], [], **looks)
             _draw_series(each, panels, last_round, looks)
@@ -111,9 +109,14 @@ def _label_changes(axes: Any, marks: Sequence[tuple[float, str, str]]) -> None:
         )
 
 
-def _name_series(series: SpreadSeries, others: Sequence[SpreadSeries]) -> str:
-    """Returns the protocol's name, with the options in which its other series differ."""
+def _label_series(place: int, others: Sequence[SpreadSeries]) -> str:
+    """Returns the legend's text for one of the series. It names the options in which the protocol's
+    other series differ."""
+    series = others[place]
     alike = [other.options for other in others if other.protocol == series.protocol]
     options = series.options.items()
     own = {key: value for key, value in options if any(o.get(key) != value for o in alike)}
-    return _settings.format_label(series.protocol, _settings.format_settings(own))
+    name = _settings.format_label(series.protocol, _settings.format_settings(own))
+    if len(others) <= _NAMED:
+        name = f"{place + 1}. {name}" + (f" from {series.source}" if series.source else "")
+    return ", ".join([name, *series.remarks])
