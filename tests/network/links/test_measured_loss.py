@@ -142,6 +142,25 @@ def test_counters_sums_host_links_by_subnet() -> None:
         assert "s1 hosts" not in run_counters("r2")
 
 
+@pytest.mark.in_lab
+def test_only_a_terminal_gets_the_levels_in_place_of_routers_and_links() -> None:
+    def run_counters(line: str, *, terminal: bool) -> str:
+        prompt.stdout = io.StringIO()
+        prompt.stdout.isatty = lambda: terminal
+        prompt.do_counters(line)
+        return prompt.stdout.getvalue()
+
+    with testbed.Network("hierarchy", branches="2x3x2", nodes=12, level1="loss_ratio=0.2") as net:
+        prompt = make_prompt(net)
+        net.start_gossip("push")
+        summary = run_counters("", terminal=True)
+        assert len(summary.splitlines()) <= 20 and "r8->r20" not in summary
+        for said in summary, run_counters("", terminal=False), run_counters("all", terminal=True):
+            assert re.search(r"(?s)\n +3 +12 .*\nr0 -> r1 .*\ncore r0: ", said)
+            assert said is summary or ("\nr20 " in said and "\nr8->r20 " in said)
+        assert "level" not in run_counters("r20", terminal=True)
+
+
 def test_each_level_of_a_result_has_its_own_loss(tmp_path: Path) -> None:
     ratios = {"level 1": 0.1, "level 2": 0.2, "level 3": 0.3, "receivers'": 0.4}
     levels = {f"level{n}": f"loss_ratio={n / 10}" for n in (1, 2, 3)}
