@@ -7,22 +7,32 @@ a bridge may never hear from a host, and would flood the frames for it, which co
 
 from __future__ import annotations
 
+import math
+import socket
+import sys
 import warnings
 from collections import defaultdict
 from collections.abc import Iterator
+from contextlib import suppress
 from functools import cache
 from typing import Any
 
+from mininet.log import warn
+
 from testbed.emulator.kernel import rtnetlink
+from testbed.emulator.kernel.netlink import NetlinkSocket, parse_attributes
 from testbed.emulator.network import addressing
 from testbed.emulator.network.links import channel_of
 from testbed.emulator.network.net import Network
 from testbed.emulator.network.switches import Bridge
-from testbed.errors import Notice
+from testbed.errors import Notice, TestbedError
 from topologies.parts.elements import bridge_device
 
 _MOST = 513
 """Interfaces in a LAN: 512 hosts and their router. The entries grow like the square."""
+
+# RTM_GETNEIGHTBL, struct ndtmsg and NDTA_THRESH3, from linux/rtnetlink.h and linux/neighbour.h.
+_GET_TABLES, _IPV4_TABLE, _THRESHOLD3 = 66, bytes([socket.AF_INET, 0, 0, 0]), 4
 
 
 def add_static_entries(net: Network) -> None:
@@ -59,6 +69,28 @@ def describe_oversized_lans(net: Network) -> list[str]:
         for lan in _find_lans(net)
         if len(lan) > _MOST
     ]
+
+
+def warn_of_table_limit(net: Network) -> None:
+    """Warns if traffic between all nodes of each LAN needs more dynamic ARP entries than the kernel
+    allows. All namespaces share that limit."""
+    needed = 0 if net.autoStaticArp else sum(len(lan) * (len(lan) - 1) for lan in _find_lans(net))
+    if needed and needed > (limit := _read_table_limit()):
+        static = "set lan=routed" if net.graph else "pass autoStaticArp=True"
+        warn(
+            f"*** all-to-all traffic such as pingall needs {needed} ARP entries, but Linux drops "
+            f"packets above {limit}; {static}, or run `sudo sysctl -w "
+            f"net.ipv4.neigh.default.gc_thresh3={2 * needed}` outside the network\n"
+        )
+
+
+def _read_table_limit() -> float:
+    """Returns gc_thresh3. It asks by netlink, because a lab has no such file in /proc/sys."""
+    with suppress(OSError, TestbedError), NetlinkSocket("the ARP table") as channel:
+        for answer in channel.fetch(_GET_TABLES, _IPV4_TABLE, "read its limit"):
+            if limit := parse_attributes(answer[len(_IPV4_TABLE) :]).get(_THRESHOLD3):
+                return int.from_bytes(limit, sys.byteorder)
+    return math.inf
 
 
 def _find_lans(net: Network) -> Iterator[list[Any]]:

@@ -15,11 +15,13 @@ from pathlib import Path
 
 import pytest
 from mininet.node import Node
+from mininet.topo import SingleSwitchTopo
 from mininet.topolib import TreeTopo
 
 import testbed
 from agents.protocols.push import Push
 from testbed.emulator import Topo
+from testbed.emulator.network import _neighbours
 from testbed.emulator.shaping.shaper import Shaper
 from testbed.errors import Notice
 from tests.lateness import Late
@@ -29,6 +31,14 @@ pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.filterwarnings(
 
 ROOT = Path(__file__).parents[3]
 ROUND_S = 0.02
+LIBEDIT = """
+import errno, readline
+
+def reject(path):
+    raise OSError(errno.EINVAL, "Invalid argument")
+
+readline.read_history_file = reject
+"""
 
 
 def totals(gossip: testbed.Gossip) -> dict[str, int]:
@@ -197,6 +207,33 @@ def test_an_agent_by_hand_needs_its_subnets_behind_a_router(start_network) -> No
     assert b"needs to know the subnets" in first_line("topology_aware")
     assert b"ready" in first_line("topology_aware", "--subnets", "2,2")
     assert b"ready" in first_line("push")
+
+
+@pytest.mark.parametrize("kind", ["topology", "script"])
+def test_a_history_file_that_readline_rejects_is_left_alone(kind, tmp_path, monkeypatch) -> None:
+    (tmp_path / "sitecustomize.py").write_text(LIBEDIT)
+    (history := tmp_path / ".mininet_history").write_text("nodes\n")
+    (script := tmp_path / "mine.py").write_text(SCRIPT.replace("END", "net.stop()"))
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path), prepend=os.pathsep)
+    monkeypatch.setenv("TESTBED_OVS", "0")
+    assert "42" in piped("py 6 * 7\n", str(script) if kind == "script" else "two_subnets").stdout
+    assert history.read_text() == "nodes\n"
+
+
+@pytest.mark.in_lab
+@pytest.mark.parametrize(("hosts", "static"), [(4, False), (5, False), (5, True)])
+def test_a_lan_that_can_overflow_the_arp_table_gets_one_warning(hosts: int, static: bool) -> None:
+    listed = subprocess.check_output(["ip", "-4", "ntable", "show", "name", "arp_cache"], text=True)
+    assert f"thresh3 {_neighbours._read_table_limit()} " in listed
+    said: list[str] = []
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(_neighbours, "_read_table_limit", lambda: 4 * 3)
+        patch.setattr(_neighbours, "warn", said.append)
+        with testbed.Network(SingleSwitchTopo(hosts), autoStaticArp=static):
+            pass
+    assert len(said) == (hosts == 5 and not static)
+    assert all("needs 20 ARP" in text and "autoStaticArp=True" in text for text in said)
 
 
 def test_the_prompt_gossips_and_changes_links(tmp_path: Path) -> None:
