@@ -36,7 +36,7 @@ _NETLINK_NETFILTER = 12
 _GROUP_OF_LINKS = 0x1
 _GROUPS_OF_PATHS = 0x8 | 0x10 | 0x40 | 0x80  # tc, and the addresses, routes and rules of IPv4
 _GROUP_OF_NFTABLES = 0x40
-_LINKS, _ROUTES, _QUEUES, _FIREWALL = "links", "routes or addresses", "queues", "firewall rules"
+_LINKS, _ROUTES, _QUEUES, _FIREWALL = "links", "routes or addresses", "tc queues", "firewall rules"
 _SUBJECTS = {
     **dict.fromkeys((16, 17), _LINKS),
     **dict.fromkeys((20, 21, 24, 25, 32, 33), _ROUTES),

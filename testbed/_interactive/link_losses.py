@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from typing import Any, NamedTuple
 
 import pandas as pd
@@ -73,12 +73,7 @@ def _list_directions(net: Any) -> Iterator[Direction]:
 
 def list_shaped_directions(net: Any) -> Iterator[Direction]:
     """Yields the directions of links for which the testbed has set a loss."""
-    ports = net._select_ports(lambda *_: True) if net.graph is not None and net.shaping else {}
-    lossy = {key: port for key, port in ports.items() if port.impairment.loss_ratio}
-    counts = net.shaping._measure_loss() if lossy else {}
-    for key, port in lossy.items():
-        ends = (port.to, port.router) if port.inward else (port.router, port.to)
-        yield _make_direction(ends, port.impairment, net.shaping.backend, counts.get(key))
+    yield from _list_port_directions(net, lambda way: way.loss_ratio > 0)
     for link in [*net.links]:
         cable, intfs = getattr(link, "cable", None), (link.intf1, link.intf2)
         if not (cable and all(intfs)):
@@ -88,6 +83,16 @@ def list_shaped_directions(net: Any) -> Iterator[Direction]:
                 ends = intfs[side].node.name, intfs[1 - side].node.name
                 measured = cable._measure_sides()[side]
                 yield _make_direction(ends, way, cable._shaping.backend, measured)
+
+
+def _list_port_directions(net: Any, chosen: Callable[[Impairment], bool]) -> Iterator[Direction]:
+    """Yields the directions of a graph's links whose impairment is `chosen`."""
+    ports = net._select_ports(lambda *_: True) if net.graph is not None and net.shaping else {}
+    ports = {key: port for key, port in ports.items() if chosen(port.impairment)}
+    counts = net.shaping._measure_loss() if ports else {}
+    for key, port in ports.items():
+        ends = (port.to, port.router) if port.inward else (port.router, port.to)
+        yield _make_direction(ends, port.impairment, net.shaping.backend, counts.get(key))
 
 
 def _make_direction(
@@ -115,14 +120,23 @@ def describe_drops(net: Any, nodes: Collection[str]) -> list[str]:
 
 
 def _count_overflows(net: Any) -> Counter[tuple[str, str]]:
-    """Returns the packets that full queues have dropped, unless netem counts them as losses."""
+    """Returns the packets that full queues must have dropped.
+
+    netem counts overflows and losses together, also those of its earlier settings, and its parent
+    queue counts them again. So its drops are overflows only if the testbed knows that it has had no
+    loss since they were counted.
+    """
     overflows: Counter[tuple[str, str]] = Counter()
     for sender, receiver, shaped in net._count_links():
         overflows[sender, receiver] += shaped.full
     for direction, queues in user_netems.list_queues(net):
-        for queue in queues:
-            if queue.is_root and not Netem._list_loss_ratios([queue]):
-                overflows[direction] += queue.dropped
+        if all(queue.kind != Netem.name for queue in queues):
+            overflows[direction] += sum(queue.dropped for queue in queues if queue.is_root)
+    if net.shaping and net.shaping.backend == Netem.name:
+        altered = net._list_altered_directions()
+        for each in _list_port_directions(net, lambda way: not way.loss_ratio):
+            if each.counts and each[:2] not in altered:
+                overflows[each.sender, each.receiver] += each.counts[0]
     return overflows
 
 

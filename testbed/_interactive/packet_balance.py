@@ -172,6 +172,10 @@ class PacketBalance:
         """Returns the error that the balance shows, why it could not be checked, and the last
         reading. Either text may be empty."""
         monitor = self._monitor
+        if altered := self._net._list_altered_directions():
+            links = abbreviate_distinct_names(map("->".join, altered))
+            remedy = f"`loss RATIO {' '.join(altered[0])}` (`set_link_loss` in a script)"
+            return f"tc has changed the queue of {links}; restore it with {remedy}", "", None
         if self._session.program:
             return *self._report_unchecked("a program does not record its packets"), None
         for attempt in range(_READINGS):
@@ -265,8 +269,8 @@ class PacketBalance:
             places = " and ".join(each.place for each in worst[:2] if each.missing > 0)
         return (
             f"{places or whole.place}: {whole.missing} datagrams are unaccounted for: "
-            f"{whole.worded()}; remove whatever drops them there, such as a firewall rule, or "
-            "configure that loss on the links"
+            f"{whole.worded()}; remove whatever drops them there, such as a tc queue or a "
+            "firewall rule, and set loss with `loss` (`set_loss` in a script)"
         )
 
     def _find_surplus(self, totals: Counter[str]) -> str:

@@ -59,17 +59,49 @@ def change_a_graph() -> Shown:
         return _show(net)
 
 
-def _flood(net: Any, receiver: str) -> str:
-    """Sends 200 kB at once from h1, and returns what the prompt then shows."""
+def _flood(net: Any, receiver: str, *commands: str) -> str:
+    """Sends 200 kB at once from h1, and returns what the prompt shows after these commands."""
     _neighbours.add_static_entries(net)
     with net.socket("h1") as sender:
         for _ in range(200):
             sender.sendto(bytes(1000), (net[receiver].IP(), 9))
+    return _type(net, *commands, "loss", "counters")
+
+
+def _type(net: Any, *commands: str) -> str:
     prompt = make_prompt(net)
     prompt.stdout = io.StringIO()
-    prompt.do_loss("")
-    prompt.do_counters("")
+    for command in commands:
+        prompt.onecmd(command)
+    assert not prompt.failed, commands
     return prompt.stdout.getvalue()
+
+
+def lose_without_overflow() -> Shown:
+    """The testbed's netem, a user's netem, and one below htb lose packets at random."""
+    links = "r0-r1 loss_ratio=0.3,delay_ms=0.001,queue_packets=1000"
+    with testbed.Network("two_subnets", nodes=2, links=links) as net:
+        _run_tc(net["h1"], "replace dev h1-eth0 root netem loss 30%")
+        _flood(net, "h2")
+        _run_tc(net["h1"], "change dev h1-eth0 root netem loss 0%")
+        text = _type(net, "loss 0 r0 r1", "gossip push", "counters")
+    with testbed.Network(Star()) as net:
+        net["h1"].intf().config(bw=1000, loss=20)
+        _run_tc(net["h1"], "change dev h1-eth0 parent 5:1 netem loss 40%")
+        return Shown({}, text + _flood(net, "h2"))
+
+
+def remove_a_queue() -> Shown:
+    """The text has the prompt's output, and then the reasons to discard two runs: one without the
+    queue, and one after `loss` has restored it."""
+    with testbed.Network("two_subnets", nodes=2, access_delay_ms=1) as net:
+        _run_tc(net["h1"], "del dev h1-eth0 root")
+        text = _type(net, "loss 10% h2", "counters", "gossip push", "rumor", "counters")
+        (gossip,) = net._gossips
+        text += f"without: {gossip._balance.get_result(0, 2**63).complaint}\n"
+        _type(net, "loss 0 h1 r1", "gossip push", "rumor")
+        text += f"restored: {net._gossips[-1]._balance.get_result(0, 2**63).complaint}\n"
+        return Shown({}, text)
 
 
 def overflow_a_parallel_link() -> Shown:
@@ -102,7 +134,8 @@ def check_overflows(name: str, text: str) -> None:
 
 
 OVERFLOWS = {case.__name__: case for case in (overflow_a_parallel_link, overflow_a_graph)}
-CASES = {case.__name__: case for case in (change_a_topo, change_a_graph)} | OVERFLOWS
+_WITH_NETEM = change_a_topo, change_a_graph, lose_without_overflow, remove_a_queue
+CASES = {case.__name__: case for case in _WITH_NETEM} | OVERFLOWS
 
 
 def main(names: list[str]) -> None:

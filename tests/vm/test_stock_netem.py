@@ -116,3 +116,20 @@ def test_loss_that_is_set_with_tc_is_shown(name: str, traces: dict[str, tc_losse
 @pytest.mark.parametrize("name", tc_losses.OVERFLOWS)
 def test_overflows_are_shown_apart_from_loss(name: str, traces: dict[str, tc_losses.Shown]) -> None:
     tc_losses.check_overflows(name, traces[name].text)
+
+
+@pytest.mark.parametrize("name", ["lose_without_overflow"])
+def test_random_loss_is_no_overflow(name: str, traces: dict[str, tc_losses.Shown]) -> None:
+    text = traces[name].text
+    assert "core r0: " in text and "loss set with tc: h1->r" in text
+    assert "queue overflows, in packets" not in text
+
+
+@pytest.mark.parametrize("name", ["remove_a_queue"])
+def test_a_removed_queue_is_named_until_loss_restores_it(
+    name: str, traces: dict[str, tc_losses.Shown]
+) -> None:
+    text = traces[name].text
+    assert "r2 -> h2" in text and "reached 2 of 2 hosts" in text and "core r0: " in text
+    assert "without: tc has changed the queue of h1->r1; restore it with `loss RATIO h1 r1`" in text
+    assert text.endswith("restored: \n")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 
 from testbed.emulator.shaping.backend import Backend, Nodes, Port
@@ -18,9 +18,10 @@ def reshape(
     backend: Backend | None,
     wanted: Sequence[Port],
     seed: int,
+    altered: Collection[tuple[str, str]] = (),
 ) -> Shaper:
     """Gives all ports their `wanted` impairments by `backend`, and returns the shaper that now has
-    them. `seed` is for a new shaper. Raises ShapingError.
+    them. `seed` is for a new shaper. The `altered` ports count as changed. Raises ShapingError.
 
     If `old` has that backend, only the ports that differ are touched. Otherwise the new backend is
     applied before the old one is removed, so packets are briefly impaired twice, and those that the
@@ -28,9 +29,10 @@ def reshape(
     """
     changed = {}
     for port in wanted:
-        before = old._wanted.get((port.router, port.way))
-        if port.impairment != (before.impairment if before else PERFECT):
-            changed[port.router, port.way] = port
+        key = port.router, port.way
+        before = old._wanted.get(key)
+        if key in altered or port.impairment != (before.impairment if before else PERFECT):
+            changed[key] = port
     is_same_backend = bool(backend and old._backend and backend.name == old.backend)
     if is_same_backend:
         try:

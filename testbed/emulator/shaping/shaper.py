@@ -7,7 +7,7 @@ import dataclasses
 import math
 import warnings
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
@@ -25,6 +25,7 @@ from testbed.emulator.shaping.backend import (
     ports,
 )
 from testbed.emulator.shaping.backend_choice import _inexact_fields, choose
+from testbed.emulator.shaping.netem import Netem
 from testbed.emulator.shaping.nfqueue import AT_ONCE, Nfqueue
 from testbed.errors import Notice, ShapingError
 from topologies.graph import Graph
@@ -173,12 +174,32 @@ class Shaper:
         """Returns the packets passed and dropped by (router, `Port.way`); exact once traffic has
         stopped.
 
-        Empty if the backend has ended.
+        Empty if the backend has ended. Raises ShapingError if a port's impairment is gone.
         """
-        if self._backend is None or self._backend.dead():
-            return {}
-        counted = {node: self._backend.counted(netns) for node, netns in self._netns.items()}
-        return {key: counted[placed.router][placed.way] for key, placed in self._placed.items()}
+        counted = self._count_ports(self._placed)
+        for key, port in self._placed.items():
+            if key not in counted and self._backend and not self._backend.dead():
+                raise ShapingError(
+                    f"{port.words}: its impairment is gone; did tc or nft remove it? "
+                    "Recreate the network"
+                )
+        return counted
+
+    def _find_altered(self, keys: Collection[tuple[str, str]]) -> set[tuple[str, str]]:
+        """Returns those of the ports whose netem queue `tc` has changed or removed."""
+        if not isinstance(self._backend, Netem):
+            return set()
+        placed = {key: port for key, port in self._placed.items() if key in keys}
+        held: dict[str, Mapping[str, Impairment]] = {}
+        altered = set()
+        for key, port in placed.items():
+            try:
+                if port.router not in held:
+                    held[port.router] = self._backend.read_back(self._netns[port.router])
+                compare(self._backend, [port], {port.way: held[port.router][port.way]})
+            except (KeyError, ShapingError):
+                altered.add(key)
+        return altered
 
     @property
     def longest_s(self) -> float:

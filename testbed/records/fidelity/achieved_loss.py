@@ -22,7 +22,7 @@ def describe_wrong_ratios(by_ratio: Mapping[float, tuple[int, int]]) -> list[str
     `by_ratio` maps each ratio to its numbers of dropped and offered packets."""
     return [
         f"configured loss {ratio:g}, measured {dropped / offered:.4g}, n = {offered:,}: this "
-        "difference is very unlikely to be random; is another program dropping packets here? "
+        "difference is very unlikely to be random; has tc or another program changed the loss? "
         "benchmarks/impairments.py tests this kernel's loss backends"
         for ratio, (dropped, offered) in sorted(by_ratio.items())
         if offered and p_value(dropped, offered, ratio) < FALSE_ALARM / len(by_ratio)
