@@ -22,7 +22,7 @@ settings.register_profile("steady", derandomize=True, deadline=None, print_blob=
 settings.load_profile("steady")
 
 # The project's own plugin is named for places where the project is not installed.
-pytest_plugins = ["pytest_testbed", "tests.tiers"]
+pytest_plugins = ["pytest_testbed", "tests.tiers", "tests.results_guard"]
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -21,6 +21,11 @@ PERIODS = [
 ]
 
 
+@pytest.fixture(autouse=True)
+def in_own_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
 @pytest.mark.parametrize(("experiment", "settings", "period"), PERIODS)
 def test_the_table_the_plot_and_the_verdict_name_the_same_period(
     experiment: str, settings: dict[str, Any], period: str
