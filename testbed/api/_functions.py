@@ -168,7 +168,7 @@ def validate(
     progress: bool = True,
     **keywords: Any,
 ) -> Validation:
-    """Tests claims, such as "C1" or `["C11", "C12"]`. The default is all of the lecture's claims.
+    """Tests claims, such as "C1" or `["C11", "C12"]`. The default is C1 to C23 and "hierarchy".
 
     `replace={"push": Mine}` tests your protocol against the claims about push. `simulate=True` uses
     simulation, and `False` uses emulation; the default is emulation if this machine supports it.

@@ -1,6 +1,6 @@
-"""The table of a validation's main results: latency, core load and fault tolerance.
+"""The tables of a validation's main results: latency, core load and fault tolerance.
 
-It is data for the terminal, the HTML report and the published pages. Its figures come from the
+They are data for the terminal, the HTML report and the published pages. The figures come from the
 protocols' code, emulated if possible, and never from a model or from unreliable runs.
 """
 
@@ -15,6 +15,7 @@ from testbed.analysis.queries._costs import SATURATED
 from testbed.analysis.summaries import wording
 from testbed.analysis.verdicts import _standing
 from testbed.analysis.verdicts._standing import Standing
+from testbed.analysis.verdicts._three_levels import CLAIM as HIERARCHY
 from testbed.analysis.verdicts.verdict import Verdict
 
 CLOCKS = {"real": "real time", "skip": "virtual time", "real and skip": "real and virtual time"}
@@ -51,7 +52,14 @@ _ENTRIES = (
     _Entry(_LOAD, "C12", "load: form", "topology-aware", "O(1)", "load: constant"),
     _Entry(_FAULTS, "C5", "same reliability", "push, 50% packet loss", "about 2"),
     _Entry(_FAULTS, "C6", "same reliability", "push, 50% of hosts down", "about 2"),
+    _Entry(_LATENCY, HIERARCHY, "latency: push", "push", "O(log N)"),
+    _Entry(_LATENCY, HIERARCHY, "latency: topology-aware", "topology-aware", "O(log N)"),
+    _Entry(_LOAD, HIERARCHY, "core load: push", "push", "O(N)"),
+    _Entry(_LOAD, HIERARCHY, "core load: topology-aware", "topology-aware", "O(1)"),
 )
+LEADING_CLAIMS = ("C1", "C11", "C12", HIERARCHY, "C5", "C6")
+"""The claims of the tables, in the order in which the report shows their evidence."""
+_Found = tuple[_Entry, Standing, Verdict]
 
 
 @dataclass(frozen=True)
@@ -62,6 +70,11 @@ class ResultRow:
     prediction: str
     status: str
 
+    @property
+    def number(self) -> str:
+        """The number of the claim; "" for the hierarchy, which its table's heading names."""
+        return "" if self.verdict.claim == HIERARCHY else self.verdict.claim
+
 
 @dataclass(frozen=True)
 class Section:
@@ -71,11 +84,22 @@ class Section:
 
 
 @dataclass(frozen=True)
-class MainResults:
+class NetworkTable:
+    heading: str
+    """Names the network and its loss; "" if the rows do not share a topology."""
     sizes: list[int]
     sections: list[Section]
+
+
+@dataclass(frozen=True)
+class MainResults:
+    networks: list[NetworkTable]
     method: list[str]
-    """Sentences on how, and on which network, the figures were measured."""
+    """Sentences on how the figures were measured."""
+
+    @property
+    def sections(self) -> list[Section]:
+        return [section for network in self.networks for section in network.sections]
 
     @property
     def claims(self) -> set[str]:
@@ -83,7 +107,8 @@ class MainResults:
 
 
 def tabulate_main_results(standings: Sequence[Standing]) -> MainResults:
-    """Returns the table. It has no sections if none of its claims has a usable figure."""
+    """Returns a table for the numbered claims and one for the hierarchy, each only if one of its
+    claims has a usable figure."""
     found = [
         (entry, standing, row)
         for entry in _ENTRIES
@@ -92,16 +117,31 @@ def tabulate_main_results(standings: Sequence[Standing]) -> MainResults:
         for row in _select_verdicts(entry, standing)
     ]
     verdicts = [row for *_, row in found]
+    names_evidence = len({*map(describe_evidence, verdicts)}) > 1
+    numbered = [each for each in found if each[0].claim != HIERARCHY]
+    of_hierarchy = [each for each in found if each[0].claim == HIERARCHY]
+    networks = [_make_table(each, names_evidence) for each in (numbered, of_hierarchy) if each]
+    return MainResults(networks, [*_describe_method(verdicts)])
+
+
+def _make_table(found: Sequence[_Found], names_evidence: bool) -> NetworkTable:
     sizes = _choose_sizes([{*_get_means(row)} for entry, _, row in found if entry.topic.by_size])
     sections = []
     for topic in dict.fromkeys(entry.topic for entry, *_ in found):
         rows = [_make_row(*each, sizes) for each in found if each[0].topic == topic]
         heading = topic.heading
-        if len({*map(describe_evidence, verdicts)}) > 1:
+        if names_evidence:
             evidence = dict.fromkeys(describe_evidence(row.verdict) for row in rows)
             heading += f" ({'; '.join(evidence)})"
         sections.append(Section(topic, heading, rows))
-    return MainResults(sizes, sections, [*_describe_method(verdicts)])
+    return NetworkTable(_describe_network([row for *_, row in found]), sizes, sections)
+
+
+def _describe_network(rows: Sequence[Verdict]) -> str:
+    if rows[0].claim == HIERARCHY:
+        return f"Topology {rows[0].notes[0]}"
+    topology, *others = {row.conditions.get("topology") for row in rows}
+    return f"Topology {topology}" if topology and not others else ""
 
 
 def describe_evidence(row: Verdict) -> str:
@@ -156,8 +196,9 @@ def _format_mean(mean: float | None) -> str:
 
 
 def _name_status(standing: Standing, row: Verdict) -> str:
-    """Returns a row's verdict. It is "holds" only if the whole claim holds."""
-    if standing.holds or row.verdict not in wording.HELD:
+    """Returns a row's verdict. A row that stands for a numbered claim holds only if the whole
+    claim holds."""
+    if standing.holds or standing.id == HIERARCHY or row.verdict not in wording.HELD:
         return wording.WORDS.get(row.verdict, row.verdict)
     return "open" if standing.word == _standing.IS_OPEN else "in part"
 
@@ -173,7 +214,6 @@ def _describe_method(rows: Sequence[Verdict]) -> Iterator[str]:
         yield "Simulated: the protocols' code runs on N hosts, without a real network."
     # Loss is the subject of C5, so its value there is not a setting of the validation.
     settings = {
-        "topology {}": {row.conditions.get("topology") for row in rows},
         "fan-out {:g}": {row.conditions.get("fan_out") for row in rows},
         "loss ratio {:g}": {row.conditions.get("loss_ratio") for row in rows if row.claim != "C5"},
     }

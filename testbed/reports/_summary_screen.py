@@ -1,4 +1,4 @@
-"""Lays out a validation's summary for a terminal of 80 columns and 24 lines."""
+"""Lays out a validation's summary for a terminal of 80 columns and 32 lines."""
 
 from __future__ import annotations
 
@@ -6,19 +6,20 @@ import shlex
 import shutil
 import textwrap
 from collections.abc import Iterator, Sequence
+from itertools import chain
 from pathlib import Path
 
 from testbed import _sudo_command
 from testbed.records import run_directory
 from testbed.reports import _validation_screen
 from testbed.reports._limits_screen import lay_out_limits
-from testbed.reports._main_results import MainResults
+from testbed.reports._main_results import NetworkTable
 from testbed.reports._validation_screen import BLANK, MARGIN, ScreenLine
 from testbed.reports._validation_summary import Failure, Summary
 
 WIDTH = 80
-HEIGHT = 20
-"""A blank line, the two lines of the footer and the shell's prompt fill the rest of 24 lines."""
+HEIGHT = 28
+"""A blank line, the two lines of the footer and the shell's prompt fill the rest of 32 lines."""
 _LABEL, _FIGURES = 36, 23
 """The widths of the table's first column, and of its figures together."""
 _LATEST = Path("results", "validation", run_directory.LATEST)
@@ -32,7 +33,8 @@ def lay_out_summary(summary: Summary, warnings: Sequence[str]) -> list[ScreenLin
     the user selected is never shortened.
     """
     headline = [ScreenLine(summary.headline, "bold", 0)]
-    method, table = _make_paragraphs(summary.table.method), [*_format_table(summary.table)]
+    method = _make_paragraphs(summary.table.method)
+    tables = [[*_format_table(network)] for network in summary.table.networks]
     notes = [*_make_paragraphs(warnings, "yellow"), *_make_paragraphs(summary.notes)]
     scope = _make_paragraphs(summary.scope)
     limits = lay_out_limits(summary.limits) if summary.limits else []
@@ -44,17 +46,17 @@ def lay_out_summary(summary: Summary, warnings: Sequence[str]) -> list[ScreenLin
     selected = [*_validation_screen.describe_selected_claims(summary.selected)]
     failures = [*_format_failures(summary.failures, every_reason=bool(summary.selected))]
     opening = [headline, failures, method] if failures else [headline + method]
-    blocks = [*opening, table, selected, limits, notes, scope]
+    blocks = [*opening, *tables, selected, limits, notes, scope]
     lines = [line for block in blocks if block for line in (BLANK, *block)][1:]
     if summary.selected:
         return lines
     while _count_lines(lines) > HEIGHT and BLANK in lines:
         del lines[-1 - lines[::-1].index(BLANK)]
-    for secondary in (*scope[1:-1], *method[:0:-1]):
+    for secondary in method[:0:-1]:
         if _count_lines(lines) > HEIGHT:
             lines.remove(secondary)
     if failures and _count_lines(lines) > HEIGHT:
-        lines = [*headline, *failures, *method[:1], *table, *notes, *scope[:1]]
+        lines = [*headline, *failures, *method[:1], *chain(*tables), *notes, *scope[:1]]
     for shown in range(len(summary.failures), 0, -1):
         if _count_lines(lines) <= HEIGHT:
             break
@@ -110,14 +112,17 @@ def _format_failures(failures: Sequence[Failure], *, every_reason: bool) -> Iter
         yield from (ScreenLine(f"  {text}", indent=4) for text in explanation)
 
 
-def _format_table(table: MainResults) -> Iterator[ScreenLine]:
-    if table.sections:
-        sizes = [f"{'' if place else 'N = '}{n:,}" for place, n in enumerate(table.sizes)]
-        yield ScreenLine(_format_columns("", sizes, "claim", "verdict"), "bold")
+def _format_table(table: NetworkTable) -> Iterator[ScreenLine]:
+    heading = table.heading
+    if len(heading) > _LABEL:
+        yield ScreenLine(heading, "bold")
+        heading = ""
+    sizes = [f"{'' if place else 'N = '}{n:,}" for place, n in enumerate(table.sizes)]
+    yield ScreenLine(_format_columns(heading, sizes, "claim", "verdict"), "bold")
     for section in table.sections:
         yield ScreenLine(section.heading, "bold")
         for row in section.rows:
-            label = f"  {row.verdict.claim}".ljust(MARGIN) + row.label
+            label = f"  {row.number}".ljust(MARGIN) + row.label
             if len(label) > _LABEL:
                 yield ScreenLine(label)
                 label = ""

@@ -43,6 +43,7 @@ _HEADINGS = {
     _claim_evidence.IN_MODEL: "in a model of the protocol: the figures are not from its code",
 }
 _SKIPPING = "on N emulated hosts: real packets, but virtual time (clock = skip)"
+_UNTESTED = {_standing.NOT_JUDGED: "Not applicable to these runs", _standing.WAS_NOT_RUN: "Skipped"}
 _IN_PART = "These claims were only partly tested"
 _MODELLED = "These were tested only in a model of the protocol, without running its code"
 
@@ -69,6 +70,7 @@ def list_every_claim(verdicts: Sequence[Verdict]) -> list[ScreenLine]:
         *_describe_partly_judged_claims(in_part, modelled, counted=not is_short),
         *_describe_failed_claims(failed),
         *_describe_unjudged_findings(standings),
+        *_list_untested_claims(standings),
         *_describe_relations([each for each in standings if each.deciding]),
     ]
 
@@ -101,6 +103,18 @@ def _select_modelled(passed: Sequence[Standing]) -> list[Standing]:
 
 def _list_clocks(held: Sequence[Standing]) -> set[str]:
     return {row.clock for each in held for row in wording.select_emulated(each.held)}
+
+
+def _list_untested_claims(standings: Sequence[Standing]) -> Iterator[ScreenLine]:
+    """Yields the claims that were skipped, and those that do not apply to the runs."""
+    for word, heading in _UNTESTED.items():
+        names = []
+        for each in (each for each in standings if each.word == word):
+            subject = each.claim.subject if each.claim else ""
+            names.append(f"{each.id} ({subject})" if subject else each.id)
+        if names:
+            yield BLANK
+            yield ScreenLine(f"{heading}: {', '.join(names)}", indent=2)
 
 
 def _describe_relations(standings: Sequence[Standing]) -> Iterator[ScreenLine]:

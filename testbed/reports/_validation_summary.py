@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from itertools import groupby
 from typing import Any
 
+from testbed._spelling import join_words
 from testbed.analysis.claims import _registry
 from testbed.analysis.summaries import _changed_settings, _claim_lines, wording
 from testbed.analysis.summaries._limit_results import LimitResults, summarize_limits
@@ -58,7 +59,7 @@ class Summary:
     """The claims that the user chose, or that tested the user's protocol."""
     notes: list[str]
     scope: list[str]
-    """Sentences on how many claims hold, and which were not fully tested."""
+    """Sentences on how many claims hold, and how many were not fully tested."""
     relations: dict[str, _relation.Relation]
     """How each claim relates to the lecture, by its id."""
     limits: LimitResults | None = None
@@ -73,7 +74,6 @@ def make_summary(verdicts: Sequence[Verdict], manifest: Mapping[str, Any]) -> Su
     is_selection = manifest.get(
         "named", len(standings) < len(plugin_index.check_claims([], checks=False))
     )
-    is_short = len(standings) <= wording.NAMED
     failed = _group_by_status([each for each in standings if each.failed])
     notes = [*manifest.get("summary_notes", _clock_lines.get_validation_notes(manifest))]
     if changed := _changed_settings.describe_changed_settings([manifest]):
@@ -84,10 +84,7 @@ def make_summary(verdicts: Sequence[Verdict], manifest: Mapping[str, Any]) -> Su
         table=table,
         selected=[each for each in standings if is_selection or each.own],
         notes=notes,
-        scope=[
-            *([] if is_short else [_count_claims(standings)]),
-            *_suggest_longer_validation(standings, manifest),
-        ],
+        scope=[*_describe_scope(standings, manifest)],
         relations=_claim_evidence.get_relations(standings),
         limits=limits,
     )
@@ -105,14 +102,10 @@ def _make_headline(standings: Sequence[Standing], table: MainResults) -> str:
         return "No claim was tested."
     if len(standings) <= wording.NAMED or any(each.own for each in standings):
         return wording.summarize_claims([row for each in standings for row in each.rows])
-    if failed := _group_by_status([each for each in standings if each.failed]):
-        clauses = (
-            f"{_join_ids(group)} {'are' if group[1:] else 'is'} {status}"
-            for status, group in failed.items()
-        )
+    if clauses := _name_failures(standings):
         return f"{'; '.join(clauses)}."
     if table.claims and all(each.holds for each in standings if each.id in table.claims):
-        topics = wording.join_or_count([section.topic.name for section in table.sections])
+        topics = join_words(section.topic.name for section in table.sections)
         rows = [row.verdict for section in table.sections for row in section.rows]
         where = "" if wording.select_emulated(rows) else " in simulation"
         verb = "claims below hold" if len(table.claims) > 1 else "claim below holds"
@@ -142,41 +135,45 @@ def _group_by_status(standings: Sequence[Standing]) -> dict[str, list[Standing]]
     return {status: group for status, group in groups.items() if group}
 
 
-def _count_claims(standings: Sequence[Standing]) -> str:
-    """Counts the claims that hold by their evidence, and names all the others."""
-    held = [each for each in standings if each.holds]
-    counts = Counter(map(_claim_evidence.name_evidence, held))
-    text = f"Of {len(standings)} claims, {len(held) or 'none'} {'hold' if held[1:] else 'holds'}"
-    if held:
-        text += f" ({', '.join(f'{count} {kind}' for kind, count in counts.most_common())})"
-    if all(each.status != _standing.FAILED for each in standings):
-        text += " and none is refuted"
-    others = _group_by_status([each for each in standings if not each.holds])
-    lists = (f"{status.capitalize()}: {_name_claims(group)}." for status, group in others.items())
-    return " ".join([f"{text}.", *lists])
+def _name_failures(standings: Sequence[Standing]) -> list[str]:
+    """Returns clauses such as "C5, C6 are refuted", with the worst status first."""
+    failed = _group_by_status([each for each in standings if each.failed])
+    return [
+        f"{_join_ids(group)} {'are' if group[1:] else 'is'} {status}"
+        for status, group in failed.items()
+    ]
 
 
-def _name_claims(standings: Sequence[Standing]) -> str:
-    """Lists untested claims with their subjects, if all have one. Otherwise it lists their ids."""
-    subjects = {
-        each.id: not each.failed and each.claim and each.claim.subject for each in standings
-    }
-    if not all(subjects.values()):
-        return _join_ids(standings)
-    return ", ".join(f"{name} ({subject})" for name, subject in subjects.items())
-
-
-def _suggest_longer_validation(
-    standings: Sequence[Standing], manifest: Mapping[str, Any]
-) -> Iterator[str]:
-    """Yields the option that runs the experiments which the incompletely tested claims lack."""
+def _describe_scope(standings: Sequence[Standing], manifest: Mapping[str, Any]) -> Iterator[str]:
+    """Yields a paragraph that counts the claims, or names the few that need more experiments."""
     postponed = {*(manifest.get("left_out") or ())} - {*(manifest.get("left_out_because") or ())}
     untested = [each for each in standings if not (each.holds or each.failed)]
     helped = [each for each in untested if each.claim and postponed & {*each.claim.experiments}]
-    if helped:
-        option = "without --quick" if manifest.get("variant") == "quick" else "with --full"
-        which = "them" if len(helped) == len(untested) > wording.NAMED else _join_ids(helped)
-        yield f"A validation {option} runs the missing experiments for {which}."
+    option = "without --quick" if manifest.get("variant") == "quick" else "with --full"
+    if len(standings) <= wording.NAMED:
+        if helped:
+            yield f"A validation {option} runs the missing experiments for {_join_ids(helped)}."
+        return
+    text = _count_claims(standings)
+    need = f"{'need' if helped[1:] else 'needs'} a validation {option}"
+    if helped and len(helped) == len(untested):
+        text += f" Another {len(helped)} {need}."
+    elif untested:
+        text += f" Another {len(untested)} could not be fully tested"
+        text += f", and {len(helped)} of those {need}." if helped else "."
+    yield text
+
+
+def _count_claims(standings: Sequence[Standing]) -> str:
+    """Counts the claims that hold, and names the refuted and open ones."""
+    held = [each for each in standings if each.holds]
+    text = f"Of {len(standings)} claims, {len(held) or 'none'} {'hold' if held[1:] else 'holds'}"
+    evidence = [*map(_claim_evidence.name_evidence, held)]
+    if not_emulated := len(held) - evidence.count(_claim_evidence.EMULATED):
+        text += f" ({not_emulated} based on simulation or a model)"
+    if all(each.status != _standing.FAILED for each in standings):
+        text += " and none is refuted"
+    return f"{'; '.join([text, *_name_failures(standings)])}."
 
 
 def _join_ids(standings: Sequence[Standing]) -> str:

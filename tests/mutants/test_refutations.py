@@ -83,6 +83,12 @@ CASES = [
         },
     ),
     Case(
+        "topology_aware",
+        "all targets are uniform",
+        {"hierarchy": "core load: topology-aware"},
+        {"three_levels_scaling_load": "nodes=16,32,64,128,256 rounds=20 repeats=4"},
+    ),
+    Case(
         "pull",
         "asks in every other round",
         {"C8": "constant", "C9": "recurrence", "C10": "runs"},

@@ -94,7 +94,7 @@ CLAIM = Claim(
         "4 x 0.8 x 0.9 = 2.88 for 2 branches whose two upper levels lose 20% and 10%",
     ),
     family="hierarchies",
-    experiments=("nested_subnets", *_three_levels.EXPERIMENTS),
+    experiments=("nested_subnets", _three_levels.LOAD, _three_levels.SPREAD),
     shown_only=("push",),
 )
 

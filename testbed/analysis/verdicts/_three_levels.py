@@ -1,6 +1,6 @@
 """The experiments with which every validation shows a hierarchy of three levels.
 
-They are about one network, which has no room for many settings of the other experiments, such as
+They have fixed networks, which have no room for many settings of the other experiments, such as
 `nodes = 8`. So a validation leaves them out if the user changes conditions or protocols.
 """
 
@@ -8,4 +8,7 @@ LOAD = "three_levels_load"
 """Judges C22."""
 SPREAD = "three_levels"
 """The page plays its runs first, beside each other."""
-EXPERIMENTS = (LOAD, SPREAD)
+CLAIM = "hierarchy"
+SCALING, SCALING_LOAD = "three_levels_scaling", "three_levels_scaling_load"
+"""The latency and the core load at several sizes, for the claim `hierarchy`."""
+EXPERIMENTS = (LOAD, SPREAD, SCALING, SCALING_LOAD)

@@ -72,13 +72,13 @@ def validate(
 
     Prints a summary of the results, and writes an HTML report with plots and intervals.
 
-    CLAIM is a number or a name from `testbed list claims`; the default is C1 to C23. A claim that
-    you name is always run, even with --quick. `limits` shows where the claims stop holding, and
-    runs only if you name it.
+    CLAIM is a number or a name from `testbed list claims`; the default is C1 to C23 and
+    `hierarchy`. A claim that you name is always run, even with --quick. `limits` shows where the
+    claims stop holding, and runs only if you name it.
 
     Start with --quick: the default takes much longer, and --full takes hours (see
-    docs/reference/performance.md). --full also tests unnumbered claims, such as `twins`, which
-    compares emulation with simulation.
+    docs/reference/performance.md). --full also tests the other named claims, such as `twins`,
+    which compares emulation with simulation.
 
     With --quick, emulated hosts run in virtual time, which skips idle periods. By default, counts
     are measured in virtual time and latencies in real time. --set clock=real runs everything in

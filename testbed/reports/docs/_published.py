@@ -6,6 +6,7 @@ The directory has no manifest and no subdirectories, so no command mistakes it f
 from __future__ import annotations
 
 import json
+import math
 import shutil
 import tempfile
 from collections.abc import Mapping, Sequence
@@ -20,7 +21,7 @@ from testbed.errors import UsageError
 from testbed.experiment.files import spreadsheet
 from testbed.records import atomic_files, run_directory, schema_checks
 from testbed.reports import frames, plots, redraw
-from testbed.reports._main_results import MainResults
+from testbed.reports._main_results import NetworkTable, ResultRow
 from testbed.reports._validation_summary import Summary, count_relations, make_summary
 from testbed.reports.docs import _published_limits, _verdicts_page, markdown
 from testbed.reports.plots import _style
@@ -31,10 +32,14 @@ END = "<!-- End of the generated results. -->"
 PLOTS = {
     "dissemination_time": "Latency",
     "core_load": "Core load",
+    "hierarchy_latency": "Latency on the lossy hierarchy",
+    "hierarchy_core_load": "Core load on the lossy hierarchy",
     "half_the_packets_die": "Packet loss",
     "half_the_nodes_die": "Host failures",
 }
-"""The published plots, with their headings. The README shows the first two."""
+"""The published plots, with their headings."""
+_README_PLOTS = (("hierarchy_latency", "hierarchy_core_load"), ("dissemination_time", "core_load"))
+"""The README shows the first of these pairs that the validation has."""
 _IMAGES = Path("docs", "images")
 _VERDICTS = Path("docs", "reference", "verdicts.md")
 _PROVENANCE = ("command", "variant", "seed", "commit", "modified", "machine", "kernel", "python")
@@ -79,10 +84,11 @@ def _write_files(runs: Sequence[Path], root: Path, staged: Path) -> None:
     variants = dict.fromkeys(each.get("variant", "default") for each in manifests)
     options = ("" if variant == "default" else f" --{variant}" for variant in variants)
     commands = " and ".join(f"`testbed validate{option}`" for option in options)
+    pairs = ([name for name in pair if name in captions] for pair in _README_PLOTS)
     readme = [
         f"**{summary.headline}**",
-        _format_plots([name for name in [*PLOTS][:2] if name in captions], str(_IMAGES)),
-        _format_overview(summary.table),
+        _format_plots(next(filter(None, pairs), []), str(_IMAGES)),
+        *map(_format_overview, reversed(summary.table.networks)),
         f"These figures come from a [published run](results/README.md) of {commands}.",
     ]
     results = [
@@ -151,32 +157,46 @@ def _format_table(summary: Summary) -> list[str]:
     """Returns the Markdown paragraphs with the headline and the main results."""
     table = summary.table
     paragraphs = ["\n".join([f"**{summary.headline}**", *table.method])]
-    for section in table.sections:
-        columns = [f"N = {n:,}" for n in table.sizes] if section.topic.by_size else ["Measured"]
-        rows = (
-            (f"{row.verdict.claim}: {row.label}", *row.figures, row.prediction, row.status)
-            for row in section.rows
-        )
-        paragraphs.append(
-            markdown.format_table((section.heading, *columns, "Claim", "Verdict"), rows)
-        )
+    for network in table.networks:
+        paragraphs.append(f"{network.heading}:" if network.heading else "")
+        for section in network.sections:
+            sizes = [f"N = {n:,}" for n in network.sizes]
+            columns = sizes if section.topic.by_size else ["Measured"]
+            rows = []
+            for row in section.rows:
+                label = f"{row.number}: {row.label}" if row.number else row.label
+                rows.append((label, *row.figures, row.prediction, row.status))
+            headings = (section.heading, *columns, "Claim", "Verdict")
+            paragraphs.append(markdown.format_table(headings, rows))
     return paragraphs
 
 
-def _format_overview(table: MainResults) -> str:
-    """Returns the README's single table, with only the smallest and the largest size."""
+def _format_overview(table: NetworkTable) -> str:
+    """Returns a table for the README, with only the smallest and the largest size."""
     rows = []
     for section in table.sections:
         heading = section.topic.heading
         for row in section.rows:
             mean = row.figures[0]
             if section.topic.by_size:
-                mean += f" with {table.sizes[0]:,} hosts"
+                mean += f"{_format_margin(row, table.sizes[0])} with {table.sizes[0]:,} hosts"
             if len(row.figures) > 1:
-                mean += f", {row.figures[-1]} with {table.sizes[-1]:,}"
+                largest = table.sizes[-1]
+                mean += f", {row.figures[-1]}{_format_margin(row, largest)} with {largest:,}"
             rows.append((heading, row.label, mean, row.prediction, row.status))
             heading = ""
-    return markdown.format_table(("Measurement", "Protocol", "Mean", "Claim", "Verdict"), rows)
+    text = markdown.format_table(("Measurement", "Protocol", "Mean", "Claim", "Verdict"), rows)
+    return f"{table.heading}:\n\n{text}" if table.heading else text
+
+
+def _format_margin(row: ResultRow, nodes: int) -> str:
+    """Returns the half-width of a mean's 95% interval, rounded up to the digits of the mean; "" if
+    the validation did not store it."""
+    for each in row.verdict.details:
+        if each.get("nodes") == nodes and math.isfinite(each.get("half_width") or math.nan):
+            digits = 0 if each["mean"] >= 10 else 1
+            return f" ± {math.ceil(each['half_width'] * 10**digits) / 10**digits:.{digits}f}"
+    return ""
 
 
 def _format_scope(summary: Summary) -> str:

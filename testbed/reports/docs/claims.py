@@ -31,8 +31,8 @@ This page states each built-in claim and how it is tested. See [Verdicts](verdic
 results. Most claims come from the *lecture*, a set of slides on epidemic multicast from a
 university course on distributed systems.
 
-`testbed validate` tests the numbered claims. To test the others, name them or pass `--full`;
-`limits` runs only if you name it.
+`testbed validate` tests the numbered claims and `hierarchy`. To test the others, name them or pass
+`--full`; `limits` runs only if you name it.
 The rules are fixed before a validation starts, and [Upgrading](../guides/upgrading.md) lists
 changes to them. Each claim's source file gives its estimator, the theoretical predictions and the
 rationale for its ranges.

@@ -31,7 +31,8 @@ COUNTING = (
     *("ack_implosion", "rmtp_status"),
 )
 """The experiments whose claims count packets or hosts. These counts are the kernel's with either
-clock, so a default validation lets them skip. Times would only be computed."""
+clock, so a default validation lets them skip. So does the latency on three levels, which would
+take minutes in real time; `latency` tests the same protocols in real time."""
 
 
 def is_clock_setting(setting: str) -> bool:
@@ -179,7 +180,10 @@ def _describe_unchecked_skipping(tables: Sequence[RunTables]) -> list[str]:
     clock = _host_clock.name_run_clocks(each for each in others if not is_twins_skip(each))
     if clock == "skip":
         return ["The hosts ran in virtual time (clock = skip)."]
-    line = "Counts were measured in virtual time (clock = skip), and times in real time."
+    skipped, real = "Counts", "times"
+    if _three_levels.SCALING in map(_name_experiment, others):
+        skipped, real = "Counts and the hierarchy's latency", "other times"
+    line = f"{skipped} were measured in virtual time (clock = skip), and {real} in real time."
     return [line] if "skip" in clock else []
 
 

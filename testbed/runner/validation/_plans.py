@@ -18,7 +18,7 @@ from testbed import _spelling
 from testbed.analysis import claims as claim_registry
 from testbed.analysis.queries._same_records import TWINS_SKIP
 from testbed.analysis.stats.alpha_spending import EARLY, POWER, allocate_error_rate, count_new_runs
-from testbed.analysis.verdicts import _larger_sizes, _real_time, target_check
+from testbed.analysis.verdicts import _larger_sizes, _real_time, _three_levels, target_check
 from testbed.analysis.verdicts._limits import remedies
 from testbed.analysis.verdicts.claim import Claim
 from testbed.analysis.verdicts.selection import LEAST_RUNS
@@ -199,6 +199,10 @@ def make(
             "a longer validation or another claim"
         )
     loader.check_replaced_protocols()
+    request = _resumption.request_of(claims, variant, settings, stand_ins)
+    if _three_levels.SCALING in loader.errors and not named:
+        # A claim without runs would only take a part of the other families' error rate.
+        claims = [name for name in claims if name != _three_levels.CLAIM]
     forget_files()  # once for all experiments
     looks = _choose_looks(wanted, variant)
     steps, obstacle = _choose_clocks(loader, _plan_on_hosts(loader, looks))
@@ -213,8 +217,7 @@ def make(
         looks=looks if hosts or variant != DIVIDED else {},  # simulated runs are not divided
         left_out=loader.left_out,
         stand_in={old: programs.load(new).name for old, new in stand_ins.items()},
-        request=_resumption.request_of(claims, variant, settings, stand_ins)
-        | ({} if hosts else {"simulated": True}),
+        request=request | ({} if hosts else {"simulated": True}),
         needs_real_time=obstacle,
         unmodelled=loader.unmodelled,
         errors=loader.errors,

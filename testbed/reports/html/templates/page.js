@@ -172,6 +172,17 @@ if (presents && players.size) {
   if (location.hash === "#present") present(true);
 }
 
+// Not every browser opens a folded section when a link points into it.
+function unfold() {
+  const target = document.getElementById(location.hash.slice(1));
+  const folded = target?.closest("details.folded:not([open])");
+  if (!folded) return;
+  folded.open = true;
+  target.scrollIntoView();
+}
+addEventListener("hashchange", unfold);
+unfold();
+
 // On paper everything is open, except how each claim was judged, which would fill a page for each.
 let opened = [];
 addEventListener("beforeprint", () => {

@@ -67,6 +67,12 @@ def test_details_list_every_claim(screen) -> None:
     assert push.split()[-3:] == ["2.2", "4.5", "5.9"]
 
 
+def test_details_name_the_skipped_claims(screen) -> None:
+    skipped = {"verdict": NOT_RUN, "runs": 0}
+    rows = [replace(r, **skipped) if r.claim in ("C13", "C23") else r for r in everything()]
+    assert "\nSkipped: C13 (centralized multicast), C23 (scalability)\n" in screen(rows)
+
+
 def test_the_counts_of_the_first_sentence_are_those_of_the_groups(screen) -> None:
     in_model = {"evidence": "simulated", "from_model": True, "verdict": VERIFIED}
     changes = {"C4": in_model, "C16": in_model, "C17": in_model, "C8": {"evidence": "simulated"}}

@@ -1,4 +1,4 @@
-"""The summary of a validation leads with the answer, and fits a terminal of 80 by 24."""
+"""The summary of a validation leads with the answer, and fits a terminal of 80 by 32."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from testbed.analysis.verdicts.verdict import INCONCLUSIVE, NOT_RUN, REFUTED, VE
 from testbed.records import run_directory
 from testbed.reports import _summary_screen, html
 from testbed.reports.outcome import Outcome
+from tests import chromium
 from tests.unit.testbed.reports.test_validation_screen import everything, verdict
 
 HEALTH = {"ok": True, "reasons": [], "unexplained": []}
@@ -42,13 +43,21 @@ def change(rows: list[Verdict], *ids: str, part: str = "", **values: object) -> 
     return [replace(r, **values) if r.claim in ids and part in ("", r.part) else r for r in rows]
 
 
+def hierarchy(**values: object) -> list[Verdict]:
+    means = [{"nodes": n, "mean": n / 10} for n in (16, 32, 64, 128, 256)]
+    network = "hierarchy 2x2x2 with 20% loss at level 1 and 10% loss at level 2"
+    parts = claims.load("hierarchy").CLAIM.parts
+    return [verdict("hierarchy", part, details=means, notes=[network], **values) for part in parts]
+
+
 def fits(text: str) -> bool:
     """The shell's prompt takes the last line."""
-    return len(text.splitlines()) < 24 and max(map(len, text.splitlines())) <= 80
+    return len(text.splitlines()) < 32 and max(map(len, text.splitlines())) <= 80
 
 
 def test_a_quick_validation_states_the_result_the_method_and_what_was_not_tested(summary) -> None:
     rows = everything(clock="skip", conditions=CONDITIONS)
+    rows += hierarchy(clock="skip", conditions=CONDITIONS | {"topology": "hierarchy"})
     rows = change(rows, "C4", "C8", "C9", "C15", "C16", "C17", evidence="simulated", clock="")
     rows = change(rows, "C4", "C15", "C16", "C17", from_model=True)
     rows = change(rows, "C13", "C23", verdict=NOT_RUN, runs=0)
@@ -66,9 +75,9 @@ def test_a_quick_validation_states_the_result_the_method_and_what_was_not_tested
 QUICK = """\
 The latency, core load and fault tolerance claims below hold.
 Emulated: N hosts send real gossip packets via Linux routers, in virtual time.
-The figures are means, with topology two_subnets and fan-out 2.
+The figures are means, with fan-out 2.
 
-                                        N = 8     64    256   claim     verdict
+Topology two_subnets                    N = 8     64    256   claim     verdict
 Rounds to reach every host
   C1   push                               2.2    4.5    5.9   O(log N)  holds
   C12  topology-aware                     2.2    4.5    5.9   O(log N)  holds
@@ -78,11 +87,19 @@ Core router packets per round while all hosts gossip
 Rounds for the same reliability, compared with no failures
   C5   push, 50% packet loss              2.0 times as many   about 2   holds
   C6   push, 50% of hosts down            2.0 times as many   about 2   holds
+
+Topology hierarchy 2x2x2 with 20% loss at level 1 and 10% loss at level 2
+                                       N = 16     64    256   claim     verdict
+Rounds to reach every host
+       push                               1.6    6.4     26   O(log N)  holds
+       topology-aware                     1.6    6.4     26   O(log N)  holds
+Core router packets per round while all hosts gossip
+       push                               1.6    6.4     26   O(N)      holds
+       topology-aware                     1.6    6.4     26   O(1)      holds
+
 The clocks agree.
-Of 23 claims, 18 hold (15 emulated, 2 simulated, 1 in a model) and none is
-refuted. Partly tested: C15 (ACK/NAK cost), C16 (NAK storms), C17 (missed
-hosts). Skipped: C13 (centralized multicast), C23 (scalability).
-A validation without --quick runs the missing experiments for them.
+Of 24 claims, 19 hold (3 based on simulation or a model) and none is refuted.
+Another 5 need a validation without --quick.
 To see where the claims stop holding, run: testbed validate limits
 
 Every claim:  testbed show validation --details
@@ -96,10 +113,12 @@ def test_a_default_validation_names_each_clock_and_shows_the_emulated_sizes(summ
     load = {"clock": "skip", "details": means(16, 32, 64, 256, 1024)}
     rows = everything(clock="real", details=means(*(2**k for k in range(3, 11))))
     rows = change(change(rows, "C11", **load), "C12", part="load: form", **load)
+    rows += hierarchy(clock="skip")
     text = summary([*rows, verdict("C1", "form", evidence="simulated", details=means(16, 4096))])
     assert "every host (emulated, real time)" in text
     assert "per round while all hosts gossip (emulated, virtual time)" in text
     assert re.search(r"N = 16 +64 +1,024 ", text) and re.search(r"C1 +push +17 +65 +1,025 ", text)
+    assert re.search(r"N = 16 +64 +256 ", text)
     assert fits(text) and "--quick" not in text and "imulated" not in text
 
 
@@ -128,6 +147,48 @@ def test_no_row_of_a_refuted_claim_says_that_it_holds(summary) -> None:
     assert re.findall(r"^  C12 .*  (\w.*)$", text, re.M) == ["refuted", "in part"]
 
 
+def test_each_row_of_the_hierarchy_has_its_own_verdict(summary) -> None:
+    rows = change(hierarchy(), "hierarchy", part="core load: topology-aware", verdict=REFUTED)
+    text = summary([*everything(), *rows])
+    assert fits(text) and text.startswith("hierarchy is refuted.")
+    assert re.findall(r"^ {7}\w.*  (\w+)$", text, re.M) == ["holds", "holds", "holds", "refuted"]
+
+
+def test_an_older_validation_has_no_word_about_the_hierarchy(summary) -> None:
+    assert "hierarchy" not in summary(everything())
+
+
+def test_the_tally_counts_only_the_claims_that_a_longer_validation_would_test(summary) -> None:
+    rows = change(everything(), "C13", "C23", verdict=NOT_RUN, runs=0)
+    text = summary(rows, variant="quick", left_out=claims.experiments()["C13"])
+    expected = "Another 2 could not be fully tested, and 1 of those needs a validation without"
+    assert expected in " ".join(text.split())
+
+
+def test_the_report_leads_with_the_main_claims_and_folds_those_that_hold(summary) -> None:
+    rows = change(everything(), "C10", verdict=REFUTED)
+    summary([*change(rows, "C3", verdict=INCONCLUSIVE), *hierarchy()])
+    page = html.text(Path("results/validation/latest").resolve())
+    shown, folded = (
+        re.findall(r'class="claim" id="(\w+)"', part) for part in page.split('class="folded"')
+    )
+    assert shown == ["C1", "C11", "C12", "hierarchy", "C5", "C6", "C3", "C10"]
+    assert {*shown, *folded} == {"hierarchy", *(f"C{n}" for n in range(1, 24))}
+
+
+def test_the_report_does_not_fold_a_claim_that_the_user_selected(summary) -> None:
+    summary([row for row in everything() if row.claim in ("C2", "C11")], named=True)
+    assert 'class="folded"' not in html.text(Path("results/validation/latest").resolve())
+
+
+@pytest.mark.browser
+def test_a_link_reaches_a_folded_claim(summary, tmp_path: Path) -> None:
+    summary(everything())
+    page = html.write(Path("results/validation/latest").resolve())
+    with chromium.opened(f"{page.as_uri()}#C20", tmp_path / "profile") as browser:
+        assert browser.do("document.getElementById('C20').checkVisibility()")
+
+
 @pytest.mark.parametrize("count", [1, 2, 5, 12, 23])
 def test_many_failures_fit_with_the_refuted_claim_first(summary, count) -> None:
     rows = everything()
@@ -150,12 +211,16 @@ def test_a_busy_machine_is_named_once_and_its_figures_are_not_shown(summary) -> 
 def test_a_machine_that_can_only_simulate_claims_no_emulation(summary) -> None:
     text = summary(everything(evidence="simulated", verdict=VERIFIED))
     assert text.splitlines()[0].endswith("claims below hold in simulation.")
-    assert fits(text) and "(23 simulated)" in text and "emulated" not in text.lower()
+    assert (
+        fits(text)
+        and "(23 based on simulation or a model)" in text
+        and "emulated" not in text.lower()
+    )
 
 
 def test_a_claim_with_a_required_part_from_a_model_is_not_counted_as_emulated(summary) -> None:
     rows = change(everything(), "C10", "C19", part="form", evidence="simulated", from_model=True)
-    assert "23 hold (21 emulated, 2 partly in a model)" in summary(rows)
+    assert "23 hold (2 based on simulation or a model)" in summary(rows)
     assert "evidence: emulated; model" in summary([r for r in rows if r.claim == "C10"], named=True)
 
 
@@ -190,7 +255,7 @@ def test_the_summary_and_the_report_name_every_changed_setting(summary, manifest
 def test_the_figures_of_a_model_are_not_in_the_table(summary) -> None:
     text = summary(change(everything(), "C5", "C6", evidence="simulated", from_model=True))
     assert text.startswith("The latency and core load claims below hold.")
-    assert "times as many" not in text and "Partly tested: C5, C6." in " ".join(text.split())
+    assert "times as many" not in text and "Another 2 could not be fully tested." in text
 
 
 @pytest.mark.parametrize("numbers", [[10], [2, 3, 4, 9, 10], range(1, 24)])

@@ -31,7 +31,7 @@ from topologies.formats import manifest_json
 
 pytestmark = pytest.mark.long
 
-TIMES = {"C1", "C3", "C12"}
+TIMES = {"C1", "C3", "C12", "hierarchy"}
 """They say O(log N) on any network that connects all hosts without queues."""
 LOADS = {"C11", "C12", "C22", "backbone"}
 FACTORS = {"C5", "C6"}
@@ -47,7 +47,7 @@ ON_LINKS: dict[str, tuple[dict[str, Any], set[str]]] = {
     "one link": ({"links": "h1 loss_ratio=0.4"}, TIMES | LOADS | FACTORS),
     "classes": ({"host_classes": "50% loss_ratio=0.4"}, TIMES | LOADS | FACTORS),
     # The growth of C12's load needs no prediction.
-    "bursts": ({"access": "loss_ratio=0.3,burst_packets=20"}, BOUNDED | {"C12"}),
+    "bursts": ({"access": "loss_ratio=0.3,burst_packets=20"}, BOUNDED | {"C12", "hierarchy"}),
     "corruption": ({"access": "corrupt_ratio=0.3"}, BOUNDED),
     "queues": ({"access": "delay_ms=1,queue_packets=1"}, BOUNDED),
     "rates": ({"access": "rate_mbit=0.001"}, BOUNDED),

@@ -17,10 +17,11 @@ from testbed.analysis import claims
 from testbed.analysis.verdicts._limits.remedies import REMEDIES
 from testbed.progress import Progress
 from testbed.records import _listing, run_directory
-from testbed.reports._main_results import MainResults, ResultRow, Section, Topic
+from testbed.reports._main_results import NetworkTable, ResultRow, Section, Topic
 from testbed.reports.docs import _published, _published_limits
 from testbed.runner.validation import entry
 from tests.pages import ROOT
+from tests.unit.testbed.reports.test_validation_screen import verdict
 
 PUBLISHED = ROOT / _published.FOLDER
 in_clone = pytest.mark.skipif(not (ROOT / ".git").exists(), reason="only a clone has the results")
@@ -155,16 +156,18 @@ def test_git_ignores_a_users_runs_but_not_the_published_files(tmp_path: Path) ->
 
 def test_the_readmes_table_has_the_smallest_and_the_largest_size() -> None:
     def make_section(heading: str, by_size: bool, *figures: list[str]) -> Section:
-        rows = [ResultRow(None, "push", each, "O(1)", "holds") for each in figures]
+        details = [{"nodes": 16, "mean": 1.0, "half_width": 0.11}, {"nodes": 1024, "mean": 3.0}]
+        row = verdict("C11", "form", details=details)
+        rows = [ResultRow(row, "push", each, "O(1)", "holds") for each in figures]
         return Section(Topic("", heading, by_size), "", rows)
 
     sections = [
         make_section("Load", True, ["1", "2", "3"], ["4", "5", "6"]),
         make_section("Loss", False, ["twice"]),
     ]
-    text = _published._format_overview(MainResults([16, 64, 1024], sections, []))
+    text = _published._format_overview(NetworkTable("", [16, 64, 1024], sections))
     assert text.strip().splitlines()[2:] == [
-        "| Load | push | 1 with 16 hosts, 3 with 1,024 | O(1) | holds |",
-        "|  | push | 4 with 16 hosts, 6 with 1,024 | O(1) | holds |",
+        "| Load | push | 1 ± 0.2 with 16 hosts, 3 with 1,024 | O(1) | holds |",
+        "|  | push | 4 ± 0.2 with 16 hosts, 6 with 1,024 | O(1) | holds |",
         "| Loss | push | twice | O(1) | holds |",
     ]

@@ -1,4 +1,4 @@
-"""Every validation judges C22 on three levels with lossy upper links, and shows that network."""
+"""Every validation tests C22 and `hierarchy` on three levels with lossy upper links."""
 
 from __future__ import annotations
 
@@ -6,10 +6,14 @@ from pathlib import Path
 
 import pytest
 
+import testbed
 from testbed.analysis.queries.cell_conditions import parse_conditions
-from testbed.analysis.verdicts._three_levels import EXPERIMENTS
+from testbed.analysis.verdicts._three_levels import LOAD, SCALING, SCALING_LOAD, SPREAD
 from testbed.cli import main
+from testbed.records import run_directory
 from testbed.runner.validation import _plans
+
+EXPERIMENTS = LOAD, SPREAD
 
 
 def test_a_quick_validation_runs_both_experiments_on_hosts_of_one_lossy_network() -> None:
@@ -50,3 +54,48 @@ def test_screen_and_page_say_why_the_network_is_left_out(tmp_path: Path, capsys)
             in text
         )
         assert "longer validation" not in text and "With --full" not in text
+
+
+@pytest.mark.parametrize("variant", ["quick", "default"])
+def test_the_hierarchy_is_emulated_in_virtual_time_at_five_sizes(variant) -> None:
+    steps = {step.name: step for step in _plans.make(["hierarchy"], variant, (), {}).steps}
+    for name in (SCALING, SCALING_LOAD):
+        cells = [*map(parse_conditions, steps[name].experiment.manifest()["cells"])]
+        assert steps[name].skips and {cell.nodes for cell in cells} == {16, 32, 64, 128, 256}
+        for cell in cells:
+            assert cell.path_loss == pytest.approx((0, 1 - (0.8 * 0.9) ** 2))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("settings", "stand_ins"), [(["fan_out=3"], {}), ([], {"topology_aware": "pull"})]
+)
+@pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+def test_a_skipped_hierarchy_changes_no_other_experiment_or_error_rate(settings, stand_ins) -> None:
+    without, default = (
+        _plans.make(names, "quick", settings, stand_ins, hosts=False)
+        for names in (["C12"], ["C12", "hierarchy"])
+    )
+    assert [step.name for step in default.steps] == [step.name for step in without.steps]
+    assert (default.families, default.checks) == (without.families, without.checks)
+
+
+@pytest.mark.long
+def test_the_hierarchy_has_four_verdicts_with_the_calculated_loads_and_two_plots(tmp_path) -> None:
+    result = testbed.validate(
+        "hierarchy", simulate=True, seed=1, results=tmp_path, repeats=10, rounds=60
+    )
+    stored = run_directory.read_verdicts(result.run_dir)
+    rows = {row["part"]: row for row in stored}
+    assert len(stored) == 4 and "refuted" not in {row["verdict"] for row in stored}
+    network = "hierarchy 2x2x2 with 20% loss at level 1 and 10% loss at level 2"
+    assert {row["notes"][0] for row in stored} == {network}
+    for part, load in (
+        ("core load: push", lambda n: 0.72 * n**2 / (n - 1)),
+        ("core load: topology-aware", lambda n: 4 * 0.72),
+    ):
+        assert len(rows[part]["details"]) == 5
+        for size in rows[part]["details"]:
+            assert size["mean"] == pytest.approx(load(size["nodes"]), abs=2 * size["half_width"])
+    plots = {file.name for file in (result.run_dir / "plots").glob("*.png")}
+    assert plots == {"hierarchy_latency.png", "hierarchy_core_load.png"}

@@ -1,0 +1,143 @@
+"""hierarchy: the latency and core load claims also hold on a hierarchy with lossy links.
+
+The four parts apply the rules of C1, C11 and C12 to another network. They are a family of their
+own, so that they do not reduce the power of those claims' tests.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from testbed._spelling import join_words
+from testbed.analysis.claims import push_latency, topology_aware, uniform_core_load
+from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.verdicts import _constant_load, _size_series, _three_levels
+from testbed.analysis.verdicts import assumptions as assume
+from testbed.analysis.verdicts.claim import Claim, Part
+from testbed.analysis.verdicts.selection import (
+    Arm,
+    select_dissemination_arms,
+    select_saturated_arms,
+)
+from testbed.analysis.verdicts.verdict import Finding
+from testbed.records.tables import RunTables
+from topologies.parts._levels import group_links_by_level
+
+_PUSH_TIME, _AWARE_TIME = "latency: push", "latency: topology-aware"
+_PUSH_LOAD, _AWARE_LOAD = "core load: push", "core load: topology-aware"
+_LATENCY = "hierarchy_latency", _three_levels.SCALING
+_LOAD = "hierarchy_core_load", _three_levels.SCALING_LOAD
+
+_LOSSY_LEVELS = assume.Assumption(
+    "the network has at least two levels of routers below its core, and loses packets",
+    lambda cell: len(group_links_by_level(cell.graph)) > 1 and cell.path_loss[1] > 0,
+    lambda cell: cell.topology if cell.path_loss[1] else "no loss",
+)
+
+
+def _copy_part(claim: Claim, name: str, summary: str, plot: str, experiment: str) -> Part:
+    """Returns a part with the margin and the assumptions of another claim's part."""
+    part = claim.parts[name]
+    return replace(
+        part,
+        summary=summary,
+        reason=f"growth exponent, by the rule of `{name}` in {claim.id}",
+        requires=(*claim.requires, *part.requires),
+        plot=plot,
+        experiments=(experiment,),
+    )
+
+
+CLAIM = Claim(
+    id=_three_levels.CLAIM,
+    title="the latency and core load claims also hold on a lossy hierarchy",
+    rests_on=(_PUSH_TIME, _AWARE_TIME, _PUSH_LOAD, _AWARE_LOAD),
+    statement=(
+        "On a hierarchy whose links lose packets, push and topology-aware gossip reach all N hosts "
+        "in O(log N) rounds. The core load is O(N) with push, and O(1) with topology-aware gossip."
+    ),
+    source='lecture, "Analysis (contd.)" and "Topology-Aware Gossip", applied to several levels',
+    assumptions=(
+        "the routers, the subnets and the loss of each link stay fixed as N grows",
+        "each part also has the assumptions of the same part in C1, C11 or C12",
+    ),
+    requires=(_LOSSY_LEVELS,),
+    parts={
+        _PUSH_TIME: _copy_part(push_latency.CLAIM, "form", "push needs O(log N)", *_LATENCY),
+        _AWARE_TIME: _copy_part(
+            topology_aware.CLAIM, "time: form", "topology-aware gossip needs O(log N)", *_LATENCY
+        ),
+        _PUSH_LOAD: _copy_part(uniform_core_load.CLAIM, "form", "uniform choice: O(N)", *_LOAD),
+        _AWARE_LOAD: _copy_part(
+            topology_aware.CLAIM, "load: form", "topology-aware choice: O(1)", *_LOAD
+        ),
+    },
+    refuted_if="the rule of C1, C11 or C12 refutes one of the four growth rates",
+    evidence=("emulated", "simulated"),
+    estimator="latency: as for C1; core load: as for C11",
+    expect=(
+        "with 2x2x2 subnets, 20% loss at level 1, 10% at level 2 and b = 2: 0.72 N^2 / (N - 1) "
+        "core packets per round with push, and 2.88 with topology-aware gossip",
+    ),
+    family="lossy hierarchy",
+    experiments=(_three_levels.SCALING, _three_levels.SCALING_LOAD),
+)
+
+
+def _assess_push_load(arm: Arm) -> Finding:
+    form, _ = uniform_core_load.assess(arm)
+    return form
+
+
+def _assess_aware_load(arm: Arm) -> Finding:
+    return _constant_load.assess_constant_load(CLAIM, _AWARE_LOAD, arm)
+
+
+_RULES = (
+    (_PUSH_TIME, "push", select_dissemination_arms, push_latency.assess_time_growth),
+    (_AWARE_TIME, "topology_aware", select_dissemination_arms, topology_aware.assess_time),
+    (_PUSH_LOAD, "push", select_saturated_arms, _assess_push_load),
+    (_AWARE_LOAD, "topology_aware", select_saturated_arms, _assess_aware_load),
+)
+
+
+def judge(tables: Sequence[RunTables], stand_in: Mapping[str, str]) -> list[Finding]:
+    findings = []
+    for part, protocol, select_arms, assess in _RULES:
+        all_arms = select_arms(tables, stand_in.get(protocol, protocol))
+        arms, outside = CLAIM.split(_size_series.join_size_series(all_arms), part)
+        findings += outside
+        for arm in arms:
+            findings.append(_adopt_finding(assess(arm), part, arm))
+        if not all_arms:
+            because = f"no run of {protocol} as in {CLAIM.experiments_of(part)[0]}"
+            findings += CLAIM.not_run(part, because=because)
+    return findings
+
+
+def _adopt_finding(finding: Finding, part: str, arm: Arm) -> Finding:
+    """Returns another claim's finding as one on this part. Its first note describes the network,
+    for the heading of the main results."""
+    return replace(
+        finding,
+        claim=CLAIM.id,
+        part=part,
+        statement=CLAIM.statement,
+        source=CLAIM.source,
+        plot=CLAIM.parts[part].plot,
+        notes=(_describe_network(arm.cells[0]), *finding.notes),
+    )
+
+
+def _describe_network(cell: Conditions) -> str:
+    """Returns a text such as "hierarchy 2x2x2 with 20% loss at level 1 and 10% at level 2"."""
+    losses = []
+    for level, names in group_links_by_level(cell.graph).items():
+        links = [link for link in cell.graph.links if link.name in names]
+        ratios = {way.loss_ratio for link in links for way in (link.up, link.down)}
+        if any(ratios):
+            bound = "up to " if len(ratios) > 1 else ""
+            losses.append(f"{bound}{100 * max(ratios):g}% loss at level {level}")
+    name = f"{cell.topology} {cell.parameters.get('branches', '')}".strip()
+    return f"{name} with {join_words(losses)}" if losses else name
