@@ -186,7 +186,7 @@ def test_a_link_reaches_a_folded_claim(summary, tmp_path: Path) -> None:
     summary(everything())
     page = html.write(Path("results/validation/latest").resolve())
     with chromium.opened(f"{page.as_uri()}#C20", tmp_path / "profile") as browser:
-        assert browser.do("document.getElementById('C20').checkVisibility()")
+        assert browser.do("return document.getElementById('C20').checkVisibility()")
 
 
 @pytest.mark.parametrize("count", [1, 2, 5, 12, 23])
