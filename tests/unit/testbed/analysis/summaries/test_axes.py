@@ -248,7 +248,7 @@ def test_a_clear_but_tiny_change_has_its_ratio() -> None:
 
 @pytest.mark.parametrize(
     ("half", "verb"),
-    [(1, "(2 times)."), (2.2, "(unclear)."), (4, "(unclear). About 15 more")],
+    [(1, "(2 times)."), (2.2, "(unclear)."), (4, "(unclear).")],
 )
 def test_a_trend_that_only_just_fails_the_test_is_not_denied(half: float, verb: str) -> None:
     rows = [row("push", 5, half, rounds_to_all=x) | {"nodes": x} for x in (3, 6)]
