@@ -21,7 +21,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("cases", nargs="*", help="the names of cases; the default is all")
+    parser.add_argument("cases", nargs="*", help="the names of cases; the default is CASES")
     parser.add_argument("--trials", type=int, default=200, help="samples per case")
     parser.add_argument("--runs", type=int, default=2000, help="simulated runs per case")
     parser.add_argument("--seed", type=int, default=1)
@@ -33,7 +33,8 @@ def main() -> int:
     worst = 0.0
     print(f"{'holds':40} runs  true mean  false <=  false >=     loose")
     for name in asked.cases or known_means.CASES:
-        case, rng = known_means.CASES[name], np.random.default_rng(asked.seed)
+        case = (known_means.CASES | known_means.MISLEADING)[name]
+        rng = np.random.default_rng(asked.seed)
         with tempfile.TemporaryDirectory() as folder:
             pool = known_means.simulate_pool(case, asked.runs, asked.seed, Path(folder))
             mean = metrics.per_run(pool)[case.metric].mean()

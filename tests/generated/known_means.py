@@ -45,6 +45,7 @@ _COUNTER = {"nodes": 8, "retention": "counter", "k_counter": 8, "loss_ratio": 0.
 # The sender never gives up, or a rare run would make the mean infinite.
 _DIRECT = {"protocols": "centralized", "nodes": 16, "max_tries": 100, "horizon_rounds": 600}
 _BURSTS = _DIRECT | {"loss_ratio": 0.01, "access": "burst_packets=2"}
+_LOSSY = {"nodes": 16, "loss_ratio": 0.01}
 _QUEUE = {"protocol.rate_mbit": 1, "core": "delay_ms=2,jitter_ms=2,queue_packets=4"}
 CASES = {
     "source may stop": Case("coverage", 30, _COIN, (0.75, 1)),
@@ -89,13 +90,14 @@ CASES = {
         "seconds_to_all", 20, _DIRECT | {"access": "corrupt_ratio=0.001"}, (0, 0.5)
     ),
     "full queue": Case("seconds_to_all", 20, _DIRECT | _QUEUE, (0, 0.5)),
-    "repairs by gossip": Case(
-        "seconds_to_all", 25, {"protocols": "pbcast", "nodes": 16, "loss_ratio": 0.01}, (0, 8)
-    ),
-    "half of a tree": Case(
-        "seconds_to_half", 20, {"protocols": "tree", "nodes": 16, "loss_ratio": 0.01}, (0, 8)
-    ),
+    "half of a tree": Case("seconds_to_half", 20, _LOSSY | {"protocols": "tree"}, (0, 8)),
 }
+MISLEADING = {
+    "repairs in a tree": Case("seconds_to_all", 25, _LOSSY | {"protocols": "tree"}, (0, 8)),
+    "repairs on request": Case("seconds_to_all", 25, _LOSSY | {"protocols": "srm"}, (0, 8)),
+    "repairs by gossip": Case("seconds_to_all", 25, _LOSSY | {"protocols": "pbcast"}, (0, 8)),
+}
+"""Cases in which over 5% of the false claims hold. The benchmark runs them only by name."""
 
 
 def simulate_pool(case: Case, runs: int, seed: int, folder: Path) -> RunTables:
