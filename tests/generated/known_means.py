@@ -90,7 +90,9 @@ CASES = {
         "seconds_to_all", 20, _DIRECT | {"access": "corrupt_ratio=0.001"}, (0, 0.5)
     ),
     "full queue": Case("seconds_to_all", 20, _DIRECT | _QUEUE, (0, 0.5)),
-    "half of a tree": Case("seconds_to_half", 20, _LOSSY | {"protocols": "tree"}, (0, 8)),
+    "half of a tree": Case(
+        "seconds_to_half", 20, {"protocols": "tree", "nodes": 16, "loss_ratio": 0.1}, (0, 8)
+    ),
 }
 MISLEADING = {
     "repairs in a tree": Case("seconds_to_all", 25, _LOSSY | {"protocols": "tree"}, (0, 8)),
