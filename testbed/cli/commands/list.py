@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 KINDS = ("protocols", "programs", "topologies", "experiments", "claims", "metrics", "plots")
 _CHOICES = (*KINDS, "results")
-_GENERAL_EXPERIMENTS = ("latency", "core_load", "lossy_hierarchy", "lossy_hierarchy_load")
+_GENERAL_EXPERIMENTS = ("latency", "core_load", "three_levels_scaling", "three_levels_scaling_load")
 """These suit any protocol and size. Each of the others studies one question."""
 
 
