@@ -87,9 +87,11 @@ REMEDIES = {
         effect=Quantity("rounds to reach all 32 hosts", "rounds_to_all"),
         cost=Quantity("messages per host to reach all hosts", "traffic_to_last"),
         note="Hosts send twice as many packets per round, so a burst of 10 packets ends sooner. "
-        "This result does not apply to outages of a fixed duration, which gossip must outlast.",
+        "C5 still fails: with this fan-out, simulated push needs 2.0 rounds without loss and 3.8 "
+        "with independent loss, so bursts still triple the time. This result does not apply to "
+        "outages of a fixed duration, which gossip must outlast.",
         symptom="Push needs {} rounds to reach 32 hosts, but about 7.5 with independent loss",
-        outcome="{} rounds",
+        outcome="{} rounds, but about 3.8 with independent loss, so the claim still fails",
     ),
     "pull_with_loss": Remedy(
         title="both push and pull",
