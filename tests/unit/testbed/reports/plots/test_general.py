@@ -376,8 +376,9 @@ def test_each_line_of_fan_outs_has_its_own_answer(cell: PlotCell) -> None:
 
 
 @pytest.mark.long
-def test_points_that_are_moved_aside_have_their_true_size_in_the_table() -> None:
-    result = testbed.simulate("latency", protocols=["push"], nodes=[4, 8, 16], repeats=3, **QUIET)
+def test_points_that_are_moved_aside_have_their_true_size_in_the_table(tmp_path) -> None:
+    settings = {"nodes": [4, 8, 16], "repeats": 3, "results": tmp_path}
+    result = testbed.simulate("latency", protocols=["push"], **settings, **QUIET)
     rows = _numbers.read_table(result.plot("dissemination_time"))
     assert {*rows[rows["series"].str.endswith("runs")]["x"]} == {4, 8, 16}
     assert [*rows.dropna(subset="low")["x"]] == [4, 8, 16]
