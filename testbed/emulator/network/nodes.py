@@ -15,9 +15,12 @@ import os
 import select
 import signal
 import subprocess
+import sys
+import threading
 from collections.abc import Iterator, Mapping, Sequence, Set
 from contextlib import contextmanager
 from typing import Any
+from weakref import WeakSet
 
 import mininet.link
 import mininet.node
@@ -35,6 +38,24 @@ from testbed.emulator.network import (
 from testbed.emulator.network.bulk_build import namespace_problem
 from testbed.errors import TestbedError, UsageError
 from topologies.formats import _spellings
+
+_MOST_SHARED_SHELLS = 300
+"""A node with a shell holds three descriptors, and the usual limit is 1,024."""
+
+_running: WeakSet[Node] = WeakSet()
+
+
+def _start_shells_before_fork() -> None:
+    """Lets a script's worker processes share the shells, as in Mininet. A shell that a worker had
+    started would end with the worker, and so would its background jobs."""
+    forking_module = sys._getframe(1).f_globals.get("__name__", "")
+    is_worker = forking_module.partition(".")[0] not in ("testbed", "subprocess")
+    if is_worker and len(_running) <= _MOST_SHARED_SHELLS:
+        for node in list(_running):
+            node._ensure_shell()
+
+
+os.register_at_fork(before=_start_shells_before_fork)
 
 
 class Node(mininet.node.Node):
@@ -56,6 +77,8 @@ class Node(mininet.node.Node):
     _stdout: Any = None
     _poll: select.poll | None = None
     _processes: list[subprocess.Popen[bytes]]
+    _lock: threading.RLock
+    """Held while the shell starts, and while `_processes` is updated."""
 
     @classmethod
     def setup(cls) -> None:
@@ -81,8 +104,9 @@ class Node(mininet.node.Node):
     def startShell(self, mnopts: str | None = None) -> None:
         """Starts the bash. If Mininet's __init__ calls this, it only makes the namespace."""
         if self._netns is None:
-            self._processes = []
+            self._processes, self._lock = [], threading.RLock()
             self._netns = self._open_namespace()
+            _running.add(self)
             return
         self._starting, self._as_built = True, False
         try:
@@ -107,15 +131,16 @@ class Node(mininet.node.Node):
         return descriptor
 
     def _ensure_shell(self) -> bool:
-        if not (self._starting or self._shell or self._netns is None):
-            self.startShell()
+        if self._netns is not None:
+            with self._lock:
+                if not (self._starting or self._shell):
+                    self.startShell()
         return self._shell is not None
 
     def _popen(self, cmd: list[str], **params: Any) -> subprocess.Popen[bytes]:
         try:
             if self._starting:
                 return _shell_start.start_shell(self, super()._popen, cmd, params)
-            self._processes = [old for old in self._processes if old.poll() is None]
             _dropped_entries.save_before_command(self, cmd)
             process: subprocess.Popen[bytes] = super()._popen(cmd, **params)
         except FileNotFoundError as error:
@@ -124,7 +149,9 @@ class Node(mininet.node.Node):
             remedy = "install Debian's package mininet, or in a clone: make setup"
             raise TestbedError(f"{self.name}: no mnexec; {remedy}") from error
         _dropped_entries.restore_after_process(self, process)
-        self._processes.append(process)
+        with self._lock:
+            self._processes = [old for old in self._processes if old.poll() is None]
+            self._processes.append(process)
         return process
 
     def sendCmd(self, *args: Any, **params: Any) -> None:
@@ -194,6 +221,7 @@ class Node(mininet.node.Node):
         if self.ended:
             return
         self.ended = True
+        _running.discard(self)
         if any(intf.link for intf in self.intfList()) and not _stopping.is_ending_together():
             _crash.end_silently(self, self._processes)
         else:

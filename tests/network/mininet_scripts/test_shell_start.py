@@ -3,19 +3,23 @@
 from __future__ import annotations
 
 import errno
+import multiprocessing
 import os
 import subprocess
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, NoReturn
 
 import pytest
+from mininet.topo import SingleSwitchTopo
 
 from testbed.emulator.kernel import namespaces
-from testbed.emulator.network import Host
+from testbed.emulator.network import Host, Network
 from testbed.errors import TestbedError
 from tests.network.mininets import single
+from topologies import two_subnets
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
@@ -102,6 +106,40 @@ def test_a_shell_starts_in_an_atexit_handler() -> None:
         [sys.executable, "-c", script], capture_output=True, text=True, check=True
     )
     assert done.stdout.split() == ["h1-eth0", "lo"], done.stderr
+
+
+def test_other_threads_wait_while_one_starts_the_shell() -> None:
+    starting, asked = threading.Event(), threading.Event()
+
+    class Slow(Host):
+        def _popen(self, cmd: list[str], **params: Any) -> Any:
+            if not starting.is_set():
+                starting.set()
+                asked.wait(0.3)  # it must not be answered before the shell runs
+            return super()._popen(cmd, **params)
+
+    with single(host=Slow) as net, ThreadPoolExecutor(1) as pool:
+        first = pool.submit(net["h1"].pexec, "echo first")
+        assert starting.wait(60)
+        second = net["h1"].pexec("echo second")
+        asked.set()
+        assert [first.result(), second] == [("first\n", "", 0), ("second\n", "", 0)]
+
+
+@pytest.mark.parametrize("shape", [two_subnets.build(2), SingleSwitchTopo(2)])
+def test_a_background_job_outlives_the_worker_process_that_started_it(shape: Any) -> None:
+    with Network(shape) as net:
+        context = multiprocessing.get_context("fork")
+        worker = context.Process(target=net["h1"].cmd, args=["sleep 600 &"])
+        worker.start()
+        worker.join()
+        assert net["h1"].cmd("jobs").split() == ["[1]+", "Running", "sleep", "600", "&"]
+
+
+def test_the_testbeds_own_forks_start_no_shell() -> None:
+    with Network(SingleSwitchTopo(2, lopts={"delay": "1ms"})) as net:
+        subprocess.run(["true"], preexec_fn=os.setsid, check=True)
+        assert [host._shell for host in net.hosts] == [None, None]
 
 
 class StartsShell(Host):
