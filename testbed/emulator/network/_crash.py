@@ -22,7 +22,7 @@ _MARK = 0x7E5C_0000
 # A drop in the output hook would make `sendto` fail, so the packet is only marked there.
 _MARKING = f"""table inet testbed_crash {{
 chain sent {{ type filter hook output priority 0;
-meta l4proto != {{ tcp, icmp, ipv6-icmp, igmp }} meta mark set {_MARK}
+meta l4proto != {{ tcp, icmp, icmpv6, igmp }} meta mark set {_MARK}
 }}
 }}
 """

@@ -101,6 +101,13 @@ def test_the_peers_of_a_stopped_host_see_a_crash(shape: Any, method: str, tmp_pa
     assert (tmp_path / "log").exists()
 
 
+def test_a_program_gets_sigterm_on_a_machine_without_protocol_names(tmp_path: Path) -> None:
+    if Path("/etc/protocols").exists():
+        namespaces.mount("/dev/null", "/etc/protocols", "", namespaces.MS_BIND)
+    with Network(two_subnets.build(2)) as net:
+        assert stop_first_host(net, "stop", tmp_path / "log") == 0
+
+
 def test_a_program_is_killed_if_its_datagrams_cannot_be_dropped(tmp_path: Path) -> None:
     with pytest.MonkeyPatch.context() as patch, Network(two_subnets.build(2)) as net:
         patch.setitem(bridge_hooks._NETDEV_HOOKS, "postrouting", "unknown")  # as before Linux 5.16
