@@ -11,7 +11,7 @@ import re
 import select
 import time
 from collections.abc import Callable
-from subprocess import Popen
+from subprocess import DEVNULL, Popen, TimeoutExpired
 from typing import Any
 
 from testbed.emulator.kernel import open_ports
@@ -20,6 +20,14 @@ from testbed.errors import TestbedError
 # Seconds in addition to the transmission: for the start of iperf and the server's report at the
 # end.
 _PATIENCE_S = 10.0
+
+# Without a limit, a client whose packets are all lost tries to connect for over two minutes.
+_CLIENT_PATIENCE_S = 30.0
+
+_STALLED = "the TCP transfer stalled, as it does under heavy loss; use iperfudp (l4Type='UDP')"
+_LOST_END = (
+    "the final datagrams did not arrive, so there is no result; can the two ping each other?"
+)
 
 _RATE = re.compile(r"[\d.]+ \w+/sec")
 
@@ -38,34 +46,57 @@ def iperf(
     if fmt:
         base += ["-f", fmt]
     listener = server.popen([*base, "-s"])
+    heard: list[str] = []
+
+    def has_reported() -> bool:
+        return bool(_RATE.search(_read_server_output(listener, heard)))
+
     try:
         protocol = "udp" if udp_rate else "tcp"
-        _wait_until(lambda: port in open_ports.list_ports(listener.pid, protocol), server, port)
+        port_error = TestbedError(f"{server}: iperf -s cannot listen on port {port}; is it in use?")
+        if not _wait_until(lambda: port in open_ports.list_ports(listener.pid, protocol)):
+            raise port_error
         rate = ["-b", udp_rate] if udp_rate else []
-        sent, problem, _ = client.pexec([*base, "-t", str(seconds), "-c", server.IP(), *rate])
-        client_rates = _RATE.findall(sent)
-        if not client_rates:
+        command = [*base, "-t", str(seconds), "-c", server.IP(), *rate]
+        sent, problem = _run_client(client, command, float(seconds) + _CLIENT_PATIENCE_S)
+        if listener.poll() is not None and not has_reported():  # another program was listening
+            raise port_error
+        if not (client_rates := _RATE.findall(sent)):
             raise TestbedError(
                 f"{client}: iperf to {server} reports no rate: {(problem or sent).strip()!r};"
-                " can the two ping each other?"
+                " can the two ping each other? If they can, but lose many packets, use iperfudp"
             )
-        heard: list[str] = []
-        _wait_until(lambda: bool(_RATE.findall(_read_server_output(listener, heard))), server, port)
+        if not _wait_until(has_reported) and not udp_rate:
+            listener.terminate()  # it then reports what has arrived so far
+            _wait_until(lambda: has_reported() or listener.poll() is not None)
+        if not has_reported():
+            cause = _LOST_END if udp_rate else _STALLED
+            raise TestbedError(f"{client}: iperf to {server}: {cause}")
         return _RATE.findall("".join(heard))[-1], client_rates[-1]
     finally:
         listener.kill()
         listener.communicate()
 
 
-def _wait_until(done: Callable[[], bool], server: Any, port: int) -> None:
+def _run_client(client: Any, command: list[str], limit_s: float) -> tuple[str, str]:
+    """Returns the standard output and standard error."""
+    with client.popen(command, stdin=DEVNULL, text=True) as process:
+        try:
+            sent, problem = process.communicate(timeout=limit_s)
+        except TimeoutExpired:
+            return "", f"no result within {limit_s:g} s"
+        finally:
+            process.kill()
+    return sent, problem
+
+
+def _wait_until(done: Callable[[], bool]) -> bool:
     deadline = time.monotonic() + _PATIENCE_S
     while not done():
         if time.monotonic() > deadline:
-            raise TestbedError(
-                f"{server}: iperf -s on port {port} did not start listening or report a result "
-                f"within {_PATIENCE_S:g} s; is the port in use?"
-            )
+            return False
         time.sleep(0.01)
+    return True
 
 
 def _read_server_output(listener: Popen[bytes], heard: list[str]) -> str:

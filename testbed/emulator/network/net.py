@@ -22,7 +22,14 @@ from mininet.node import NullController
 
 from testbed.emulator import shaping
 from testbed.emulator.lab import attach
-from testbed.emulator.network import _stopping, addressing, bulk_build, class_overrides, teardown
+from testbed.emulator.network import (
+    _pings,
+    _stopping,
+    addressing,
+    bulk_build,
+    class_overrides,
+    teardown,
+)
 from testbed.emulator.network.iperf import iperf
 from testbed.emulator.network.links import Intf, Link, cut_to_mtu
 from testbed.emulator.network.nodes import Host, Node, Router
@@ -243,6 +250,19 @@ class Network(mininet.net.Mininet):
         count: int = super().__len__()
         return count + len(self.routers)
 
+    def ping(self, hosts: Sequence[Any] | None = None, timeout: Any = None) -> float:
+        """Pings between all pairs of hosts, and returns the percentage of lost pings. On a graph,
+        the hosts ping in parallel, and the default `timeout` depends on the links' delays."""
+        with _pings.start(self, hosts, timeout) as senders:
+            lost_percent: float = super().ping(senders, timeout)
+        return lost_percent
+
+    def pingFull(self, hosts: Sequence[Any] | None = None, timeout: Any = None) -> list[Any]:
+        """Pings like `ping`, and returns the sender, the target and the figures of each ping."""
+        with _pings.start(self, hosts, timeout, measures_rtt=True) as senders:
+            results = super().pingFull(senders, timeout)
+        return [(_pings.get_node(one), _pings.get_node(other), rtt) for one, other, rtt in results]
+
     def iperf(
         self,
         hosts: Sequence[Any] | None = None,
@@ -258,11 +278,10 @@ class Network(mininet.net.Mininet):
         if l4Type not in ("TCP", "UDP"):
             raise UsageError(f"iperf: unknown l4Type {l4Type!r}; use TCP or UDP")
         udp_rate = udpBw if l4Type == "UDP" else None
+        output(f"*** Iperf: {l4Type} bandwidth between {client} and {server}\n")
         rates = iperf(client, server, udp_rate=udp_rate, fmt=fmt, seconds=seconds, port=port)
         results = [udpBw, *rates] if udp_rate else [*rates]
-        output(
-            f"*** Iperf: {l4Type} bandwidth between {client} and {server}\n*** Results: {results}\n"
-        )
+        output(f"*** Results: {results}\n")
         return results
 
     def delNode(self, node: Any, nodes: list[Any] | None = None) -> None:

@@ -11,7 +11,10 @@ import io
 import os
 import re
 import shutil
+import socket
+import sys
 from pathlib import Path
+from typing import Any
 
 import pytest
 from mininet import cli, log, topo
@@ -20,7 +23,9 @@ from mininet import net as stock_net
 from mininet import node as stock_nodes
 from mininet import nodelib as stock_switches
 
+from testbed.emulator.kernel import namespaces
 from testbed.emulator.network import Bridge, Host, Intf, Link, Network, Node, Router
+from testbed.emulator.network.iperf import iperf
 from testbed.errors import TestbedError
 from tests.network.mininets import single
 from topologies import two_subnets
@@ -67,6 +72,44 @@ def test_iperf_to_a_host_that_cannot_be_reached_is_an_error() -> None:
         net.configLinkStatus("s1", "h1", "down")
         with pytest.raises(TestbedError, match=r"h1: iperf to h2 reports no rate: .*ping"):
             net.iperf(seconds=1)
+
+
+def drop_at(host: Any, match: str) -> None:
+    rules = f"table ip t {{ chain c {{ type filter hook input priority 0; {match} drop; }}; }}"
+    assert host.cmd(f"nft '{rules}'") == ""
+
+
+def test_iperf_gives_up_on_a_server_that_never_answers(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sys.modules[iperf.__module__], "_CLIENT_PATIENCE_S", 0)
+    with single() as net:
+        drop_at(net["h2"], "tcp dport 5001")
+        with pytest.raises(TestbedError, match=r"no result within 1 s.*use iperfudp"):
+            net.iperf(seconds=1)
+
+
+def test_iperf_reports_what_arrived_before_tcp_stalled() -> None:
+    with single() as net:
+        drop_at(net["h2"], "tcp dport 5001 quota over 50 kbytes")
+        server, _ = net.iperf(seconds=1, fmt="k")
+        assert 0 < float(server.split()[0]) < 50 * 8.2
+
+
+@pytest.mark.parametrize("protocol", ["TCP", "UDP"])
+def test_iperf_blames_the_port_only_if_it_is_taken(protocol: str) -> None:
+    with single() as net:
+        if protocol == "UDP":
+            drop_at(net["h2"], "udp dport 5001")
+            with pytest.raises(TestbedError, match="the final datagrams did not arrive"):
+                net.iperf(l4Type=protocol, seconds=1)
+        with namespaces.in_netns(net["h2"].netns):
+            other = socket.socket(
+                type=socket.SOCK_DGRAM if protocol == "UDP" else socket.SOCK_STREAM
+            )
+        with other, pytest.raises(TestbedError, match=r"h2: .* port 5001; is it in use"):
+            other.bind(("", 5001))
+            if protocol == "TCP":
+                other.listen()
+            net.iperf(l4Type=protocol, seconds=1)
 
 
 def test_a_network_works_without_mnexec_until_a_host_uses_popen(

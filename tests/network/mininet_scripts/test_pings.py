@@ -1,0 +1,97 @@
+"""`pingall` on a graph runs in parallel, and gives the results of Mininet's own loop."""
+
+from __future__ import annotations
+
+import re
+import signal
+from typing import Any
+
+import mininet.net
+import pytest
+
+import testbed
+from testbed.emulator.network import _pings
+from tests.network.mininets import single
+
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
+
+
+@pytest.fixture
+def printed(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    texts: list[str] = []
+    monkeypatch.setattr(mininet.net, "output", texts.append)
+    monkeypatch.setattr(_pings, "output", texts.append)
+    return texts
+
+
+@pytest.mark.parametrize("senders", [1, 3, 64])
+@pytest.mark.parametrize("method", ["ping", "pingFull"])
+def test_output_and_results_are_mininets(
+    method: str, senders: int, printed: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def observe(ping: Any, *arguments: Any) -> tuple[Any, str]:
+        printed.clear()
+        result = ping(*arguments)
+        if method == "pingFull":
+            result = [(one, other, figures[:2]) for one, other, figures in result]
+        return result, re.sub(r"\d+\.\d+", "RTT", "".join(printed))
+
+    monkeypatch.setattr(_pings, "_MOST_SENDERS", senders)
+    with testbed.Network("two_subnets", nodes=4) as net:
+        net["h2"].cmd(f"ip route add unreachable {net['h3'].IP()}")
+        net.set_loss(1, "h4")
+        for hosts in None, [net["h3"], net["h1"], net["h3"]]:
+            ours = observe(getattr(net, method), hosts, "0.1")
+            assert ours == observe(getattr(mininet.net.Mininet, method), net, hosts, "0.1")
+            assert ("h1 -> h2 h3 X \n" if hosts is None else "h1 -> h3 h3 \n") in ours[1]
+
+
+def test_replies_on_long_paths_are_not_lost() -> None:
+    with testbed.Network("two_subnets", nodes=2, access_delay_ms=300, core_delay_ms=300) as net:
+        assert net.pingAll() == 0
+        assert net.pingAll(timeout=0.2) == 100
+
+
+def plan(net: Any, measures_rtt: bool = False) -> tuple[float, int] | None:
+    ways = _pings._read_impairments(net)
+    return None if ways is None else _pings._plan(net, ways, measures_rtt)
+
+
+def test_the_wait_and_the_order_follow_the_links() -> None:
+    with testbed.Network("two_subnets", nodes=2, loss_ratio=0.2) as net:
+        link = net["h1"].intf()
+        assert plan(net) == plan(net, measures_rtt=True) == (1, 64)
+        link.config(delay="100ms", jitter="10ms")
+        assert plan(net) == (pytest.approx(1.28), 64)
+        link.config(bw=1)
+        assert (plan(net), plan(net, measures_rtt=True)) == ((10, 64), (10, 1))
+        link.config(bw=1, max_queue_size=5)
+        assert plan(net) == (10, 1)
+
+
+def test_other_networks_keep_mininets_loop() -> None:
+    with single() as net:
+        assert plan(net) is None
+    with testbed.Network("two_subnets", nodes=2) as net:
+        net.addLink("h1", "h2")
+        assert plan(net) is None
+    with testbed.Network("two_subnets", nodes=2) as net:
+        assert net["h1"].cmd("tc qdisc replace dev h1-eth0 root pfifo limit 1") == ""
+        assert plan(net) is None
+
+
+def test_an_interrupt_ends_all_pings(monkeypatch: pytest.MonkeyPatch) -> None:
+    loops = []
+    popen = _pings.Popen
+    monkeypatch.setattr(_pings, "Popen", lambda *a, **k: loops.append(popen(*a, **k)) or loops[-1])
+
+    def interrupt_at_first_answer(text: str) -> None:
+        if text == "h2 ":
+            raise KeyboardInterrupt
+
+    monkeypatch.setattr(mininet.net, "output", interrupt_at_first_answer)
+    with testbed.Network("two_subnets", nodes=4) as net:
+        net.set_loss(1, "h4")
+        with pytest.raises(KeyboardInterrupt):
+            net.pingAll(timeout=600)
+        assert [loop.returncode for loop in loops] == [-signal.SIGKILL] * 4
