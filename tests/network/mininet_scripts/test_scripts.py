@@ -106,6 +106,28 @@ def pings(said):
 
 
 @pytest.mark.long
+def test_sudo_runs_its_command_or_says_why_not(shell):
+    forms = """
+for form in ["", "-E", "-u root", "-Hnuroot", "--user=root --", "-p 'pass: ' -S", "-i", "-s", "-k"]:
+    assert h1.cmd("sudo", form, "A='b c' sh -c 'echo $A $1' - -u") == "b c -u\\r\\n", form
+assert h1.cmd("sudo -v; sudo -s; echo echo a | sudo -s; sudo -D / pwd").split() == ["a", "/"]
+assert h1.cmd("sudo -b sleep 600; sudo false; echo $?").split() == ["1"]
+print("user", h1.cmd("sudo -u nobody id -un 2>/dev/null").strip())
+h1.cmd("sudo -u absent touch ran >/dev/null 2>&1; sudo --chroot / touch not >/dev/null 2>&1")
+"""
+    status, said = shell(LAN % "" + forms)
+    assert status == 0, said
+    assert ("user nobody" in said) != (
+        "ran as root, because this lab cannot switch to nobody" in said
+    )
+    if os.geteuid() == 0 and "4294967295" in Path("/proc/self/uid_map").read_text():
+        assert "user nobody" in said
+    assert "mine.py: sudo: ran as root, because this lab cannot switch to absent: touch ran" in said
+    assert "mine.py: sudo: not run, because an option is not supported in a lab: --chroot" in said
+    assert Path("ran").exists() and not Path("not").exists()
+
+
+@pytest.mark.long
 def test_tc_cuts_a_link_however_it_is_called(shell):
     ways = """
 CUT = "tc qdisc add dev %s root netem loss 100%%"
