@@ -8,6 +8,7 @@ network keeps Mininet's order, because ARP and learning switches depend on it.
 from __future__ import annotations
 
 import os
+import re
 import signal
 from collections.abc import Generator, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
@@ -15,7 +16,7 @@ from itertools import chain, takewhile
 from subprocess import DEVNULL, PIPE, STDOUT, Popen
 from typing import Any
 
-from mininet.log import output
+from mininet.log import output, warn
 
 from testbed.emulator.kernel import _queue_counts, namespaces
 from testbed.emulator.network.nodes import Node
@@ -64,6 +65,9 @@ def start(
         hosts = net.hosts
         output("*** Ping: testing ping reachability\n")
     wait_s, at_once = _plan(net, ways, measures_rtt)
+    if timeout and not re.match(r"\s*[\d.]", str(timeout)):  # `ping` would wait for ever
+        warn(f"*** ping: ignored the timeout {timeout!r}; give a number of seconds\n")
+        timeout = None
     with closing(_ping_all(hosts, str(timeout or round(wait_s, 3)), at_once)) as answers:
         senders = {host: _Sender(host, answers) for host in hosts}
         yield [senders[host] for host in hosts]

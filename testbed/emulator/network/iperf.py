@@ -24,6 +24,7 @@ _PATIENCE_S = 10.0
 # Without a limit, a client whose packets are all lost tries to connect for over two minutes.
 _CLIENT_PATIENCE_S = 30.0
 
+_NO_CONNECTION = "; can the two ping each other? If they lose many packets, use iperfudp"
 _STALLED = "the TCP transfer stalled, as it does under heavy loss; use iperfudp (l4Type='UDP')"
 _LOST_END = (
     "the final datagrams did not arrive, so there is no result; can the two ping each other?"
@@ -53,18 +54,17 @@ def iperf(
 
     try:
         protocol = "udp" if udp_rate else "tcp"
-        port_error = TestbedError(f"{server}: iperf -s cannot listen on port {port}; is it in use?")
         if not _wait_until(lambda: port in open_ports.list_ports(listener.pid, protocol)):
-            raise port_error
+            raise _make_listener_error(listener, server, port)
         rate = ["-b", udp_rate] if udp_rate else []
         command = [*base, "-t", str(seconds), "-c", server.IP(), *rate]
         sent, problem = _run_client(client, command, float(seconds) + _CLIENT_PATIENCE_S)
         if listener.poll() is not None and not has_reported():  # another program was listening
-            raise port_error
+            raise _make_listener_error(listener, server, port)
         if not (client_rates := _RATE.findall(sent)):
+            hint = "" if "ERROR" in problem else _NO_CONNECTION  # iperf has rejected an option
             raise TestbedError(
-                f"{client}: iperf to {server} reports no rate: {(problem or sent).strip()!r};"
-                " can the two ping each other? If they can, but lose many packets, use iperfudp"
+                f"{client}: iperf to {server} reports no rate: {(problem or sent).strip()!r}{hint}"
             )
         if not _wait_until(has_reported) and not udp_rate:
             listener.terminate()  # it then reports what has arrived so far
@@ -74,8 +74,14 @@ def iperf(
             raise TestbedError(f"{client}: iperf to {server}: {cause}")
         return _RATE.findall("".join(heard))[-1], client_rates[-1]
     finally:
-        listener.kill()
-        listener.communicate()
+        with listener:  # closes its pipes and waits
+            listener.kill()
+
+
+def _make_listener_error(listener: Popen[bytes], server: Any, port: int) -> TestbedError:
+    listener.kill()
+    reason = listener.communicate()[1].decode(errors="replace").strip() or "no reason given"
+    return TestbedError(f"{server}: iperf -s did not start listening on port {port}: {reason}")
 
 
 def _run_client(client: Any, command: list[str], limit_s: float) -> tuple[str, str]:

@@ -105,7 +105,7 @@ def test_iperf_blames_the_port_only_if_it_is_taken(protocol: str) -> None:
             other = socket.socket(
                 type=socket.SOCK_DGRAM if protocol == "UDP" else socket.SOCK_STREAM
             )
-        with other, pytest.raises(TestbedError, match=r"h2: .* port 5001; is it in use"):
+        with other, pytest.raises(TestbedError, match=r"h2: .* port 5001: .*already in use"):
             other.bind(("", 5001))
             if protocol == "TCP":
                 other.listen()

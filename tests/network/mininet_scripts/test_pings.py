@@ -52,6 +52,11 @@ def test_replies_on_long_paths_are_not_lost() -> None:
         assert net.pingAll(timeout=0.2) == 100
 
 
+def test_a_timeout_that_is_no_number_is_ignored() -> None:
+    with testbed.Network("two_subnets", nodes=2, loss_ratio=1) as net:
+        assert net.pingAll("h1") == 100
+
+
 def plan(net: Any, measures_rtt: bool = False) -> tuple[float, int] | None:
     ways = _pings._read_impairments(net)
     return None if ways is None else _pings._plan(net, ways, measures_rtt)
