@@ -29,7 +29,7 @@ class Topic(NamedTuple):
 
 
 _LATENCY = Topic("latency", "Rounds to reach every host", True)
-_LOAD = Topic("core load", f"Core router packets per round {SATURATED}", True)
+LOAD = Topic("core load", f"Core router packets per round {SATURATED}", True)
 _FAULTS = Topic(
     "fault tolerance", "Rounds for the same reliability, compared with no failures", False
 )
@@ -48,14 +48,14 @@ class _Entry(NamedTuple):
 _ENTRIES = (
     _Entry(_LATENCY, "C1", "form", "push", "O(log N)"),
     _Entry(_LATENCY, "C12", "time: form", "topology-aware", "O(log N)"),
-    _Entry(_LOAD, "C11", "form", "push", "O(N)"),
-    _Entry(_LOAD, "C12", "load: form", "topology-aware", "O(1)", "load: constant"),
+    _Entry(LOAD, "C11", "form", "push", "O(N)"),
+    _Entry(LOAD, "C12", "load: form", "topology-aware", "O(1)", "load: constant"),
     _Entry(_FAULTS, "C5", "same reliability", "push, 50% packet loss", "about 2"),
     _Entry(_FAULTS, "C6", "same reliability", "push, 50% of hosts down", "about 2"),
     _Entry(_LATENCY, HIERARCHY, "latency: push", "push", "O(log N)"),
     _Entry(_LATENCY, HIERARCHY, "latency: topology-aware", "topology-aware", "O(log N)"),
-    _Entry(_LOAD, HIERARCHY, "core load: push", "push", "O(N)"),
-    _Entry(_LOAD, HIERARCHY, "core load: topology-aware", "topology-aware", "O(1)"),
+    _Entry(LOAD, HIERARCHY, "core load: push", "push", "O(N)"),
+    _Entry(LOAD, HIERARCHY, "core load: topology-aware", "topology-aware", "O(1)"),
 )
 LEADING_CLAIMS = ("C1", "C11", "C12", HIERARCHY, "C5", "C6")
 """The claims of the tables, in the order in which the report shows their evidence."""
@@ -86,7 +86,6 @@ class Section:
 @dataclass(frozen=True)
 class NetworkTable:
     heading: str
-    """Names the network and its loss; "" if the rows do not share a topology."""
     sizes: list[int]
     sections: list[Section]
 
@@ -107,7 +106,7 @@ class MainResults:
 
 
 def tabulate_main_results(standings: Sequence[Standing]) -> MainResults:
-    """Returns a table for the numbered claims and one for the hierarchy, each only if one of its
+    """Returns a table for the hierarchy and one for the numbered claims, each only if one of its
     claims has a usable figure."""
     found = [
         (entry, standing, row)
@@ -120,7 +119,7 @@ def tabulate_main_results(standings: Sequence[Standing]) -> MainResults:
     names_evidence = len({*map(describe_evidence, verdicts)}) > 1
     numbered = [each for each in found if each[0].claim != HIERARCHY]
     of_hierarchy = [each for each in found if each[0].claim == HIERARCHY]
-    networks = [_make_table(each, names_evidence) for each in (numbered, of_hierarchy) if each]
+    networks = [_make_table(each, names_evidence) for each in (of_hierarchy, numbered) if each]
     return MainResults(networks, [*_describe_method(verdicts)])
 
 
@@ -134,10 +133,11 @@ def _make_table(found: Sequence[_Found], names_evidence: bool) -> NetworkTable:
             evidence = dict.fromkeys(describe_evidence(row.verdict) for row in rows)
             heading += f" ({'; '.join(evidence)})"
         sections.append(Section(topic, heading, rows))
-    return NetworkTable(_describe_network([row for *_, row in found]), sizes, sections)
+    return NetworkTable(describe_network([row for *_, row in found]), sizes, sections)
 
 
-def _describe_network(rows: Sequence[Verdict]) -> str:
+def describe_network(rows: Sequence[Verdict]) -> str:
+    """Returns the heading for verdicts on one network; "" if they do not share a topology."""
     if rows[0].claim == HIERARCHY:
         return f"Topology {rows[0].notes[0]}"
     topology, *others = {row.conditions.get("topology") for row in rows}

@@ -16,10 +16,11 @@ from testbed.analysis.summaries import _claim_lines, wording
 from testbed.analysis.verdicts import _relation, _standing
 from testbed.analysis.verdicts._limits import cases
 from testbed.analysis.verdicts._standing import Standing
+from testbed.analysis.verdicts._three_levels import CLAIM as HIERARCHY
 from testbed.analysis.verdicts.claim import ALL
 from testbed.analysis.verdicts.verdict import REFUTED, Verdict
 from testbed.reports import _claim_evidence
-from testbed.reports._main_results import describe_evidence
+from testbed.reports._main_results import describe_evidence, describe_network
 
 MARGIN = 7
 """The width of the column of numbers, such as `  C12  `."""
@@ -262,10 +263,15 @@ def _describe_held_claims(held: Sequence[Standing], *, details: bool) -> Iterato
                 line = _format_table_row(
                     _prefix_claim_id(each, each.own or text), [*means.values()]
                 )
-                tables.setdefault((quantity, *means), []).append(line)
+                network = describe_network([row]) if each.id == HIERARCHY else ""
+                tables.setdefault((network, quantity, *means), []).append(line)
             elif not each.own:
                 others.append(_prefix_claim_id(each, text))
-    for (quantity, fewest, *sizes), rows in tables.items():
+    last_network = ""
+    for (network, quantity, fewest, *sizes), rows in tables.items():
+        if network and network != last_network:
+            yield ScreenLine(f"  {network}", "bold")
+        last_network = network
         head = f"  {quantity.capitalize()}"
         yield ScreenLine(_format_table_row(head, [f"N = {fewest}", *sizes]), "bold")
         yield from map(ScreenLine, dict.fromkeys(rows))
@@ -368,6 +374,7 @@ def _list_findings(standing: Standing) -> list[str]:
 def _describe_claims_not_run(standings: Sequence[Standing]) -> Iterator[ScreenLine]:
     for each in standings:
         if each.word == _standing.WAS_NOT_RUN:
-            name = f"{each.id} ({claims.files([each.id])[0].replace('_', ' ')})"
+            words = claims.files([each.id])[0].replace("_", " ")
+            name = each.id if words == each.id else f"{each.id} ({words})"
             reasons = dict.fromkeys(reason for row in each.rows for reason in row.reasons)
             yield from (ScreenLine(f"{name}: {reason}") for reason in reasons)

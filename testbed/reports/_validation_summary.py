@@ -170,7 +170,8 @@ def _count_claims(standings: Sequence[Standing]) -> str:
     text = f"Of {len(standings)} claims, {len(held) or 'none'} {'hold' if held[1:] else 'holds'}"
     evidence = [*map(_claim_evidence.name_evidence, held)]
     if not_emulated := len(held) - evidence.count(_claim_evidence.EMULATED):
-        text += f" ({not_emulated} based on simulation or a model)"
+        count = "all" if not_emulated == len(held) else not_emulated
+        text += f" ({count} based on simulation or a model)"
     if all(each.status != _standing.FAILED for each in standings):
         text += " and none is refuted"
     return f"{'; '.join([text, *_name_failures(standings)])}."

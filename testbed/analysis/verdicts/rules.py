@@ -100,13 +100,8 @@ class LogGrowth:
 
 
 def tabulate_by_size(means: Mapping[int, estimates.Estimate]) -> tuple[Mapping[str, Any], ...]:
-    """Returns the `details` of a finding on growth: the mean at each size, see `Part.by_size`, and
-    the half-width of its 95% interval."""
-    rows = []
-    for nodes, each in means.items():
-        half_width = float(each.interval(0.95).high - each.value)
-        rows.append({"nodes": int(nodes), "mean": float(each.value), "half_width": half_width})
-    return tuple(rows)
+    """Returns the `details` of a finding on growth: the mean at each size, see `Part.by_size`."""
+    return tuple({"nodes": int(n), "mean": float(mean.value)} for n, mean in means.items())
 
 
 def assess_log_growth(

@@ -6,7 +6,6 @@ The directory has no manifest and no subdirectories, so no command mistakes it f
 from __future__ import annotations
 
 import json
-import math
 import shutil
 import tempfile
 from collections.abc import Mapping, Sequence
@@ -20,10 +19,12 @@ from testbed.analysis.verdicts.verdict import Verdict
 from testbed.errors import UsageError
 from testbed.experiment.files import spreadsheet
 from testbed.records import atomic_files, run_directory, schema_checks
+from testbed.records.tables import RunTables
 from testbed.reports import frames, plots, redraw
-from testbed.reports._main_results import NetworkTable, ResultRow
+from testbed.reports._main_results import NetworkTable
 from testbed.reports._validation_summary import Summary, count_relations, make_summary
 from testbed.reports.docs import _published_limits, _verdicts_page, markdown
+from testbed.reports.docs._mean_intervals import format_margin
 from testbed.reports.plots import _style
 
 FOLDER = Path("results", "published")
@@ -84,12 +85,14 @@ def _write_files(runs: Sequence[Path], root: Path, staged: Path) -> None:
     variants = dict.fromkeys(each.get("variant", "default") for each in manifests)
     options = ("" if variant == "default" else f" --{variant}" for variant in variants)
     commands = " and ".join(f"`testbed validate{option}`" for option in options)
+    tables = [each for run in runs for each in redraw.tables_of(run)]
     pairs = ([name for name in pair if name in captions] for pair in _README_PLOTS)
     readme = [
         f"**{summary.headline}**",
         _format_plots(next(filter(None, pairs), []), str(_IMAGES)),
-        *map(_format_overview, reversed(summary.table.networks)),
-        f"These figures come from a [published run](results/README.md) of {commands}.",
+        *(_format_overview(network, tables) for network in summary.table.networks),
+        f"These figures come from a [published run](results/README.md) of {commands}, "
+        "and ± gives 95% confidence intervals.",
     ]
     results = [
         *(f"It was run as {_verdicts_page.describe_validation(run)}." for run in runs),
@@ -171,32 +174,23 @@ def _format_table(summary: Summary) -> list[str]:
     return paragraphs
 
 
-def _format_overview(table: NetworkTable) -> str:
-    """Returns a table for the README, with only the smallest and the largest size."""
+def _format_overview(table: NetworkTable, tables: Sequence[RunTables]) -> str:
+    """Returns a table for the README, with only the smallest and the largest size. `tables` has the
+    runs behind the means."""
     rows = []
     for section in table.sections:
         heading = section.topic.heading
         for row in section.rows:
             mean = row.figures[0]
+            margin = partial(format_margin, row.verdict, section.topic, tables)
             if section.topic.by_size:
-                mean += f"{_format_margin(row, table.sizes[0])} with {table.sizes[0]:,} hosts"
+                mean += f"{margin(table.sizes[0])} with {table.sizes[0]:,} hosts"
             if len(row.figures) > 1:
-                largest = table.sizes[-1]
-                mean += f", {row.figures[-1]}{_format_margin(row, largest)} with {largest:,}"
+                mean += f", {row.figures[-1]}{margin(table.sizes[-1])} with {table.sizes[-1]:,}"
             rows.append((heading, row.label, mean, row.prediction, row.status))
             heading = ""
     text = markdown.format_table(("Measurement", "Protocol", "Mean", "Claim", "Verdict"), rows)
     return f"{table.heading}:\n\n{text}" if table.heading else text
-
-
-def _format_margin(row: ResultRow, nodes: int) -> str:
-    """Returns the half-width of a mean's 95% interval, rounded up to the digits of the mean; "" if
-    the validation did not store it."""
-    for each in row.verdict.details:
-        if each.get("nodes") == nodes and math.isfinite(each.get("half_width") or math.nan):
-            digits = 0 if each["mean"] >= 10 else 1
-            return f" ± {math.ceil(each['half_width'] * 10**digits) / 10**digits:.{digits}f}"
-    return ""
 
 
 def _format_scope(summary: Summary) -> str:

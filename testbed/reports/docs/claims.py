@@ -32,7 +32,8 @@ results. Most claims come from the *lecture*, a set of slides on epidemic multic
 university course on distributed systems.
 
 `testbed validate` tests the numbered claims and `hierarchy`. To test the others, name them or pass
-`--full`; `limits` runs only if you name it.
+`--full`. `hierarchy` is skipped if you change the conditions with `--set` or `--replace`, and
+`limits` runs only if you name it.
 The rules are fixed before a validation starts, and [Upgrading](../guides/upgrading.md) lists
 changes to them. Each claim's source file gives its estimator, the theoretical predictions and the
 rationale for its ranges.

@@ -178,7 +178,13 @@ class ExperimentLoader:
         key = self.unmodelled
         change = f"the setting {key}" if key else _spelling.spell_option("replace")
         because = f"the runs on three levels have fixed settings, so they are skipped with {change}"
-        return {name: because for name in _three_levels.EXPERIMENTS if name in self._registered}
+        errors = {name: because for name in _three_levels.EXPERIMENTS if name in self._registered}
+        if _three_levels.SCALING in errors:
+            errors[_three_levels.SCALING] += (
+                "; to test another hierarchy, validate C1, C11 and C12 with "
+                f"{_spelling.spell_setting('topology', 'hierarchy')}"
+            )
+        return errors
 
     def _is_meant_for_hosts(self, name: str) -> bool:
         return self.variant_of[name] in (*self.documents[name].variants, _ANY)

@@ -554,8 +554,14 @@ def _was_late(run_dir: Path) -> bool:
 
 
 def _explain_missing_hierarchy(plan: Plan) -> list[str]:
-    because = plan.errors.get(_three_levels.LOAD)
-    return [f"C22: {because}."] if because else []
+    claims = {_three_levels.LOAD: "C22", _three_levels.SCALING: _three_levels.CLAIM}
+    # A claim that the user named already has a line with its reason.
+    if _three_levels.CLAIM in plan.claims:
+        del claims[_three_levels.SCALING]
+    skipped = [name for name in claims if name in plan.errors]
+    if not skipped:
+        return []
+    return [f"{' and '.join(claims[name] for name in skipped)}: {plan.errors[skipped[0]]}."]
 
 
 def _list_notes(plan: Plan, ledger: ResumeLog) -> tuple[str, ...]:

@@ -77,6 +77,15 @@ The latency, core load and fault tolerance claims below hold.
 Emulated: N hosts send real gossip packets via Linux routers, in virtual time.
 The figures are means, with fan-out 2.
 
+Topology hierarchy 2x2x2 with 20% loss at level 1 and 10% loss at level 2
+                                       N = 16     64    256   claim     verdict
+Rounds to reach every host
+       push                               1.6    6.4     26   O(log N)  holds
+       topology-aware                     1.6    6.4     26   O(log N)  holds
+Core router packets per round while all hosts gossip
+       push                               1.6    6.4     26   O(N)      holds
+       topology-aware                     1.6    6.4     26   O(1)      holds
+
 Topology two_subnets                    N = 8     64    256   claim     verdict
 Rounds to reach every host
   C1   push                               2.2    4.5    5.9   O(log N)  holds
@@ -87,15 +96,6 @@ Core router packets per round while all hosts gossip
 Rounds for the same reliability, compared with no failures
   C5   push, 50% packet loss              2.0 times as many   about 2   holds
   C6   push, 50% of hosts down            2.0 times as many   about 2   holds
-
-Topology hierarchy 2x2x2 with 20% loss at level 1 and 10% loss at level 2
-                                       N = 16     64    256   claim     verdict
-Rounds to reach every host
-       push                               1.6    6.4     26   O(log N)  holds
-       topology-aware                     1.6    6.4     26   O(log N)  holds
-Core router packets per round while all hosts gossip
-       push                               1.6    6.4     26   O(N)      holds
-       topology-aware                     1.6    6.4     26   O(1)      holds
 
 The clocks agree.
 Of 24 claims, 19 hold (3 based on simulation or a model) and none is refuted.
@@ -186,7 +186,11 @@ def test_a_link_reaches_a_folded_claim(summary, tmp_path: Path) -> None:
     summary(everything())
     page = html.write(Path("results/validation/latest").resolve())
     with chromium.opened(f"{page.as_uri()}#C20", tmp_path / "profile") as browser:
-        assert browser.do("return document.getElementById('C20').checkVisibility()")
+        is_visible = "return document.getElementById('C20').checkVisibility();"
+        assert browser.do(is_visible)
+        # Chromium opens the section by itself, so this imitates a browser that does not.
+        assert not browser.do(f"document.querySelector('.folded').open = false; {is_visible}")
+        assert browser.do(f"dispatchEvent(new Event('hashchange')); {is_visible}")
 
 
 @pytest.mark.parametrize("count", [1, 2, 5, 12, 23])
@@ -213,7 +217,7 @@ def test_a_machine_that_can_only_simulate_claims_no_emulation(summary) -> None:
     assert text.splitlines()[0].endswith("claims below hold in simulation.")
     assert (
         fits(text)
-        and "(23 based on simulation or a model)" in text
+        and "(all based on simulation or a model)" in text
         and "emulated" not in text.lower()
     )
 

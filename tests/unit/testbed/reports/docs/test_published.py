@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import re
 import shutil
 import subprocess
@@ -11,12 +12,15 @@ from pathlib import Path
 
 import pandas as pd
 import pytest
+from scipy import stats
 
+import testbed
 from testbed import errors
 from testbed.analysis import claims
 from testbed.analysis.verdicts._limits.remedies import REMEDIES
 from testbed.progress import Progress
 from testbed.records import _listing, run_directory
+from testbed.reports import redraw
 from testbed.reports._main_results import NetworkTable, ResultRow, Section, Topic
 from testbed.reports.docs import _published, _published_limits
 from testbed.runner.validation import entry
@@ -55,6 +59,29 @@ def test_publishing_replaces_the_files_and_only_the_marked_text(root: Path) -> N
     assert "of `testbed validate --quick`" in readme and "(docs/images/core_load.png)" in readme
     assert "lecture: 2 as stated." in (root / "docs/reference/verdicts.md").read_text()
     assert (root / "docs/images/core_load.png").stat().st_size
+
+
+@pytest.mark.long
+def test_the_readme_gets_the_hierarchy_with_its_plots_and_intervals(root: Path) -> None:
+    settings = ["repeats=10", "rounds=20"]
+    outcome = entry.validate(
+        ["hierarchy"], folder=root, progress=Progress(), settings=settings, seed=1, hosts=False
+    )
+    _published.publish([outcome.run_dir], root)
+    readme = (root / "README.md").read_text()
+    assert "(docs/images/hierarchy_latency.png)" in readme and "20% loss at level 1" in readme
+    pattern = r"\| (\S+) ± (\S+) with 16 hosts, \S+ ± \S+ with 256 \|"
+    (mean, margin), *others = re.findall(pattern, readme)
+    assert len(others) == 3
+    first_look = testbed.load(redraw.list_judged_directories(outcome.run_dir)[0])
+    candidates = [first_look.runs]
+    candidates.append(pd.concat(testbed.load(run).runs for run in root.glob("*_scaling/2*")))
+    figures = []
+    for runs in candidates:
+        rounds = runs.query("protocol == 'push' and nodes == 16")["rounds_to_all"]
+        half_width = stats.t.ppf(0.975, len(rounds) - 1) * rounds.sem()
+        figures.append((f"{rounds.mean():.1f}", f"{math.ceil(10 * half_width) / 10:.1f}"))
+    assert (mean, margin) in figures
 
 
 def test_nothing_changes_if_an_experiment_was_deleted(root: Path) -> None:
@@ -156,18 +183,18 @@ def test_git_ignores_a_users_runs_but_not_the_published_files(tmp_path: Path) ->
 
 def test_the_readmes_table_has_the_smallest_and_the_largest_size() -> None:
     def make_section(heading: str, by_size: bool, *figures: list[str]) -> Section:
-        details = [{"nodes": 16, "mean": 1.0, "half_width": 0.11}, {"nodes": 1024, "mean": 3.0}]
-        row = verdict("C11", "form", details=details)
-        rows = [ResultRow(row, "push", each, "O(1)", "holds") for each in figures]
+        rows = [
+            ResultRow(verdict("C11", "form"), "push", each, "O(1)", "holds") for each in figures
+        ]
         return Section(Topic("", heading, by_size), "", rows)
 
     sections = [
         make_section("Load", True, ["1", "2", "3"], ["4", "5", "6"]),
         make_section("Loss", False, ["twice"]),
     ]
-    text = _published._format_overview(NetworkTable("", [16, 64, 1024], sections))
+    text = _published._format_overview(NetworkTable("", [16, 64, 1024], sections), [])
     assert text.strip().splitlines()[2:] == [
-        "| Load | push | 1 ± 0.2 with 16 hosts, 3 with 1,024 | O(1) | holds |",
-        "|  | push | 4 ± 0.2 with 16 hosts, 6 with 1,024 | O(1) | holds |",
+        "| Load | push | 1 with 16 hosts, 3 with 1,024 | O(1) | holds |",
+        "|  | push | 4 with 16 hosts, 6 with 1,024 | O(1) | holds |",
         "| Loss | push | twice | O(1) | holds |",
     ]

@@ -96,6 +96,7 @@ def test_the_hierarchy_has_four_verdicts_with_the_calculated_loads_and_two_plots
     ):
         assert len(rows[part]["details"]) == 5
         for size in rows[part]["details"]:
-            assert size["mean"] == pytest.approx(load(size["nodes"]), abs=2 * size["half_width"])
+            expected = load(size["nodes"])  # the variance of a count is at most its mean
+            assert size["mean"] == pytest.approx(expected, abs=4 * (expected / 60) ** 0.5)
     plots = {file.name for file in (result.run_dir / "plots").glob("*.png")}
     assert plots == {"hierarchy_latency.png", "hierarchy_core_load.png"}
