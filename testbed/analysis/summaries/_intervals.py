@@ -41,6 +41,8 @@ _NEGLIGIBLE = 0.01
 """An allowance below this fraction of an interval's width would not change the printed digits."""
 _LATE_ROUNDS = 0.02
 """Late timers can move a time in emulation by about this fraction of a round."""
+_ROUNDING = 1e-5
+"""Some times are rounded to six decimals, which can move the end of an interval by this much."""
 _OF_LAST_UPDATE = ("outdated",)
 """Fractions of hosts that depend on one multicast per run, however many were sent."""
 
@@ -214,7 +216,7 @@ def cap_partial_times(row: dict[str, Any], names: Iterable[str]) -> None:
         entry, most = row[name], to_all["high"]
         if metrics.load(name).UNIT != "seconds":
             most = row.get("rounds_to_all", {}).get("high") or most / row["round_s"]
-        if entry["high"] is not None and entry["mean"] <= most < entry["high"]:
+        if entry["high"] is not None and entry["mean"] <= most < entry["high"] - _ROUNDING:
             entry.setdefault("student_half_width", (entry["high"] - entry["low"]) / 2)
             entry.setdefault("binomial_trials", 0)
             entry["high"] = most

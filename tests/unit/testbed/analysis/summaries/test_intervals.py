@@ -143,6 +143,14 @@ def test_a_time_to_half_is_cut_only_by_a_finite_time_to_all():
     assert mean.estimate.se == pytest.approx(estimates.mean([1000, 2000, 3000]).se)
 
 
+@pytest.mark.parametrize("times", [[1.0000004, 1.9999996], [1.0000004, 2.5, 2.9999996]])
+def test_a_time_that_differs_only_by_rounding_is_not_cut(times):
+    row = summarise("seconds_to_all", times) | summarise("seconds_to_p99", np.round(times, 6))
+    before = row["seconds_to_p99"].copy()
+    _intervals.cap_partial_times(row, ["seconds_to_p99"])
+    assert row["seconds_to_p99"] == before and before["high"] > row["seconds_to_all"]["high"]
+
+
 def test_a_cut_interval_does_not_make_a_test_bolder():
     row = summarise("seconds_to_all", [0.1, 0.2, 3])
     mean = figures.figure("seconds_to_all").mean(row)
