@@ -87,7 +87,8 @@ def _starts_with_pair(rows: Sequence[Row]) -> bool:
         return False
     (_, cells), *below = rows
     if any(cell[:1].isdigit() for cell in cells):
-        return True
+        # A matrix may number its regions, but its corner is not a number.
+        return cells[0][:1].isdigit() or not {*cells[1:3]} <= {row[0] for _, row in below}
     # In a matrix, times follow the name of each row. In a list, a second name does.
     has_times = any(cell[:1].isdigit() for _, row in below for cell in row[1:2])
     return not (has_times or _names_ends(cells))

@@ -286,7 +286,15 @@ def test_the_time_between_two_regions(read, table, delay_ms, note):
     assert note in notes
 
 
-@pytest.mark.parametrize("rows", ["a,b\nb,c", "node1,node2,4\nnode2,node3,4", "1,2,4\n2,3,4"])
+@pytest.mark.parametrize("corner", ["rtt_ms", "region", ""])
+def test_a_comment_does_not_turn_a_numbered_matrix_into_a_list(read, corner):
+    graph, _ = read("csv", f"# from,to,rtt_ms\n{corner},1,2\n1,2,40\n2,40,2")
+    assert len(graph.routers) == 2 and between(graph, "r1", "r2") == (20, 0)
+
+
+@pytest.mark.parametrize(
+    "rows", ["a,b\nb,c", "node1,node2,4\nnode2,node3,4", "1,2,4\n2,3,4", "hub,1,4\n1,2,4"]
+)
 def test_no_link_below_a_commented_heading_is_taken_for_the_heading(read, rows):
     heading = "# source,target,delay_ms" if "4" in rows else "# source,target"
     assert len(read("csv", f"{heading}\n{rows}")[0].links) == 2
