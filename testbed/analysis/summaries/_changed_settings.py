@@ -65,11 +65,13 @@ def is_variation(manifest: Manifest) -> bool:
     return has_options or any(_list_typed_settings(manifest))
 
 
-def has_added_runs(manifest: Manifest) -> bool:
-    """Returns whether an extension raised the number of runs or rounds."""
+def may_have_added_runs(manifest: Manifest) -> bool:
+    """Returns whether an extension may have raised the number of runs or rounds. An edited
+    experiment file can do that without any option."""
     steps = manifest.get("arguments", [])[1:]
     keys = {*map(_make_name, find_changed_settings([{"arguments": steps}]))}
-    return any(step.get("repeats") for step in steps) or bool(keys & {"repeats", "rounds"})
+    has_options = any(step.get("repeats") or step["variant"] != "default" for step in steps)
+    return bool(has_options or keys & {"repeats", "rounds"} or manifest.get("experiment_file"))
 
 
 def format_changed_line(

@@ -83,6 +83,22 @@ def test_an_extension_warns_only_of_repeated_tests(tmp_path, capfd, options, is_
     assert "collected in 2 steps" in capfd.readouterr().out
 
 
+def test_an_extension_warns_of_the_runs_that_a_variant_adds(tmp_path, monkeypatch, capfd):
+    monkeypatch.chdir(tmp_path)
+    first = "latency --quick --set nodes=8,16 --protocol topology_aware"
+    for arguments in first, "--extend latest --full":
+        assert main(["simulate", *arguments.split(), "--seed", "1", "--no-plots"]) == 0
+    assert "collected in 2 steps" in capfd.readouterr().out
+
+
+def test_an_extension_warns_of_the_runs_that_an_edited_file_adds(tmp_path, monkeypatch, capfd):
+    monkeypatch.chdir(tmp_path)
+    for repeats, options in (3, []), (5, ["--extend", "latest"]):
+        (tmp_path / "mine.toml").write_text(f"[grid]\nnodes = [8]\n[run]\nrepeats = {repeats}")
+        assert main(["simulate", "mine.toml", "--no-plots", *options]) == 0
+    assert "collected in 2 steps" in capfd.readouterr().out
+
+
 def test_plot_uses_the_newest_result_by_default(tmp_path, monkeypatch, capfd):
     monkeypatch.chdir(tmp_path)
     for loss in ("0,0.1", "0,0.2"):
