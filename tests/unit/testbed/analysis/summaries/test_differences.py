@@ -15,6 +15,7 @@ from testbed.analysis.summaries import differences
 from testbed.analysis.summaries.differences import Group
 from testbed.records.tables import RunTables
 from testbed.reports import text_tables
+from testbed.reports.html import run_page
 from tests import synthetic
 from tests.tiers import first_seeds
 
@@ -235,3 +236,4 @@ def test_an_open_difference_has_its_number_of_runs_only_in_the_data() -> None:
     found = differences.compare(Group("a", drawn(1)), Group("b", drawn(2)), TIME)
     assert any(row.more_runs for row in found.rows)
     assert {*text_tables.make_comparison_columns(found)[-1].cells} == {"open"}
+    assert "more runs" not in run_page.comparison(found)
