@@ -55,7 +55,7 @@ def list_(kind: str | None, as_json: bool, results: Path = Path("results")) -> i
     elif kind == "experiments":
         by_name = {entry["name"]: entry for entry in entries}
         click.echo("General experiments:")
-        show([by_name.pop(name) for name in _GENERAL_EXPERIMENTS if name in by_name])
+        show([by_name.pop(name) for name in _GENERAL_EXPERIMENTS])
         click.echo("\nExperiments on specific questions:")
         show([*by_name.values()])
     else:
