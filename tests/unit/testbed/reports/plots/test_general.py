@@ -388,6 +388,7 @@ def test_points_that_are_moved_aside_have_their_true_size_in_the_table(tmp_path)
     ("metric", "settings", "remark"),
     [
         ("traffic", {"dead_ratio": [0, 0.5]}, "including dead hosts"),
+        ("traffic_to_last", {"dead_ratio": [0, 0.5]}, "including dead hosts"),
         ("traffic", {"loss_ratio": [0, 0.5]}, ""),
         ("busiest_router_packets_per_round", {}, "including traffic within a subnet"),
         ("busiest_router_packets_per_round", {"lan": "switched"}, ""),
