@@ -17,7 +17,13 @@ from pathlib import Path
 
 from testbed.analysis import claims
 from testbed.analysis.stats.estimates import Interval
-from testbed.analysis.verdicts import _predicted_time, rules, target_check
+from testbed.analysis.verdicts import (
+    _predicted_load,
+    _predicted_time,
+    rules,
+    srm_arms,
+    target_check,
+)
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.claim import Claim, Part
 from testbed.analysis.verdicts.verdict import SUPPORTED
@@ -87,6 +93,7 @@ _REQUIREMENT_SETS = {
     "independent loss": (assume.NO_BURSTS, assume.NO_CORRUPTION),
     "ideal network": assume.UNDISTURBED,
     "clean links": assume.CLEAN_LINKS,
+    "fast clean links": (*assume.CLEAN_LINKS, assume.NEGLIGIBLE_DELAY),
     "uniform loss": assume.LOSS_RATIO_ONLY,
     "light receiver loss": (
         assume.LOSS_AFTER_CORE,
@@ -101,10 +108,23 @@ _REQUIREMENT_SETS = {
         assume.NO_QUEUES,
         assume.delay_up_to(60),
     ),
+    "SRM star": srm_arms.STAR,
+    "shared outage": srm_arms.BY_ALL,
     "complete spread": assume.SPREADS_TO_ALL,
+    "ideal spread": (
+        *assume.UNDISTURBED,
+        assume.KEEP_GOSSIPING,
+        assume.LONG_HORIZON,
+        _predicted_load.HAS_FAN_OUT,
+    ),
     "synchronous model": assume.IN_STEP,
     "unsynchronised model": _predicted_time.MODELLED,
     "saturated load": assume.SATURATED,
+    "saturated core": (
+        *assume.SATURATED,
+        _predicted_load.USED_CORE,
+        _predicted_load.INDEPENDENT_LOSS,
+    ),
 }
 LECTURE = """
 ## The lecture, sentence by sentence
