@@ -84,9 +84,8 @@ def _render_commands_page() -> str:
 
 {format_table(("Status", "Meaning"), _STATUSES.items())}
 [Statistics](../internals/statistics.md#when-a-claim-holds) lists the exit status for each verdict.
-A sweep exits with 3 or 4 only if it [tests a claim](#testbed-sweep), for example with `--expect`.
-With `--registered`, `validate` exits with 0 if every claim gets its expected verdict. All built-in
-claims are expected to hold.
+A sweep has [its own rule](#testbed-sweep). For `--registered`, all built-in claims are expected
+to hold.
 """
 
 
