@@ -71,7 +71,7 @@ def list_every_claim(verdicts: Sequence[Verdict]) -> list[ScreenLine]:
         *_describe_partly_judged_claims(in_part, modelled, counted=not is_short),
         *_describe_failed_claims(failed),
         *_describe_unjudged_findings(standings),
-        *_list_untested_claims(standings),
+        *(() if is_short else _list_untested_claims(standings)),
         *_describe_relations([each for each in standings if each.deciding]),
     ]
 
