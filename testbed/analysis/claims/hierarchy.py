@@ -9,9 +9,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from testbed._spelling import join_words
 from testbed.analysis.claims import push_latency, topology_aware, uniform_core_load
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries._level_losses import describe_levels
 from testbed.analysis.verdicts import _constant_load, _size_series, _three_levels
 from testbed.analysis.verdicts import assumptions as assume
 from testbed.analysis.verdicts.claim import Claim, Part
@@ -126,18 +125,6 @@ def _adopt_finding(finding: Finding, part: str, arm: Arm) -> Finding:
         statement=CLAIM.statement,
         source=CLAIM.source,
         plot=CLAIM.parts[part].plot,
-        notes=(_describe_network(arm.cells[0]), *finding.notes),
+        shown=f"with {arm.protocol}, {finding.shown}" if finding.shown else "",
+        notes=(describe_levels(arm.cells[0]), *finding.notes),
     )
-
-
-def _describe_network(cell: Conditions) -> str:
-    """Returns a text such as "hierarchy 2x2x2 with 20% loss at level 1 and 10% at level 2"."""
-    losses = []
-    for level, names in group_links_by_level(cell.graph).items():
-        links = [link for link in cell.graph.links if link.name in names]
-        ratios = {way.loss_ratio for link in links for way in (link.up, link.down)}
-        if any(ratios):
-            bound = "up to " if len(ratios) > 1 else ""
-            losses.append(f"{bound}{100 * max(ratios):g}% loss at level {level}")
-    name = f"{cell.topology} {cell.parameters.get('branches', '')}".strip()
-    return f"{name} with {join_words(losses)}" if losses else name

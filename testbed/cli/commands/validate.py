@@ -73,7 +73,7 @@ def validate(
     Prints a summary of the results, and writes an HTML report with plots and intervals.
 
     CLAIM is a number or a name from `testbed list claims`; the default is C1 to C23 and
-    `hierarchy`. A claim that you name is always run, even with --quick. `limits` shows where the
+    `hierarchy`. A claim that you name is run even with --quick. `limits` shows where the
     claims stop holding, and runs only if you name it.
 
     Start with --quick: the default takes much longer, and --full takes hours (see

@@ -341,6 +341,16 @@ def use_texts(view: View) -> Iterator[None]:
         _note.reset(note_token)
 
 
+@contextmanager
+def extend_note(text: str) -> Iterator[None]:
+    """Adds a sentence to the note that begins the footnotes in this context."""
+    token = _note.set(f"{_note.get()} {text}".lstrip())
+    try:
+        yield
+    finally:
+        _note.reset(token)
+
+
 def set_title(figure: Figure, claim: str, says: str) -> None:
     """Sets a figure's title to the user's title, or else to the text `says` and the claim's id. A
     plot for a paper gets only a user's title."""

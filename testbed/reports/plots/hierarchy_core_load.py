@@ -8,7 +8,7 @@ from matplotlib.figure import Figure
 
 from testbed.analysis.verdicts import _three_levels
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _style, core_load
+from testbed.reports.plots import _on_hierarchy, core_load
 
 TITLE = "core packets per round on a lossy hierarchy"
 NEEDS = f"it needs the experiment {_three_levels.SCALING_LOAD}"
@@ -21,7 +21,4 @@ def fits(tables: Sequence[RunTables]) -> bool:
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    own = [t for t in tables if t.manifest["experiment"]["name"] == _three_levels.SCALING_LOAD]
-    if figure := core_load.draw(own):
-        _style.set_title(figure, "", TITLE)
-    return figure
+    return _on_hierarchy.draw_experiment(core_load.draw, tables, _three_levels.SCALING_LOAD, TITLE)

@@ -8,7 +8,7 @@ from matplotlib.figure import Figure
 
 from testbed.analysis.verdicts import _three_levels
 from testbed.records.tables import RunTables
-from testbed.reports.plots import _style, dissemination_time
+from testbed.reports.plots import _on_hierarchy, dissemination_time
 
 TITLE = "rounds to reach every host on a lossy hierarchy"
 NEEDS = f"it needs the experiment {_three_levels.SCALING}"
@@ -21,7 +21,6 @@ def fits(tables: Sequence[RunTables]) -> bool:
 
 
 def draw(tables: Sequence[RunTables]) -> Figure | None:
-    own = [t for t in tables if t.manifest["experiment"]["name"] == _three_levels.SCALING]
-    if figure := dissemination_time.draw(own):
-        _style.set_title(figure, "", TITLE)
-    return figure
+    return _on_hierarchy.draw_experiment(
+        dissemination_time.draw, tables, _three_levels.SCALING, TITLE
+    )

@@ -77,6 +77,8 @@ class ExperimentLoader:
         """Raises `UsageError` if the user replaces a protocol that this validation does not run."""
         running = set[str]().union(*map(self._find_protocols, [*self.on_hosts, *self._simulated]))
         for old in (old for old in self.stand_ins if old not in running):
+            if not running and _three_levels.SCALING in self.errors:
+                raise UsageError(f"{_three_levels.CLAIM}: {self.errors[_three_levels.SCALING]}")
             if any(old in self._find_protocols(name) for name in self.documents):
                 full = _spelling.choose_spelling("--full", 'variant="full"')
                 raise UsageError(f"{old}: only a longer validation runs it; use {full}")
@@ -181,7 +183,7 @@ class ExperimentLoader:
         errors = {name: because for name in _three_levels.EXPERIMENTS if name in self._registered}
         if _three_levels.SCALING in errors:
             errors[_three_levels.SCALING] += (
-                "; to test another hierarchy, validate C1, C11 and C12 with "
+                "; instead, validate C1, C11 and C12 with "
                 f"{_spelling.spell_setting('topology', 'hierarchy')}"
             )
         return errors

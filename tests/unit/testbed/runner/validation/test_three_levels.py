@@ -10,6 +10,7 @@ import testbed
 from testbed.analysis.queries.cell_conditions import parse_conditions
 from testbed.analysis.verdicts._three_levels import LOAD, SCALING, SCALING_LOAD, SPREAD
 from testbed.cli import main
+from testbed.errors import UsageError
 from testbed.records import run_directory
 from testbed.runner.validation import _plans
 
@@ -100,3 +101,8 @@ def test_the_hierarchy_has_four_verdicts_with_the_calculated_loads_and_two_plots
             assert size["mean"] == pytest.approx(expected, abs=4 * (expected / 60) ** 0.5)
     plots = {file.name for file in (result.run_dir / "plots").glob("*.png")}
     assert plots == {"hierarchy_latency.png", "hierarchy_core_load.png"}
+
+
+def test_the_hierarchy_alone_rejects_a_replacement_and_names_the_claims_that_accept_it() -> None:
+    with pytest.raises(UsageError, match=r"hierarchy: .* fixed settings.* C1, C11 and C12"):
+        _plans.make(["hierarchy"], "quick", (), {"push": "pull"}, hosts=False, named=True)
