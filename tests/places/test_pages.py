@@ -64,6 +64,7 @@ def test_the_commands_in_the_readmes_table_work_with_a_users_files(debian: Debia
         program: saved[program],
         "cat >mine.toml": saved["cat >flood.toml"],
         "cat >my-node && chmod +x my-node": f"#!/usr/bin/env python3\n{node}",
+        "cp agents/protocols/push.py mine.py": "",
         "cat >script.py": SCRIPT,
         "cat >backbone.graphml": "\n".join(networkx.generate_graphml(networkx.cycle_graph(4))),
         "cp testbed/experiment/shipped/six_regions.csv regions.csv": "",

@@ -41,15 +41,10 @@ def test_the_protocol_of_the_tutorial_delivers_once_and_gossips_every_round(tmp_
     assert report.check(str(file), 20, 1, Progress()).ok
 
 
-def test_the_claim_of_the_readme_loads_with_its_protocol(tmp_path: Path) -> None:
-    file = tmp_path / "torus.py"
-    file.write_text(re.findall(r"```python\n(.*?)```", README, re.DOTALL)[0])
-    claims = re.findall(r'[ `]"(\w+\S* [<>=]+ .*?)"', README)
-    loaded = experiment.load("latency", protocols=[str(file)], settings=["nodes=9"], expect=claims)
-    assert [each.grows for each in loaded.expect if each.grows] == ["O(log N)"]
-    assert [each.baseline for each in loaded.expect if each.baseline] == ["push"]
-    torus = registry.load(str(file)).protocol
-    assert {*torus(View(4, (range(9),)), torus.Options(), Random(1)).draw()} <= {1, 3, 5, 7}
+def test_the_claim_of_the_readme_loads() -> None:
+    (claim,) = re.findall(r'--expect "(.*?)"', README)
+    loaded = experiment.load("latency", settings=["loss_ratio=0,0.4"], expect=[claim])
+    assert [each.metric for each in loaded.expect] == ["rounds_to_all"]
 
 
 def test_the_experiment_of_the_tutorial_loads(tmp_path: Path) -> None:

@@ -13,9 +13,11 @@ from pathlib import Path
 
 import pytest
 
+import testbed
 from testbed.cli import main
 from testbed.records import run_directory
 from tests import pages
+from tests.lateness import assert_healthy
 
 pytestmark = pytest.mark.network
 
@@ -71,7 +73,7 @@ def test_documented_mininet_commands_need_only_make_setup(
 
 
 def test_the_topology_script_has_its_loss() -> None:
-    (command,) = re.findall(r"^    .*sudo python3 (.*)$", README, re.M)
+    (command,) = re.findall(r"^    sudo python3 (topologies.*)$", README, re.M)
     typed = "h1 ping -q -c 200 -i 0.002 -W 0.2 h48\n"
     done = subprocess.run(
         [sys.executable, *command.split()], cwd=ROOT, input=typed, capture_output=True, text=True
@@ -83,9 +85,24 @@ def test_the_topology_script_has_its_loss() -> None:
 @pytest.mark.long
 def test_the_experiment_with_loss_leaves_plots_and_a_page(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.chdir(tmp_path)
-    for command in re.findall(r"^    testbed (.*)$", README, re.M):
+    for command in re.findall(r"^    testbed (?!simulate)(.*)$", README, re.M):
         assert main(shlex.split(command)) == 0
     latest = Path("results/latency/latest")
     assert set(run_directory.load(latest).runs["loss_ratio"]) == {0, 0.1, 0.2, 0.4, 0.6}
     assert (latest / "plots/overview.png").exists() and any(latest.parent.glob("*/report.html"))
     assert Path("loss.pdf").exists()
+
+
+@pytest.mark.long
+def test_the_script_plots_a_core_load_that_falls_with_the_loss(tmp_path: Path) -> None:
+    (step,) = [step for step in pages.steps("README.md") if step.command == "cat >sweep.py"]
+    (tmp_path / "sweep.py").write_text(step.typed.replace("0, 0.2, 0.4, 0.6", "0, 0.6"))
+    done = subprocess.run(
+        [sys.executable, "sweep.py"], cwd=tmp_path, capture_output=True, text=True
+    )
+    assert done.returncode == 0, done.stderr
+    assert (tmp_path / "results/my_sweep/latest/plots/overview.png").exists()
+    result = testbed.load(tmp_path / "results/my_sweep/latest")
+    assert_healthy(result.tables)
+    loads = result.cells.query("protocol == 'push'")["core_packets_per_round_mean"]
+    assert [*loads] == pytest.approx([32**2 / 31, 0.4 * 32**2 / 31], rel=0.15)
