@@ -64,6 +64,7 @@ def start(
     if not hosts:
         hosts = net.hosts
         output("*** Ping: testing ping reachability\n")
+    hosts = list(hosts)  # Mininet takes any collection
     wait_s, at_once = _plan(net, ways, measures_rtt)
     if timeout and not re.match(r"\s*[\d.]", str(timeout)):  # `ping` would wait for ever
         warn(f"*** ping: ignored the timeout {timeout!r}; give a number of seconds\n")

@@ -52,6 +52,11 @@ def test_replies_on_long_paths_are_not_lost() -> None:
         assert net.pingAll(timeout=0.2) == 100
 
 
+def test_the_hosts_may_be_any_collection() -> None:
+    with testbed.Network("two_subnets", nodes=2) as net:
+        assert net.ping(set(net.hosts), timeout=60) == 0
+
+
 def test_a_timeout_that_is_no_number_is_ignored() -> None:
     with testbed.Network("two_subnets", nodes=2, loss_ratio=1) as net:
         assert net.pingAll("h1") == 100
