@@ -55,7 +55,13 @@ def _start_shells_before_fork() -> None:
             node._ensure_shell()
 
 
-os.register_at_fork(before=_start_shells_before_fork)
+def _renew_locks() -> None:
+    """Frees the locks in a new process, which lacks the threads that held them."""
+    for node in _running:
+        node._lock = threading.RLock()
+
+
+os.register_at_fork(before=_start_shells_before_fork, after_in_child=_renew_locks)
 
 
 class Node(mininet.node.Node):

@@ -16,7 +16,7 @@ import pytest
 from mininet.topo import SingleSwitchTopo
 
 from testbed.emulator.kernel import namespaces
-from testbed.emulator.network import Host, Network
+from testbed.emulator.network import Host, Network, nodes
 from testbed.errors import TestbedError
 from tests.network.mininets import single
 from topologies import two_subnets
@@ -134,6 +134,21 @@ def test_a_background_job_outlives_the_worker_process_that_started_it(shape: Any
         worker.start()
         worker.join()
         assert net["h1"].cmd("jobs").split() == ["[1]+", "Running", "sleep", "600", "&"]
+
+
+def test_a_worker_process_can_use_a_host_whose_lock_another_thread_held(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(nodes, "_MOST_SHARED_SHELLS", 0)  # so the fork does not wait for the lock
+    with single() as net, ThreadPoolExecutor(1) as pool:
+        host = net["h1"]
+        worker = multiprocessing.get_context("fork").Process(target=host.cmd, args=["true"])
+        pool.submit(host._lock.acquire).result()
+        worker.start()
+        pool.submit(host._lock.release).result()
+        worker.join(60)
+        worker.kill()
+        assert worker.exitcode == 0
 
 
 def test_the_testbeds_own_forks_start_no_shell() -> None:
