@@ -16,6 +16,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from functools import cache
 from typing import Any
+from weakref import WeakSet
 
 from mininet.log import warn
 
@@ -33,6 +34,8 @@ _MOST = 513
 
 # RTM_GETNEIGHTBL, struct ndtmsg and NDTA_THRESH3, from linux/rtnetlink.h and linux/neighbour.h.
 _GET_TABLES, _IPV4_TABLE, _THRESHOLD3 = 66, bytes([socket.AF_INET, 0, 0, 0]), 4
+
+_warned: WeakSet[Network] = WeakSet()
 
 
 def add_static_entries(net: Network) -> None:
@@ -73,14 +76,18 @@ def describe_oversized_lans(net: Network) -> list[str]:
 
 def warn_of_table_limit(net: Network) -> None:
     """Warns if traffic between all nodes of each LAN needs more dynamic ARP entries than the kernel
-    allows. All namespaces share that limit."""
-    needed = 0 if net.autoStaticArp else sum(len(lan) * (len(lan) - 1) for lan in _find_lans(net))
+    allows. All namespaces share that limit. A network gets at most one warning."""
+    if net.autoStaticArp or net in _warned:
+        return
+    needed = sum(len(lan) * (len(lan) - 1) for lan in _find_lans(net))
     if needed and needed > (limit := _read_table_limit()):
+        _warned.add(net)
         static = "set lan=routed" if net.graph else "pass autoStaticArp=True"
         warn(
             f"*** all-to-all traffic such as pingall needs {needed} ARP entries, but Linux drops "
             f"packets above {limit}; {static}, or run `sudo sysctl -w "
-            f"net.ipv4.neigh.default.gc_thresh3={2 * needed}` outside the network\n"
+            f"net.ipv4.neigh.default.gc_thresh3={2 * needed}` outside the network. The testbed's "
+            "gossip adds static entries itself\n"
         )
 
 

@@ -106,6 +106,19 @@ def pings(said):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("ending", ["", "CLI(net)"])
+def test_a_script_that_can_overflow_the_arp_table_gets_one_warning(shell, ending):
+    script = """
+from testbed.emulator.network import _neighbours
+_neighbours._read_table_limit, _neighbours.warn = lambda: 5, print
+net = Mininet(SingleSwitchTopo(3))
+net.start()
+"""
+    status, said = shell(script + ending)
+    assert (status, said.count("needs 6 ARP entries")) == (0, 1), said
+
+
+@pytest.mark.long
 def test_sudo_runs_its_command_or_says_why_not(shell):
     forms = """
 for form in ["", "-E", "-u root", "-Hnuroot", "--user=root --", "-p 'pass: ' -S", "-i", "-s", "-k"]:
