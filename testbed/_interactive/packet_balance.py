@@ -172,7 +172,10 @@ class PacketBalance:
         """Returns the error that the balance shows, why it could not be checked, and the last
         reading. Either text may be empty."""
         monitor = self._monitor
-        if altered := self._net._list_altered_directions():
+        if altered := self._net._list_altered_directions(only_loss=True):
+            time.sleep(_PAUSE_S)  # another thread may be in the middle of `set_loss`
+            altered = sorted({*altered} & {*self._net._list_altered_directions(only_loss=True)})
+        if altered:
             links = abbreviate_distinct_names(map("->".join, altered))
             remedy = f"`loss RATIO {' '.join(altered[0])}` (`set_link_loss` in a script)"
             return f"tc has changed the queue of {links}; restore it with {remedy}", "", None

@@ -92,16 +92,23 @@ def lose_without_overflow() -> Shown:
 
 
 def remove_a_queue() -> Shown:
-    """The text has the prompt's output, and then the reasons to discard two runs: one without the
-    queue, and one after `loss` has restored it."""
+    """The text has the prompt's output, and then the reasons to discard four runs: with another
+    delay, with another loss, without the queue, and after `loss` has restored it."""
     with testbed.Network("two_subnets", nodes=2, access_delay_ms=1) as net:
+        text = ""
+        for change in "delay 2ms", "loss 1%":
+            _run_tc(net["h1"], f"change dev h1-eth0 root netem {change}")
+            _type(net, "gossip push", "rumor")
+            text += f"{change}: {_get_complaint(net)}\n"
         _run_tc(net["h1"], "del dev h1-eth0 root")
-        text = _type(net, "loss 10% h2", "counters", "gossip push", "rumor", "counters")
-        (gossip,) = net._gossips
-        text += f"without: {gossip._balance.get_result(0, 2**63).complaint}\n"
+        text += _type(net, "loss 10% h2", "counters", "gossip push", "rumor", "counters")
+        text += f"without: {_get_complaint(net)}\n"
         _type(net, "loss 0 h1 r1", "gossip push", "rumor")
-        text += f"restored: {net._gossips[-1]._balance.get_result(0, 2**63).complaint}\n"
-        return Shown({}, text)
+        return Shown({}, f"{text}restored: {_get_complaint(net)}\n")
+
+
+def _get_complaint(net: Any) -> str:
+    return net._gossips[-1]._balance.get_result(0, 2**63).complaint
 
 
 def overflow_a_parallel_link() -> Shown:

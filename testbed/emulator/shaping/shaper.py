@@ -185,8 +185,11 @@ class Shaper:
                 )
         return counted
 
-    def _find_altered(self, keys: Collection[tuple[str, str]]) -> set[tuple[str, str]]:
-        """Returns those of the ports whose netem queue `tc` has changed or removed."""
+    def _find_altered(
+        self, keys: Collection[tuple[str, str]], only_loss: bool = False
+    ) -> set[tuple[str, str]]:
+        """Returns those of the ports whose netem queue `tc` has changed or removed. With
+        `only_loss`, a queue that still has its loss ratio does not count."""
         if not isinstance(self._backend, Netem):
             return set()
         placed = {key: port for key, port in self._placed.items() if key in keys}
@@ -196,7 +199,12 @@ class Shaper:
             try:
                 if port.router not in held:
                     held[port.router] = self._backend.read_back(self._netns[port.router])
-                compare(self._backend, [port], {port.way: held[port.router][port.way]})
+                found = held[port.router][port.way]
+                has_its_loss = math.isclose(  # the kernel and tc round a ratio to 32 bits
+                    found.loss_ratio, port.impairment.loss_ratio, abs_tol=1e-6
+                )
+                if not (only_loss and has_its_loss):
+                    compare(self._backend, [port], {port.way: found})
             except (KeyError, ShapingError):
                 altered.add(key)
         return altered
