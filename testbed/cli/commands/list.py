@@ -54,9 +54,10 @@ def list_(kind: str | None, as_json: bool, results: Path = Path("results")) -> i
         print_json({"schema": 1, "kind": kind, "entries": entries})
     elif kind == "experiments":
         by_name = {entry["name"]: entry for entry in entries}
-        click.echo("General experiments:")
+        # Scripts read a name from each line of the standard output.
+        click.echo("General experiments:", err=True)
         show([by_name.pop(name) for name in _GENERAL_EXPERIMENTS])
-        click.echo("\nExperiments on specific questions:")
+        click.echo("\nExperiments on specific questions:", err=True)
         show([*by_name.values()])
     else:
         show(entries)

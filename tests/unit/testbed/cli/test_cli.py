@@ -393,7 +393,7 @@ def test_the_general_experiments_are_listed_first(capsys: pytest.CaptureFixture[
     assert main(["list", "experiments", "--json"]) == 0
     names = [entry["name"] for entry in json.loads(capsys.readouterr().out)["entries"]]
     assert main(["list", "experiments"]) == 0
-    lines = capsys.readouterr().out.splitlines()
-    printed = [line.split()[0] for line in lines if line and not line.endswith(":")]
-    assert lines[0] == "General experiments:" and printed[:2] == ["latency", "core_load"]
+    out, err = capsys.readouterr()
+    printed = [line.split()[0] for line in out.splitlines()]
+    assert err.startswith("General experiments:\n") and printed[:2] == ["latency", "core_load"]
     assert sorted(printed) == names
