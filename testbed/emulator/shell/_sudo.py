@@ -31,7 +31,14 @@ shift
 # At a terminal, the caller's shell is root's already, and Mininet knows only its prompt.
 [ $# = 0 ] && [ ! -t 0 ] && set -- $_shell
 [ $# = 0 ] && exit 0
+for _word; do
+    case $_word in PATH=*) break ;; *=*) continue ;; esac
+    bash -c 'type -P -- "$0"' "$_word" >/dev/null && break
+    say "not run, because $_word is not a program: $*"
+    exit 127
+done
 if [ "$_user$_group" != root ]; then
+    getent passwd "$_user" >/dev/null || {{ say "not run: unknown user $_user: $*"; exit 1; }}
     _gid=${{_group:-$(id -g "$_user" 2>/dev/null)}}
     _switch="setpriv --reuid=$_user --regid=$_gid --init-groups $_reset"
     if ! $_switch true 2>/dev/null; then

@@ -126,7 +126,8 @@ for form in ["", "-E", "-u root", "-Hnuroot", "--user=root --", "-p 'pass: ' -S"
 assert h1.cmd("sudo -v; sudo -s; echo echo a | sudo -s; sudo -D / pwd").split() == ["a", "/"]
 assert h1.cmd("sudo -b sleep 600; sudo false; echo $?").split() == ["1"]
 print("user", h1.cmd("sudo -u nobody id -un 2>/dev/null").strip())
-h1.cmd("sudo -u absent touch ran >/dev/null 2>&1; sudo --chroot / touch not >/dev/null 2>&1")
+for form in "-u absent", "--chroot /", "A=1 -u nobody":
+    h1.cmd("sudo", form, "touch not >/dev/null 2>&1")
 """
     status, said = shell(LAN % "" + forms)
     assert status == 0, said
@@ -135,9 +136,10 @@ h1.cmd("sudo -u absent touch ran >/dev/null 2>&1; sudo --chroot / touch not >/de
     )
     if os.geteuid() == 0 and "4294967295" in Path("/proc/self/uid_map").read_text():
         assert "user nobody" in said
-    assert "mine.py: sudo: ran as root, because this lab cannot switch to absent: touch ran" in said
+    assert "mine.py: sudo: not run: unknown user absent: touch not" in said
+    assert "mine.py: sudo: not run, because -u is not a program" in said
     assert "mine.py: sudo: not run, because an option is not supported in a lab: --chroot" in said
-    assert Path("ran").exists() and not Path("not").exists()
+    assert not Path("not").exists()
 
 
 @pytest.mark.long
