@@ -400,7 +400,8 @@ def _shipped() -> dict[str, str]:
         name: text
         for name, text in texts.items()
         if set(tomllib.loads(text)["grid"]["protocol"]) & set(registry.names())
-        if not name.startswith("limit_")  # these are `latency` and `core_load` with other settings
+        # These are `latency` and `core_load` with other settings.
+        if not name.startswith(("limit_", "three_levels_scaling"))
     }
 
 

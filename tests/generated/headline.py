@@ -800,8 +800,9 @@ class Headline:
         "a load was measured in a single run.*; raise repeats": _lone_run,
         "the load changed during the runs.*; raise warmup_rounds or rounds": _changing_load,
         "runs lasted under 100 rounds.*, measure it again with at least 100 rounds": _short_runs,
-        'the timer ".+" fires every ([\\d.]+) rounds, and the load.* was not measured over at '
-        r"least two full periods; measure it again with rounds = (\d+)": _slow_timer,
+        r"""(?:the timer ".+" fires|the protocol's sends repeat) every ([\d.]+) rounds, and the """
+        r"load.* was not measured over at least two full periods; "
+        r"measure it again with rounds = (\d+)": _slow_timer,
         r"the load is (?:the mean of ([\d,]+) runs|from a single run) "
         r"of ([\d,]+) rounds?": _run_length,
         "runs shared their random faults.*; set concurrent = 1": _shared_faults,

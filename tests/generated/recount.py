@@ -553,9 +553,11 @@ def _last_notices(run: Run) -> Iterator[float]:
             yield max(reported)
 
 
-def _only_source(run: Run) -> list[float]:
-    """The source of a single multicast counts as a receiver without a delay."""
-    return [0.0] if run.cell.kind == "dissemination" and run.hosts["reached"] else []
+def _seconds_to_last_reached(run: Run) -> list[float]:
+    """A single multicast counts every host that it reached: the source, and hosts that die."""
+    if run.cell.kind == "dissemination":
+        return [max(hosts.values()) for hosts in run.kept.values() if hosts]
+    return run.to_last
 
 
 OF_RUN: dict[str, Callable[[Run], float | None]] = {
@@ -586,7 +588,7 @@ OF_RUN: dict[str, Callable[[Run], float | None]] = {
     "duplicate_share": lambda run: run.duplicate_share if run.sent else None,
     "delivery_ratio": Run.delivery_ratio,
     "delivery_while_up": lambda run: run.delivery_ratio(while_up=True),
-    "t_last": _in_rounds(lambda run: mean(run.to_last or _only_source(run))),
+    "t_last": _in_rounds(lambda run: mean(_seconds_to_last_reached(run))),
     "seconds_to_last": lambda run: mean(run.to_last),
     "median_to_last": lambda run: median(run.to_last) if run.to_last else None,
     "longest_to_last": lambda run: max(run.to_last, default=None),

@@ -114,7 +114,7 @@ def nearest_interval(
         low, high = lowest, highest = _count_whole_rounds(values, step, low, high)
     else:
         lowest, highest = _allow_for_unseen_events(metric, values, cell)
-    highest = max(highest, fmean(values) + _allow_for_retransmission(metric, values, cell))
+    highest = max(highest, high, fmean(values) + _allow_for_retransmission(metric, values, cell))
     if match := re.fullmatch(r"(rounds|seconds)_to_(half|p\d+|reach|arrival)|t_ave", metric):
         to_all = cell.values(f"{match[1] or 'rounds'}_to_all")
         if len(to_all) > 1 and math.inf not in to_all:  # its upper end limits this one

@@ -56,8 +56,8 @@ def agrees(stated: list[float], note: str, point: dict[Any, Any]) -> bool:
 def test_the_plot_of_a_built_in_experiment_agrees_with_its_table(name: str, tmp_path: Path) -> None:
     smallest = min(cell.nodes for cell in load(name, variant="quick").cells)
     options = OPTIONS | {"variant": "quick", "nodes": smallest}
-    if name in ("limit_more_subnets", "limit_small_subnet"):  # their subnets set the sizes
-        del options["nodes"]
+    if name.removesuffix("_remedy") in ("limit_more_subnets", "limit_small_subnet"):
+        del options["nodes"]  # their subnets set the sizes
     if name in ("news", "news_check"):  # their programs cannot be simulated
         options["protocols"] = "push"
     assert list_disagreements(testbed.simulate(name, results=tmp_path, **options)) == []
