@@ -13,6 +13,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from PIL import Image
+
 from testbed.analysis import claims
 from testbed.analysis.verdicts._limits import cases
 from testbed.analysis.verdicts.verdict import Verdict
@@ -63,6 +65,8 @@ def publish(runs: Sequence[Path], root: Path) -> None:
         if of_limits:
             _, rows = tested[of_limits[-1]][cases.ID]
             _write_limits(of_limits[-1], [*map(Verdict.of_row, rows)], root, staged)
+        for picture in (staged / FOLDER).glob("*.png"):
+            _reduce_to_palette(picture)
         for file in filter(Path.is_file, staged.rglob("*")):
             target = root / file.relative_to(staged)
             target.parent.mkdir(parents=True, exist_ok=True)
@@ -71,6 +75,13 @@ def publish(runs: Sequence[Path], root: Path) -> None:
             for path in (FOLDER / f"{plot}.png", FOLDER / f"{plot}.csv", _IMAGES / f"{plot}.png"):
                 if not (staged / path).exists():  # it belongs to an earlier validation
                     (root / path).unlink(missing_ok=True)
+
+
+def _reduce_to_palette(picture: Path) -> None:
+    """Rewrites a plot with 256 colours, because every release adds these files to the history."""
+    with Image.open(picture) as image:
+        reduced = image.convert("RGB").quantize(method=Image.Quantize.FASTOCTREE)
+    reduced.save(picture, optimize=True)
 
 
 def _write_files(runs: Sequence[Path], root: Path, staged: Path) -> None:
