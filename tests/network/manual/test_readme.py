@@ -88,7 +88,7 @@ def test_the_experiment_with_loss_leaves_plots_and_a_page(tmp_path: Path, monkey
     for command in re.findall(r"^    testbed (?!simulate)(.*)$", README, re.M):
         assert main(shlex.split(command)) == 0
     latest = Path("results/latency/latest")
-    assert set(run_directory.load(latest).runs["loss_ratio"]) == {0, 0.1, 0.2, 0.4, 0.6}
+    assert set(run_directory.load(latest).runs["loss_ratio"]) == {0, 0.2, 0.4, 0.6}
     assert (latest / "plots/overview.png").exists() and any(latest.parent.glob("*/report.html"))
     assert Path("loss.pdf").exists()
 

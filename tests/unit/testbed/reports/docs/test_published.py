@@ -142,10 +142,13 @@ def test_the_pages_quote_the_published_validation() -> None:
         (ROOT / page).read_text(encoding="utf-8")
         for page in ("README.md", "results/README.md", "docs/reference/verdicts.md")
     )
-    rows = re.findall(r"^\| C\d+: (.*?) \| (\S+) \| \S+ \| (\S+) \| (O.*)", results, re.M)
-    assert len(rows) == 4
-    for label, first, last, claim in rows:
-        assert f"| {label} | {first} with 16 hosts, {last} with 1,024 | {claim}" in readme
+    rows = re.findall(r"^\| (C\d+: )?(.*?) \| (\S+) \| \S+ \| (\S+) \| (O.*)", results, re.M)
+    assert len(rows) == 8
+    means, margins = re.subn(r" ± [\d.]+ with", " with", readme)
+    assert margins == 16
+    for number, label, first, last, claim in rows:
+        largest = "1,024" if number else "256"
+        assert f"| {label} | {first} with 16 hosts, {last} with {largest} | {claim}" in means
     table = pd.read_csv(PUBLISHED / "verdicts.csv")
     assert re.findall(r"^\| (C\d+): ", verdicts, re.M) == [f"C{n}" for n in range(1, 24)]
     factors = table.query("part == 'same reliability' and evidence == 'emulated'")["measured"]
