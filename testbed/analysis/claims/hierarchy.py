@@ -38,9 +38,11 @@ _LOSSY_LEVELS = assume.Assumption(
 def _copy_part(claim: Claim, name: str, summary: str, plot: str, experiment: str) -> Part:
     """Returns a part with the margin and the assumptions of another claim's part."""
     part = claim.parts[name]
+    protocol = "topology-aware gossip" if claim is topology_aware.CLAIM else "push"
     return replace(
         part,
         summary=summary,
+        says=f"with {protocol}, {part.says}",
         reason=f"growth exponent, by the rule of `{name}` in {claim.id}",
         requires=(*claim.requires, *part.requires),
         plot=plot,

@@ -173,6 +173,7 @@ def test_the_report_leads_with_the_main_claims_and_folds_those_that_hold(summary
         re.findall(r'class="claim" id="(\w+)"', part) for part in page.split('class="folded"')
     )
     assert shown == ["C1", "C11", "C12", "hierarchy", "C5", "C6", "C3", "C10"]
+    assert len(re.findall("With (push|topology-aware gossip), ", page)) == 4
     assert {*shown, *folded} == {"hierarchy", *(f"C{n}" for n in range(1, 24))}
 
 
