@@ -66,6 +66,10 @@ OF_LATENCY = {
     "network_map": ("nodes=16", "topology=leaf_spine"),
 }
 """Plots that are tested with the experiment latency."""
+OF_HIERARCHY = {
+    "hierarchy_latency": ("three_levels_scaling", "repeats=4"),
+    "hierarchy_core_load": ("three_levels_scaling_load", "rounds=20"),
+}
 SYNTHETIC = {
     "core_traffic": lambda: [synthetic.program(repeats=4)],
     "news_check": lambda: [synthetic.news()],
@@ -88,6 +92,8 @@ class RunsByPlot(dict[str, list[RunTables]]):
     def __missing__(self, plot: str) -> list[RunTables]:
         if plot in OF_LATENCY:
             return [self._runs("latency", *OF_LATENCY[plot], "repeats=2")]
+        if plot in OF_HIERARCHY:
+            return [self._runs(*OF_HIERARCHY[plot], "nodes=8,16,32")]
         if plot == "limits":
             names = "limit_synchronous_rounds", "limit_synchronous_rounds_control"
             return [self._runs(name, "repeats=10") for name in names]
