@@ -428,7 +428,8 @@ def test_a_program_replaces_the_interfaces_left_by_a_killed_one(
     if not killed:
         net = loop()
         net.start()
-        net["h1"].popen("sleep 600")  # keeps h1's namespace, as a busy kernel does for a while
+        # This keeps h1's namespace, as a busy kernel does for a while, once it has entered it.
+        net["h1"].popen(["sh", "-c", "echo entered; exec sleep 600"]).stdout.readline()
         os.kill(os.getpid(), signal.SIGKILL)
     os.waitpid(killed, 0)
     assert {"s1", "s2", "s1-eth1", "s1-eth2"} <= set(os.listdir("/sys/class/net"))
