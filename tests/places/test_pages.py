@@ -44,7 +44,11 @@ def follow(page: str, debian: Debian) -> None:
         if step.command.startswith(". "):
             sourced += f"{step.command}\n"
         elif not step.command.startswith(("vagrant ", *OWN_TESTS)):
-            said = debian.output(sourced + step.command, step.typed)
+            done = debian.attempt(sourced + step.command, step.typed)
+            if remedy := re.fullmatch(r"testbed: \S+ is too old; run: (.*)\n", done.stdout):
+                done = debian.attempt(remedy[1], step.typed)
+            said = done.stdout
+            assert done.returncode == 0, f"{step.command}\n{said}"
             # Mininet's command line goes on after a command that failed.
             assert not re.search("command not found|Unknown command|Traceback", said)
             assert " ping " not in step.typed or "bytes from" in said
