@@ -41,9 +41,9 @@ def test_the_protocol_of_the_tutorial_delivers_once_and_gossips_every_round(tmp_
     assert report.check(str(file), 20, 1, Progress()).ok
 
 
-def test_the_claim_of_the_readme_loads() -> None:
-    (claim,) = re.findall(r'--expect "(.*?)"', README)
-    loaded = experiment.load("latency", settings=["loss_ratio=0,0.4"], expect=[claim])
+def test_the_claim_of_the_tutorial_loads() -> None:
+    (claim,) = re.findall(r'--expect "(.*?)"', TUTORIAL)
+    loaded = experiment.load("latency", expect=[claim])
     assert [each.metric for each in loaded.expect] == ["rounds_to_all"]
 
 
