@@ -19,6 +19,8 @@ _STEPS = re.compile(
 """Indented commands begin with a small letter or a dot; output begins with a capital."""
 
 PROMPT = "mininet> "
+SEED = "--seed=1"
+"""For a page's validations. With a random seed, chance sometimes leaves a true claim open."""
 
 
 @dataclass(frozen=True)

@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from tests import containers, kernel_features
+from tests.pages import SEED
 from tests.places import standalone_python
 
 pytestmark = [pytest.mark.places, pytest.mark.timeout(1800)]
@@ -64,7 +65,9 @@ def test_a_python_of_uv(version: str, clone: Path) -> None:
 
 
 def test_a_container_without_privileges(clone: Path) -> None:
-    judged = containers.run(["make", "validate"], clone, clone, online=True)
+    judged = containers.run(
+        ["make", "validate", f"VALIDATE_FLAGS={SEED}"], clone, clone, online=True
+    )
     assert judged.returncode == 0, f"{judged.stdout}\n{judged.stderr}"
     assert "hold in simulation" in judged.stdout
 
@@ -77,4 +80,5 @@ def test_a_wheel_that_was_built_of_the_sdist(tmp_path: Path, clone: Path) -> Non
     done(uv, "pip", "install", "--system-certs", "--python", place, wheel, folder=tmp_path)
     shutil.rmtree(clone)
     empty.mkdir()
-    assert "C1 holds" in done(place / "bin" / "testbed", "validate", "C1", "--quick", folder=empty)
+    said = done(place / "bin" / "testbed", "validate", "C1", "--quick", SEED, folder=empty)
+    assert "C1 holds" in said

@@ -1,5 +1,6 @@
 """The commands of the README and the tutorial, word for word, as a plain user with sudo on a
-minimal Debian. No test installs anything there. `tests/vm/test_machine.py` runs Vagrant's commands.
+minimal Debian. Only a seed is added, to validations. No test installs anything there.
+`tests/vm/test_machine.py` runs Vagrant's commands.
 
 `pytest -s -m places tests/places/test_pages.py -k debian13` shows the end of each command's output,
 and its time. Variables that begin with `TESTBED_` are passed on. The tests see the last commit.
@@ -24,6 +25,7 @@ pytestmark = [pytest.mark.places, pytest.mark.timeout(3600)]
 SUITES = {"debian12": "bookworm", "debian13": "trixie", "python310": "bookworm"}
 OWN_TESTS = ("make validate", "make test")
 ACTIVATE = ". .venv/bin/activate\n"
+VALIDATE = f"make validate VALIDATE_FLAGS={pages.SEED}"
 
 
 @pytest.fixture(params=SUITES)
@@ -44,7 +46,8 @@ def follow(page: str, debian: Debian) -> None:
         if step.command.startswith(". "):
             sourced += f"{step.command}\n"
         elif not step.command.startswith(("vagrant ", *OWN_TESTS)):
-            done = debian.attempt(sourced + step.command, step.typed)
+            seed = f" {pages.SEED}" if step.command.startswith("testbed validate") else ""
+            done = debian.attempt(sourced + step.command + seed, step.typed)
             if remedy := re.fullmatch(r"testbed: \S+ is too old; run: (.*)\n", done.stdout):
                 done = debian.attempt(remedy[1], step.typed)
             said = done.stdout
@@ -91,14 +94,12 @@ net.stop()
 
 
 def test_make_validate_judges_on_hosts(debian: Debian) -> None:
-    assert "claims below hold.\nEmulated" in debian.output("make validate")
+    assert "claims below hold.\nEmulated" in debian.output(VALIDATE)
 
 
 @pytest.mark.parametrize("debian", ["debian12"], indirect=True)
 def test_hosts_judge_without_the_bridge_family(debian: Debian) -> None:
-    assert "claims below hold.\nEmulated" in debian.output(
-        "TESTBED_NFT_FAMILY=netdev make validate"
-    )
+    assert "claims below hold.\nEmulated" in debian.output(f"TESTBED_NFT_FAMILY=netdev {VALIDATE}")
 
 
 @pytest.mark.quiet
