@@ -21,6 +21,7 @@ _STEPS = re.compile(
 PROMPT = "mininet> "
 SEED = "--seed=1"
 """For a page's validations. With a random seed, chance sometimes leaves a true claim open."""
+VALIDATE = f"make validate VALIDATE_FLAGS={SEED}"
 
 
 @dataclass(frozen=True)

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from tests import containers, kernel_features
-from tests.pages import SEED
+from tests.pages import SEED, VALIDATE
 from tests.places import standalone_python
 
 pytestmark = [pytest.mark.places, pytest.mark.timeout(1800)]
@@ -65,9 +65,7 @@ def test_a_python_of_uv(version: str, clone: Path) -> None:
 
 
 def test_a_container_without_privileges(clone: Path) -> None:
-    judged = containers.run(
-        ["make", "validate", f"VALIDATE_FLAGS={SEED}"], clone, clone, online=True
-    )
+    judged = containers.run(VALIDATE.split(), clone, clone, online=True)
     assert judged.returncode == 0, f"{judged.stdout}\n{judged.stderr}"
     assert "hold in simulation" in judged.stdout
 

@@ -25,7 +25,6 @@ pytestmark = [pytest.mark.places, pytest.mark.timeout(3600)]
 SUITES = {"debian12": "bookworm", "debian13": "trixie", "python310": "bookworm"}
 OWN_TESTS = ("make validate", "make test")
 ACTIVATE = ". .venv/bin/activate\n"
-VALIDATE = f"make validate VALIDATE_FLAGS={pages.SEED}"
 
 
 @pytest.fixture(params=SUITES)
@@ -94,12 +93,14 @@ net.stop()
 
 
 def test_make_validate_judges_on_hosts(debian: Debian) -> None:
-    assert "claims below hold.\nEmulated" in debian.output(VALIDATE)
+    assert "claims below hold.\nEmulated" in debian.output(pages.VALIDATE)
 
 
 @pytest.mark.parametrize("debian", ["debian12"], indirect=True)
 def test_hosts_judge_without_the_bridge_family(debian: Debian) -> None:
-    assert "claims below hold.\nEmulated" in debian.output(f"TESTBED_NFT_FAMILY=netdev {VALIDATE}")
+    assert "claims below hold.\nEmulated" in debian.output(
+        f"TESTBED_NFT_FAMILY=netdev {pages.VALIDATE}"
+    )
 
 
 @pytest.mark.quiet

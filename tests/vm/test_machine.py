@@ -15,6 +15,7 @@ import pytest
 
 from testbed.emulator import lab
 from testbed.records import run_directory
+from tests import pages
 from tests.vm import emulated
 
 pytestmark = [pytest.mark.vm, pytest.mark.timeout(5400)]
@@ -48,6 +49,8 @@ def test_a_container_works_through_its_life_cycle(folder: Path) -> None:
     with emulated.with_podman(root, guest) as computer:
         computer.vagrant("up", "--provider", "docker")
         assert "no installed boxes" in computer.vagrant("box", "list")
+        assert "claims below hold.\nEmulated" in computer.there(pages.VALIDATE)
+        assert (computer.project / "results/validation/latest/report.html").exists()
         assert life(computer) == platform.release()
 
 
@@ -55,8 +58,9 @@ def life(computer: emulated.Computer) -> str:
     """Uses a machine that is up, and destroys it. Returns the kernel of its run."""
     there = computer.there
     assert re.search(r"yes +faults", there(".venv/bin/testbed doctor")), "with nftables 1.1"
+    earlier = {*computer.project.glob("results/latency/2*")}
     there(f".venv/bin/{RUN}")
-    (run,) = computer.project.glob("results/latency/2*")
+    (run,) = {*computer.project.glob("results/latency/2*")} - earlier
     tables = run_directory.load(run)
     assert set(tables.deliveries["host"]) == {0, 1, 2, 3}, "the source delivers, too"
     shutil.rmtree(run / "plots")
