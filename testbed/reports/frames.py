@@ -70,7 +70,7 @@ def _flatten_row(row: Mapping[str, Any], varied: set[str], options: set[str]) ->
             metric = name.removeprefix(_row.METRIC_PREFIX)
             parts = (part for part in value if part not in _intervals.EXTRA_KEYS)
             flat |= {f"{metric}_{part}": _none_to_nan(value[part]) for part in parts}
-        elif name not in ("settings", "reach_shares", "abandoned_runs"):
+        elif name not in ("settings", "reach_shares", "abandoned_runs", "independent_runs"):
             flat[name] = value
     # A setting that is named like a metric has a column both with and without its prefix.
     for owner, table, keys in ("protocol", "options", options), ("topology", "parameters", varied):

@@ -134,6 +134,8 @@ class Row(_FirstFields, total=False):
     reach_shares: dict[str, float]
     """The fraction of hosts for `rounds_to_reach` and `seconds_to_reach`, if a claim names one."""
     abandoned_runs: int
+    independent_runs: int
+    """The valid runs, if `runs` also counts the stored parts of one rumor's load."""
     slow_timer: dict[str, Any]
     laws: list[dict[str, Any]]
     comparisons: list[dict[str, Any]]

@@ -16,7 +16,7 @@ def describe_sample(grid: Grid, cells: Sequence[TableCell] = ()) -> str:
     `means of 10 simulated runs with 16 hosts and fan-out 2 at 5% loss`. Without `cells`, it is
     about the whole grid, and names no setting but the fan-out."""
     rows = [cell.row for cell in cells or grid.cells]
-    count = figures.span([*filter(None, map(figures.healthy, rows))] or [0])
+    count = figures.span([*filter(None, map(_remarks.count_sample, rows))] or [0])
     number, noun = f"means of {count}", "runs"
     if count == "1":
         number, noun = ("single", noun) if len(rows) > 1 else ("one", "run")

@@ -42,6 +42,19 @@ def test_the_table_the_plot_and_the_verdict_name_the_same_period(
     assert f", measured {period}" in claim_text.format_threshold(scopes)
 
 
+def test_the_busiest_router_names_its_period_beside_runs_of_another_kind() -> None:
+    options = SMALL | {"protocol": "push", "topology": "hierarchy"}
+    (spread,) = testbed.simulate("latency", **options).summary
+    (load,) = testbed.simulate("core_load", rounds=4, **options).summary
+
+    def list_openings(*rows: Any) -> list[str]:
+        remarks = _answer.make_answer([row | {"live": True} for row in rows]).remarks
+        return [each.partition(" busiest")[0] for each in remarks if "busiest router was" in each]
+
+    assert list_openings(spread, load) == ["The", "While all hosts gossip, the"]
+    assert list_openings(load) == ["The"]
+
+
 def test_a_comparison_of_chosen_metrics_names_the_period_of_a_load() -> None:
     one, other = (
         testbed.simulate("latency", protocol=name, **SMALL) for name in ("push", "topology_aware")
