@@ -91,6 +91,8 @@ def _list_panels(tables: Sequence[RunTables]) -> Iterator[list[_Panel]]:
         links, runs = loads.tabulate_links(one).groupby("cell")["link"].nunique(), one.healthy()
         if (saturated := runs["kind"] == "saturated").any():  # live gossip also saves its rumors
             runs = runs[saturated | ~runs["protocol"].isin(runs["protocol"][saturated])]
+        if "script" in one.manifest:  # the stored parts of one rumor's load have the same seed
+            runs = runs.drop_duplicates(["cell", "seed"])
         frames.append(runs[runs["cell"].isin(links.index[links > 2])].assign(place=place))
     for topology in dict.fromkeys(name for frame in frames for name in frame["topology"]):
         selected = [frame[frame["topology"] == topology] for frame in frames]

@@ -1,5 +1,6 @@
 """The map shows the recorded loads, in the plot and in the player, and nothing hides a host."""
 
+from dataclasses import replace
 from itertools import pairwise
 
 import networkx as nx
@@ -45,6 +46,17 @@ def test_links_are_as_thick_as_their_loads_on_one_scale(run):
     assert "r1" in [text.get_text() for text in panels[0].texts]
     said = panels[0].texts[-1].get_text()
     assert said == f"busiest link: E \N{EN DASH} {EVIL}\n{load.max():.3g} packets per round"
+
+
+def test_the_stored_parts_of_one_rumor_count_as_a_single_run(run):
+    def read_texts(tables):
+        return " ".join(text.get_text() for text in network_map.draw([tables])[""].texts).split()
+
+    tables = run_directory.load(run)
+    parts = replace(tables, runs=tables.runs.assign(seed=5))
+    saved = replace(parts, manifest={**tables.manifest, "script": {}})
+    assert "Means of 3 runs" in " ".join(read_texts(parts))
+    assert "Single runs" in " ".join(read_texts(saved))
 
 
 def test_a_protocol_without_rounds_is_drawn_with_its_packets_a_run(tmp_path):
