@@ -38,5 +38,10 @@ def test_a_spread_and_a_saturated_load_are_not_pooled(start_network) -> None:
     means = testbed.load("mine").cells.set_index("cell")[f"{LOAD}_mean"]
     assert len(judged) > 1 and judged == pytest.approx({cell: means[cell] for cell in judged})
     assert judged[1] != pytest.approx(judged[max(judged.keys() - {1})])
-    for metric in "rounds_to_all", "t_last", "hosts_missed":
+    kinds = [
+        row.conditions["kind"] for row in testbed.load("mine").verdicts if row.claim == "expect"
+    ]
+    assert kinds == ["dissemination", "saturated"]
+    assert 1 in judge(gossip, "run_rounds")
+    for metric in "rounds_to_all", "t_last", "hosts_missed", "traffic_to_last":
         assert {*judge(gossip, metric)} == judged.keys() - {1}, "only a spread measures it"

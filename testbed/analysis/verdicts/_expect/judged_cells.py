@@ -24,20 +24,27 @@ def select_samples(bound: Bound, arm: Arm, tables: RunTables) -> list[Arm]:
     parts = [replace(arm, rows=rows, cells=(rows["conditions"].iloc[0],)) for rows in groups]
     extra = cell_obstacles.get_extra_protocol(tables)
     parts = [part for part in parts if _cell_choice.is_about(bound, part.cells[0], extra)]
-    has_saturated = "saturated" in map(_get_kind, parts)
-    kinds = {_get_kind(part) for part in parts if _measures(bound, part, has_saturated)}
-    return [part for part in parts if _get_kind(part) in kinds] or parts
+    measuring = [part for part in parts if _measures(bound, part)]
+    if bound.metric in OF_MEAN and "saturated" in map(_get_kind, measuring):
+        # A single rumor only prepared the saturated load.
+        measuring = [p for p in measuring if _get_kind(p) == "saturated" or len(p.rows) > 1]
+    if kinds := {*map(_get_kind, measuring)}:
+        parts = [part for part in parts if _get_kind(part) in kinds]
+    if len(parts) == 1 or bound.mean:  # released tables of verdicts on means have no such column
+        return parts
+    return [replace(p, conditions={**p.conditions, "kind": _get_kind(p)}) for p in parts]
 
 
 def _get_kind(part: Arm) -> str:
     return part.cells[0].run.kind
 
 
-def _measures(bound: Bound, part: Arm, has_saturated: bool) -> bool:
+def _measures(bound: Bound, part: Arm) -> bool:
     is_empty = bound.metric in part.rows and part.rows[bound.metric].isna().all()
     if is_empty or cell_obstacles.find_missing_metric(bound, part.cells[0]):
         return False
-    if _get_kind(part) == "saturated":  # every host has the message from the start
-        return bound.mean or traits(bound.metric).kind in ("cost", "rate", "peak")
-    only_prepared_load = has_saturated and bound.metric in OF_MEAN and len(part.rows) == 1
-    return not only_prepared_load
+    # In a saturated run, every host has the message from the start.
+    metric = traits(bound.metric)
+    is_delivery = metric.kind in ("run_share", "delivery_share") or metric.counts_hosts
+    needs_spread = bound.metric == "traffic_to_last" or (is_delivery and not bound.mean)
+    return not (needs_spread and _get_kind(part) == "saturated")
