@@ -5,12 +5,14 @@ from __future__ import annotations
 import json
 import re
 from collections import defaultdict
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from testbed.analysis import metrics
 from testbed.analysis.queries import program_runs
+from testbed.analysis.summaries import cell_summary
 from testbed.analysis.verdicts._expect import censoring
 from testbed.cli import main
 from testbed.cli.commands.list import KINDS
@@ -186,6 +188,19 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
         ("results", printed("simulate", *shared, *aside)),
         ("results", printed("simulate", *timer, "--set", "nodes=4", *aside)),
         ("sweep", printed("sweep", *timer, *aside, "--simulate", "--over=nodes=4")),
+    ]
+    add_load_fields = cell_summary._add_load_fields
+
+    def add_as_one_rumor(row, stored, *others):
+        """Only a script stores a rumor's load in parts, which share a seed."""
+        manifest = {**stored.manifest, "script": {}}
+        parts = replace(stored, runs=stored.runs.assign(seed=1), manifest=manifest)
+        add_load_fields(row, parts, *others)
+
+    monkeypatch.setattr(cell_summary, "_add_load_fields", add_as_one_rumor)
+    documents += [
+        ("results", printed("simulate", *load, *aside)),
+        ("sweep", printed("sweep", *load, *aside, "--simulate", f"--over={SWEPT}=1")),
     ]
     # Only a script, which needs hosts, can abandon a run.
     monkeypatch.setattr(censoring, "count_abandoned_runs", lambda _: 1)
