@@ -41,7 +41,7 @@ def test_a_spread_and_a_saturated_load_are_not_pooled(start_network) -> None:
     kinds = [
         row.conditions["kind"] for row in testbed.load("mine").verdicts if row.claim == "expect"
     ]
-    assert kinds == ["dissemination", "saturated"]
+    assert kinds == ["kind dissemination", "kind saturated"]
     assert 1 in judge(gossip, "run_rounds")
     for metric in "rounds_to_all", "t_last", "hosts_missed", "traffic_to_last":
         assert {*judge(gossip, metric)} == judged.keys() - {1}, "only a spread measures it"

@@ -12,7 +12,7 @@ from testbed.analysis.metrics._registry import traits
 from testbed.analysis.queries import _cell_choice
 from testbed.analysis.verdicts._expect import cell_obstacles
 from testbed.analysis.verdicts.selection import Arm
-from testbed.experiment._bound import OF_MEAN, Bound
+from testbed.experiment._bound import Bound
 from testbed.records.tables import RunTables
 
 
@@ -24,23 +24,34 @@ def select_samples(bound: Bound, arm: Arm, tables: RunTables) -> list[Arm]:
     parts = [replace(arm, rows=rows, cells=(rows["conditions"].iloc[0],)) for rows in groups]
     extra = cell_obstacles.get_extra_protocol(tables)
     parts = [part for part in parts if _cell_choice.is_about(bound, part.cells[0], extra)]
-    measuring = [part for part in parts if _measures(bound, part)]
-    if bound.metric in OF_MEAN and "saturated" in map(_get_kind, measuring):
+    measuring = [part for part in parts if _measures(bound, part, tables)]
+    if traits(bound.metric).kind in ("rate", "peak") and "saturated" in map(_get_kind, measuring):
         # A single rumor only prepared the saturated load.
         measuring = [p for p in measuring if _get_kind(p) == "saturated" or len(p.rows) > 1]
     if kinds := {*map(_get_kind, measuring)}:
         parts = [part for part in parts if _get_kind(part) in kinds]
-    if len(parts) == 1 or bound.mean:  # released tables of verdicts on means have no such column
+    if kind.nunique() == 1:
         return parts
-    return [replace(p, conditions={**p.conditions, "kind": _get_kind(p)}) for p in parts]
+    names: list[str] = [name for name in ("kind", "sources") if name in arm.conditions]
+    if len(parts) > 1 and not bound.mean:  # released tables of verdicts on means lack this column
+        names.append("kind")
+    return [_state_own_settings(part, names) for part in parts]
+
+
+def _state_own_settings(part: Arm, names: list[str]) -> Arm:
+    own = {name: f"{name} {part.cells[0].settings[name]}" for name in names}
+    return replace(part, conditions=part.conditions | own)
 
 
 def _get_kind(part: Arm) -> str:
     return part.cells[0].run.kind
 
 
-def _measures(bound: Bound, part: Arm) -> bool:
-    is_empty = bound.metric in part.rows and part.rows[bound.metric].isna().all()
+def _measures(bound: Bound, part: Arm, tables: RunTables) -> bool:
+    if bound.metric in part.rows:
+        is_empty = bool(part.rows[bound.metric].isna().all())
+    else:  # the routers count it
+        is_empty = not tables.batches["cell"].isin(part.rows["cell"]).any()
     if is_empty or cell_obstacles.find_missing_metric(bound, part.cells[0]):
         return False
     # In a saturated run, every host has the message from the start.

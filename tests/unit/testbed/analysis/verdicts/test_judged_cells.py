@@ -1,0 +1,90 @@
+"""Which runs a limit judges if a script saved both spreads and saturated loads."""
+
+import json
+import shutil
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+import testbed
+
+LOAD = "core_packets_per_round"
+HOLDS = "verified (model)"
+COUNTER_TABLES = ("batches", "counters", "routers", "links")
+
+
+@pytest.fixture(scope="module")
+def runs(tmp_path_factory) -> dict[str, Path]:
+    shared = {"protocol": "push", "nodes": 16, "seed": 1, "round_s": 0.3, "timing": "free"}
+    shared |= {"plots": False, "results": tmp_path_factory.mktemp("runs")}
+    return {
+        "rumor": testbed.simulate("latency", repeats=1, **shared).run_dir,
+        "spread": testbed.simulate("latency", repeats=60, **shared).run_dir,
+        "load": testbed.simulate("core_load", repeats=60, rounds=300, **shared).run_dir,
+    }
+
+
+def join(folder: Path, *parts: Path, labels=(), uncounted=()) -> testbed.Result:
+    """Stores simulations of one cell each as the cells of a script's result. The cells in
+    `uncounted` have no router counts."""
+    joined = shutil.copytree(parts[0], folder / "joined")
+    manifests = [json.loads((part / "manifest.json").read_text()) for part in parts]
+    cells = [each["experiment"]["cells"][0] | {"index": i} for i, each in enumerate(manifests)]
+    for cell, label in zip(cells, labels, strict=False):
+        cell["label"] = label
+    manifest = manifests[0]
+    manifest["experiment"] |= {"cells": cells, "claims": []}
+    manifest["script"] = {"id": "x", "saves": 1, "runs_before": [0], "parameters": [], "claims": []}
+    (joined / "manifest.json").write_text(json.dumps(manifest))
+    (joined / "verdicts.json").unlink(missing_ok=True)
+    for path in {*joined.glob("*.parquet")} - {joined / "hosts.parquet"}:
+        frames = []
+        for index, part in enumerate(parts):
+            frame = pd.read_parquet(part / path.name)
+            for column, step in {"cell": 1, "run": 1000, "first_run": 1000, "batch": 1000}.items():
+                if column in frame:
+                    frame[column] += step * index
+            if not (index in uncounted and path.stem in COUNTER_TABLES):
+                frames.append(frame)
+        pd.concat(frames, ignore_index=True).to_parquet(path)
+    return testbed.load(joined)
+
+
+def judge(result: testbed.Result, limit: str) -> dict[int, str]:
+    return {row.details[0]["cell"]: row.verdict for row in result.expect(limit).verdicts}
+
+
+@pytest.mark.parametrize("limit", [f"{LOAD} < 14", f"mean {LOAD} < 14"])
+def test_a_light_spread_does_not_hide_a_heavy_load(runs, tmp_path, limit):
+    # Saturated push sends 16 * 2 * 8/15 = 17 packets across, and a spread about half as many.
+    result = join(tmp_path, runs["spread"], runs["load"])
+    assert judge(result, limit) == {0: HOLDS, 1: "refuted"}
+
+
+@pytest.mark.parametrize(
+    "limit", [f"{LOAD} < 99", "core_peak_mbit_per_second < 99", "mean core_bytes_per_round < 1e9"]
+)
+def test_a_rumor_that_prepared_a_load_gets_no_verdict_on_it(runs, tmp_path, limit):
+    assert judge(join(tmp_path, runs["rumor"], runs["load"]), limit) == {1: HOLDS}
+
+
+def test_a_single_rumor_keeps_the_verdict_on_its_own_cost(runs, tmp_path):
+    result = join(tmp_path, runs["rumor"], runs["load"])
+    assert judge(result, "traffic < 99")[0] == "inconclusive"
+
+
+def test_a_spread_without_router_counts_gets_no_verdict_on_the_load(runs, tmp_path):
+    result = join(tmp_path, runs["spread"], runs["load"], uncounted=[0])
+    assert judge(result, f"{LOAD} < 30") == {1: HOLDS}
+
+
+@pytest.mark.parametrize("limit", ["t_last < 99", f"{LOAD} < 99", "mean traffic < 99"])
+def test_the_conditions_of_a_verdict_describe_its_own_runs(runs, tmp_path, limit):
+    parts = runs["spread"], runs["spread"], runs["load"]
+    verdicts = join(tmp_path, *parts, labels=["idle", "busy", "busy"]).expect(limit).verdicts
+    assert len(verdicts) > 1
+    for row in verdicts:
+        is_load = row.details[0]["cell"] == 2
+        assert row.conditions["kind"] == f"kind {'saturated' if is_load else 'dissemination'}"
+        assert row.conditions["sources"] == f"sources {'all' if is_load else 'one'}"
