@@ -9,7 +9,8 @@ from pathlib import Path
 ROOT = Path(__file__).parents[1]
 
 _STEPS = re.compile(
-    r"(?:[Tt]his|Save it|Save them) as `(?P<name>[^`]+)`:\n\n```\w*\n(?P<text>(?s:.*?))```"
+    r"(?:[Tt]his|[Ss]ave (?:it|them)[^`.\n]*) as `(?P<name>[^`]+)`:"
+    r"\n\n```\w*\n(?P<text>(?s:.*?))```"
     r"|```(?s:.*?)```"
     r"|Try `(?P<tried>[^`]+)` there"
     r"|copy `(?P<source>[^`]+)` to `(?P<copy>[^`]+)`"
