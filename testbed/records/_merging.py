@@ -14,7 +14,7 @@ from typing import Any
 import pandas as pd
 
 from testbed.experiment import _sources
-from testbed.records import atomic_files, run_directory
+from testbed.records import atomic_files, run_directory, schema_checks
 from testbed.records.fidelity import health
 from testbed.records.run_directory import RunDirectory
 from testbed.records.tables import COLUMNS
@@ -44,8 +44,8 @@ def merge_stored_run(
     for name in COLUMNS:
         old = getattr(stored, name)
         old = old.assign(cell=old["cell"].map(indices)) if "cell" in old else old
-        new = _renumber_rows(pd.read_parquet(directory.partial / f"{name}.parquet"), offsets)
-        table = _concatenate_tables(old, new)
+        new = schema_checks.read_table(directory.partial / f"{name}.parquet", name)
+        table = _concatenate_tables(old, _renumber_rows(new, offsets))
         directory.write_table(name, table)
         if name == "runs":
             state = _merge_health(table, stored.health, state)

@@ -7,6 +7,7 @@ a `RunError` of one line that names the file and the remedy. So later code need 
 from __future__ import annotations
 
 import json
+import os
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -148,11 +149,13 @@ def read_document(path: Path) -> dict[str, Any]:
 
 def read_table(path: Path, name: str) -> pd.DataFrame:
     """Reads a run directory's table `name` from a Parquet file, and checks its columns."""
-    import pyarrow.parquet as pq  # imported here, because folders are checked before it is loaded
+    import pyarrow as pa  # imported here, because folders are checked before it is loaded
+    import pyarrow.parquet as pq
 
     try:
         # pandas.read_parquet would load Arrow's datasets, and take twice as long for a small table.
-        with path.open("rb") as file:
+        # With a Python file object, Arrow's threads may need the GIL while Python exits, and abort.
+        with pa.OSFile(os.fsencode(path)) as file:
             threads = path.stat().st_size > THREADS_BYTES
             read = pq.ParquetFile(file).read(use_threads=threads)
             frame: pd.DataFrame = read.to_pandas(use_threads=threads)

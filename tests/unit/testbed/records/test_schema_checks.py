@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import io
 import json
+import os
 import re
 import shutil
+import threading
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
@@ -14,7 +17,7 @@ import pytest
 from testbed import experiment
 from testbed.cli import main
 from testbed.progress import Progress
-from testbed.records import run_directory
+from testbed.records import run_directory, schema_checks
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import RunTables
 from testbed.reports import plots, redraw
@@ -193,3 +196,36 @@ def test_invalid_verdict_files_leave_the_page_unchanged(
     said = capsys.readouterr().err
     assert words in said and said.count("\n") == 1
     assert page.read_text() == "as it was"
+
+
+@pytest.mark.parametrize("threads_bytes", [0, schema_checks.THREADS_BYTES])
+def test_arrows_threads_do_not_read_through_python(
+    threads_bytes: int, whole: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Such a thread may free its Python buffer while Python exits, which aborts the process."""
+    readers = set()
+    real_open = io.open
+
+    class WatchedFile(io.FileIO):
+        def read(self, size=-1):
+            readers.add(threading.get_ident())
+            return super().read(size)
+
+    def watch_tables(file, *arguments, **options):
+        is_table = str(file).endswith(".parquet")
+        return WatchedFile(file) if is_table else real_open(file, *arguments, **options)
+
+    monkeypatch.setattr(schema_checks, "THREADS_BYTES", threads_bytes)
+    for name in ("io.open", "builtins.open"):
+        monkeypatch.setattr(name, watch_tables)
+    assert len(run_directory.load(whole).runs) == 2
+    assert readers <= {threading.get_ident()}
+
+
+@pytest.mark.parametrize("folder", ["~", "s3:", "a b%20#?*", "größe", os.fsdecode(b"gr\xf6\xdfe")])
+def test_a_tables_path_is_literal(
+    folder: str, whole: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shutil.copytree(whole, tmp_path / folder)
+    monkeypatch.chdir(tmp_path)
+    assert len(schema_checks.read_table(Path(folder, "runs.parquet"), "runs")) == 2
