@@ -43,5 +43,6 @@ def open_(port: int, results: Path) -> int:
         try:
             home.serve_forever()
         except KeyboardInterrupt:
-            return 0
+            # Python aborts if it exits during a plot. The lock stays held, so that none starts.
+            home.reading.acquire()
     return 0

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import shutil
 import threading
+import time
 from collections.abc import Iterator
 from http.client import HTTPConnection
 from pathlib import Path
@@ -14,8 +15,10 @@ from urllib.parse import quote
 import pytest
 
 from testbed import experiment
+from testbed.cli import main
 from testbed.progress import Progress
 from testbed.records import run_directory
+from testbed.reports import html
 from testbed.reports.html.results_server import LOOPBACK, ResultsServer
 from testbed.runner import simulation
 from tests.chromium import opened
@@ -84,6 +87,30 @@ def test_a_run_and_a_comparison_open_from_the_list(home: ResultsServer) -> None:
     assert "push (emulated, round_s = 0.2) against push (simulated, round_s = 0.5)" in text
     assert all(each in text for each in ("ms to all", ">507±", ">1058±", "×0.48 [0.38, 0.62]"))
     assert text.count(RUN) == text.count(OTHER) == 1  # in the heads, they would widen the table
+
+
+def test_ctrl_c_waits_for_the_page_that_is_being_drawn(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Python aborts if it exits while another thread is inside matplotlib."""
+    started, drawn = threading.Event(), threading.Event()
+
+    def draw(run_dir):
+        started.set()
+        time.sleep(0.5)
+        drawn.set()
+        return ""
+
+    def serve_until_ctrl_c(server):
+        threading.Thread(target=server.answer, args=[f"/run/{RUN}"]).start()
+        assert started.wait(60)
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(html, "text", draw)
+    monkeypatch.setattr(ResultsServer, "serve_forever", serve_until_ctrl_c)
+    monkeypatch.setattr("webbrowser.open", lambda address: True)
+    assert main(["open", "--results", str(shutil.copytree(STORED, tmp_path / "results"))]) == 0
+    assert drawn.is_set()
 
 
 def test_nobody_else_can_read_and_nothing_else_can_be_read(home: ResultsServer) -> None:
