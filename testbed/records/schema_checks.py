@@ -161,6 +161,8 @@ def read_table(path: Path, name: str) -> pd.DataFrame:
             frame: pd.DataFrame = read.to_pandas(use_threads=threads)
     except FileNotFoundError:
         raise RunError(f"{path}: missing; name another run, or run it again") from None
+    except PermissionError as error:
+        raise RunError(f"{path}: Permission denied; specify a readable run") from error
     except Exception as error:  # for a damaged file, Arrow and pandas may raise any exception
         reason = f"{type(error).__name__}: {error}".splitlines()[0]
         raise RunError(f"{path}: not a complete Parquet file ({reason}); run again") from error

@@ -12,6 +12,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import pandas as pd
+import pyarrow as pa
 import pytest
 
 from testbed import experiment
@@ -229,3 +230,14 @@ def test_a_tables_path_is_literal(
     shutil.copytree(whole, tmp_path / folder)
     monkeypatch.chdir(tmp_path)
     assert len(schema_checks.read_table(Path(folder, "runs.parquet"), "runs")) == 2
+
+
+def test_an_unreadable_table_is_not_called_damaged(
+    whole: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def refuse(path):  # a file's mode would not stop root
+        raise PermissionError(13, "Failed to open local file")
+
+    monkeypatch.setattr(pa, "OSFile", refuse)
+    with pytest.raises(RunError, match=r"runs\.parquet: Permission denied; specify a readable run"):
+        schema_checks.read_table(whole / "runs.parquet", "runs")
