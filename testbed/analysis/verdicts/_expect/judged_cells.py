@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from testbed.analysis.metrics._registry import traits
+from testbed.analysis.metrics._registry import per_batch, traits
 from testbed.analysis.queries import _cell_choice
 from testbed.analysis.verdicts._expect import cell_obstacles
+from testbed.analysis.verdicts._expect.censoring import EARLY_SENDS
 from testbed.analysis.verdicts.selection import Arm
 from testbed.experiment._bound import Bound
 from testbed.records.tables import RunTables
@@ -25,9 +26,10 @@ def select_samples(bound: Bound, arm: Arm, tables: RunTables) -> list[Arm]:
     extra = cell_obstacles.get_extra_protocol(tables)
     parts = [part for part in parts if _cell_choice.is_about(bound, part.cells[0], extra)]
     measuring = [part for part in parts if _measures(bound, part, tables)]
-    if traits(bound.metric).kind in ("rate", "peak") and "saturated" in map(_get_kind, measuring):
+    is_load = traits(bound.metric).kind in ("rate", "peak") and bound.metric != EARLY_SENDS
+    if is_load and "saturated" in map(_get_kind, measuring):
         # A single rumor only prepared the saturated load.
-        measuring = [p for p in measuring if _get_kind(p) == "saturated" or len(p.rows) > 1]
+        measuring = [p for p in measuring if _get_kind(p) != "dissemination" or len(p.rows) > 1]
     if kinds := {*map(_get_kind, measuring)}:
         parts = [part for part in parts if _get_kind(part) in kinds]
     if kind.nunique() == 1:
@@ -48,10 +50,11 @@ def _get_kind(part: Arm) -> str:
 
 
 def _measures(bound: Bound, part: Arm, tables: RunTables) -> bool:
-    if bound.metric in part.rows:
-        is_empty = bool(part.rows[bound.metric].isna().all())
-    else:  # the routers count it
-        is_empty = not tables.batches["cell"].isin(part.rows["cell"]).any()
+    rows = part.rows
+    if bound.metric not in rows:  # the routers count it
+        batches = per_batch(tables)
+        rows = batches[batches["cell"].isin(rows["cell"])]
+    is_empty = bound.metric not in rows or rows[bound.metric].isna().all()
     if is_empty or cell_obstacles.find_missing_metric(bound, part.cells[0]):
         return False
     # In a saturated run, every host has the message from the start.

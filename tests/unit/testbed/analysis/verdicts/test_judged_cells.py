@@ -18,9 +18,11 @@ COUNTER_TABLES = ("batches", "counters", "routers", "links")
 def runs(tmp_path_factory) -> dict[str, Path]:
     shared = {"protocol": "push", "nodes": 16, "seed": 1, "round_s": 0.3, "timing": "free"}
     shared |= {"plots": False, "results": tmp_path_factory.mktemp("runs")}
+    stream = {"kind": "stream", "messages": 40, "interval_s": 0.05}
     return {
         "rumor": testbed.simulate("latency", repeats=1, **shared).run_dir,
         "spread": testbed.simulate("latency", repeats=60, **shared).run_dir,
+        "stream": testbed.simulate("latency", repeats=1, **stream, **shared).run_dir,
         "load": testbed.simulate("core_load", repeats=60, rounds=300, **shared).run_dir,
     }
 
@@ -69,9 +71,24 @@ def test_a_rumor_that_prepared_a_load_gets_no_verdict_on_it(runs, tmp_path, limi
     assert judge(join(tmp_path, runs["rumor"], runs["load"]), limit) == {1: HOLDS}
 
 
-def test_a_single_rumor_keeps_the_verdict_on_its_own_cost(runs, tmp_path):
-    result = join(tmp_path, runs["rumor"], runs["load"])
-    assert judge(result, "traffic < 99")[0] == "inconclusive"
+@pytest.mark.parametrize("limit", ["traffic < 99", "most_early_sends < 99"])
+def test_a_single_rumor_keeps_the_verdict_on_its_own_cost(runs, tmp_path, limit):
+    assert judge(join(tmp_path, runs["rumor"], runs["load"]), limit)[0] == "inconclusive"
+
+
+def test_a_light_load_does_not_hide_the_peak_of_a_single_stream(runs, tmp_path):
+    result = join(tmp_path, runs["stream"], runs["load"])
+    assert judge(result, "core_peak_mbit_per_second < 0.1") == {0: "inconclusive", 1: HOLDS}
+
+
+def test_a_stream_gets_no_verdict_on_a_rate_that_it_lacks(runs, tmp_path):
+    assert judge(join(tmp_path, runs["stream"], runs["load"]), f"{LOAD} < 30") == {1: HOLDS}
+
+
+@pytest.mark.parametrize("place", ["core", "router", "busiest_router", "busiest_link"])
+def test_a_saturated_load_gets_no_verdict_on_packets_per_multicast(runs, tmp_path, place):
+    result = join(tmp_path, runs["spread"], runs["load"])
+    assert [*judge(result, f"mean {place}_packets_per_multicast < 500")] == [0]
 
 
 def test_a_spread_without_router_counts_gets_no_verdict_on_the_load(runs, tmp_path):
