@@ -21,6 +21,7 @@ from testbed.analysis.queries import cell_conditions
 from testbed.analysis.summaries import wording
 from testbed.cli import main
 from testbed.emulator import Topo
+from testbed.emulator.shaping import Shaper
 from testbed.errors import Notice
 from testbed.records.checkpoints import Checkpoints
 from tests.network.live.test_live import ROUND_S
@@ -161,6 +162,22 @@ def test_a_late_or_unfinished_run_is_void(start_network) -> None:
         os.kill(gossip._monitor.session.fleet.pids[0], number)
         spread.wait(0.3)
     assert save(gossip).runs["causes"][0] == "cut_short late"
+
+
+@pytest.mark.long
+def test_only_link_lateness_during_a_rumor_counts_against_it(start_network, monkeypatch) -> None:
+    """Links are late while their processes start, which is before the first rumor."""
+    topo = Topo()
+    topo.addLink(topo.addHost("h1"), topo.addHost("h2"), delay="2ms")
+    net = start_network(topo)
+    gossip = net.start_gossip("push", round_s=ROUND_S)
+    unread_ms = dict.fromkeys(map(id, net._list_shapers()), 900)
+    monkeypatch.setattr(Shaper, "late_ms", lambda shaper: unread_ms.pop(id(shaper), 0))
+    spread = gossip.multicast().wait(30)
+    assert spread._run.late_links == ""
+    spread = gossip.multicast()
+    unread_ms.update(dict.fromkeys(map(id, net._list_shapers()), 800))
+    assert "links were 800 ms late" in spread.wait(30)._run.late_links
 
 
 def stall(gossip: testbed.Gossip, monkeypatch, method: str, times: int) -> None:
