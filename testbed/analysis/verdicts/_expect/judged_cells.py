@@ -50,12 +50,13 @@ def _get_kind(part: Arm) -> str:
 
 
 def _measures(bound: Bound, part: Arm, tables: RunTables) -> bool:
-    rows = part.rows
+    rows, is_void = part.rows, False
     if bound.metric not in rows:  # the routers count it
         batches = per_batch(tables)
         rows = batches[batches["cell"].isin(rows["cell"])]
+        is_void = rows["voided"].any()  # void batches may lack values, but their verdict must stay
     is_empty = bound.metric not in rows or rows[bound.metric].isna().all()
-    if is_empty or cell_obstacles.find_missing_metric(bound, part.cells[0]):
+    if (is_empty and not is_void) or cell_obstacles.find_missing_metric(bound, part.cells[0]):
         return False
     # In a saturated run, every host has the message from the start.
     metric = traits(bound.metric)

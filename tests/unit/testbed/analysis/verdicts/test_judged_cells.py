@@ -81,6 +81,16 @@ def test_a_light_load_does_not_hide_the_peak_of_a_single_stream(runs, tmp_path):
     assert judge(result, "core_peak_mbit_per_second < 0.1") == {0: "inconclusive", 1: HOLDS}
 
 
+@pytest.mark.parametrize("metric", [LOAD, "busiest_link_packets_per_round"])
+@pytest.mark.parametrize("void_tables", [["batches"], ["batches", "runs"]])
+def test_a_void_load_leaves_its_limit_open(runs, tmp_path, metric, void_tables):
+    load = shutil.copytree(runs["load"], tmp_path / "load")
+    for path in (load / f"{name}.parquet" for name in void_tables):
+        pd.read_parquet(path).assign(voided=True).to_parquet(path)
+    verdicts = join(tmp_path, runs["spread"], load).expect(f"mean {metric} < 99").verdicts
+    assert sorted(row.verdict for row in verdicts) == ["inconclusive", HOLDS]
+
+
 def test_a_stream_gets_no_verdict_on_a_rate_that_it_lacks(runs, tmp_path):
     assert judge(join(tmp_path, runs["stream"], runs["load"]), f"{LOAD} < 30") == {1: HOLDS}
 
