@@ -54,7 +54,7 @@ def _measures(bound: Bound, part: Arm, tables: RunTables) -> bool:
     if bound.metric not in rows:  # the routers count it
         batches = per_batch(tables)
         rows = batches[batches["cell"].isin(rows["cell"])]
-        is_void = rows["voided"].any()  # void batches may lack values, but their verdict must stay
+        is_void = bool(rows["voided"].any())  # void batches may lack values, but keep a verdict
     is_empty = bound.metric not in rows or rows[bound.metric].isna().all()
     if (is_empty and not is_void) or cell_obstacles.find_missing_metric(bound, part.cells[0]):
         return False
