@@ -11,7 +11,7 @@ from setuptools import setup
 from setuptools.command.build_py import build_py
 from setuptools.command.sdist import sdist
 
-found = runpy.run_path("testbed/commit.py")
+found = runpy.run_path("testbed/install/commit.py")
 
 
 class BuildWithClone(build_py):

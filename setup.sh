@@ -151,7 +151,7 @@ find_python() {
 # Any Python with pip installs the pinned uv, and checks its hash. uv checks that of the new Python.
 fetch_with_pinned_uv() {
     "$1" -m venv --clear --without-pip "$fetched/uv" &&
-        "$fetched/uv/bin/python" testbed/_install_venv.py --python "$fetched_version" "$fetched" requirements.lock
+        "$fetched/uv/bin/python" testbed/install/libraries.py --python "$fetched_version" "$fetched" requirements.lock
 }
 
 fetch_python() {
@@ -298,11 +298,12 @@ compile() {
 }
 
 compile_libraries() {
-    compile "scipy.stats, numba.typed, matplotlib.backends.backend_svg" &
+    compile "scipy.stats, matplotlib.backends.backend_svg, matplotlib.backends.backend_pdf, jinja2, \
+        mininet.cli, mininet.net, networkx, pyarrow.dataset, pyarrow.pandas_compat, rich.progress" &
     others=$!
-    # The agents' processes write no bytecode, so each network would compile these again.
-    .venv/bin/python -m compileall -qq agents || true
-    compile "testbed.cli, testbed.runner.validation.entry, testbed.reports.plots._style, pyarrow.parquet" || return
+    # Agents and scripts under sudo write no bytecode, so each start would compile these again.
+    .venv/bin/python -m compileall -qq agents testbed topologies || true
+    compile "testbed.cli, testbed.runner.validation.entry, testbed.reports.plots.style.theme, pyarrow.parquet" || return
     # Otherwise each of the processes that run tests would compile these, all at the same time.
     [ -z "$all" ] || compile "pytest, xdist.plugin, hypothesis.strategies, statsmodels.stats.multitest, distributed, paramiko" || return
     wait "$others"
@@ -313,8 +314,8 @@ make_environment() {
         fail ".venv: belongs to another user; remove it first: sudo rm -rf '$root/.venv'"
     fi
     rm -rf .venv-old
-    size="about 240 MB of libraries to fetch, 0.9 GB on disk"
-    [ "$locks" != "$all_locks" ] || size="about 330 MB of libraries to fetch, 1.2 GB on disk"
+    size="about 180 MB of libraries to fetch, 0.7 GB on disk"
+    [ "$locks" != "$all_locks" ] || size="about 270 MB of libraries to fetch, 1.0 GB on disk"
     if is_sound; then
         doing="updating .venv; in total $size"
     else
@@ -325,7 +326,7 @@ make_environment() {
         : >.venv/.unfinished
     fi
     # shellcheck disable=SC2086
-    if ! step "$doing" .venv/bin/python testbed/_install_venv.py $locks; then
+    if ! step "$doing" .venv/bin/python testbed/install/libraries.py $locks; then
         [ -e .venv/.unfinished ] || fail "some libraries could not be fetched; .venv is unchanged; try again"
         fail "the libraries could not be installed, see above; try again"
     fi
@@ -362,7 +363,7 @@ if [ "${1:-}" = --packages ]; then
     fail "to install them, $remedy"
 fi
 if [ "$system" = Darwin ] && [ "$(uname -m)" != arm64 ]; then
-    say "Numba and other pinned libraries have no builds for Intel Macs, or for a terminal under Rosetta"
+    say "some pinned libraries have no builds for Intel Macs, or for a terminal under Rosetta"
     say "to simulate with older ones, in a virtual environment of Python 3.11 to 3.13: pip install --prefer-binary ."
     fail "or use the virtual machine: vagrant up"
 fi

@@ -15,7 +15,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from agents import _subnets, registry
+from agents import registry, subnets
 from agents.address_table import PORT, AddressTable
 from agents.options import OptionError, make
 from agents.runtime.protocol_run import RunSpec
@@ -40,7 +40,7 @@ def main(arguments: list[str] | None = None) -> int:
     given = parse(arguments)
     try:
         run_node(given)
-    except (OptionError, ValueError, OSError, _subnets.Unknown) as error:
+    except (OptionError, ValueError, OSError, subnets.Unknown) as error:
         print(f"agents: {error}", file=sys.stderr)
         return 2
     return 0
@@ -107,7 +107,7 @@ def run_node(given: argparse.Namespace) -> None:
             raise OptionError(
                 f"--subnets {sizes}: {given.hosts} already defines groups; remove one of them"
             )
-        hosts = _subnets.divide_into_subnets(hosts, sizes)
+        hosts = subnets.divide_into_subnets(hosts, sizes)
     if given.port != PORT:
         hosts = replace(hosts, port=given.port)
     if not 0 < hosts.port < 1 << 16:
@@ -122,7 +122,7 @@ def run_node(given: argparse.Namespace) -> None:
     udp = open_udp(hosts.address(given.node), hosts.port, member_of)
     runner = Console(given.node, hosts, udp)
     if not (sizes or grouped):
-        runner.view = _subnets.make_guarded_view(hosts, given.node, plugin.name, options)
+        runner.view = subnets.make_guarded_view(hosts, given.node, plugin.name, options)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     runner.trace = Trace(given.trace)
     runner.kept = StableStorage(given.kept)

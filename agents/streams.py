@@ -6,8 +6,8 @@ the protocol's warm-up, `warm_up_s` after the start.
 
 from __future__ import annotations
 
-from agents._large_messages import MAX_SMALL, STAND_IN
 from agents.api import Actions, Broadcast, Deliver, Lost, MessageId, NodeId, Send
+from agents.large_messages import MAX_SMALL, STAND_IN
 
 NAMELESS = MessageId(-1, 0)
 
@@ -21,7 +21,7 @@ def due_ns(index: int, interval_s: float, warm_up_s: float = 0.0) -> int:
 def payload(texts: str, size: int, index: int, source: NodeId) -> bytes:
     """Returns the payload of a source's multicast number `index` (from 0). `texts` are separated by
     semicolons and sent in turn, and `{node}` stands for the source's number. Without texts, it is
-    `size` zeros, or the stand-in of `agents._large_messages`.
+    `size` zeros, or the stand-in of `agents.large_messages`.
 
     `payload("put a={node}; delete a", 64, 2, 7) = b"put a=7"`.
     """

@@ -36,7 +36,7 @@ from benchmarks.bare_agents import START
 from testbed.emulator import lab
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.network import Network
-from testbed.experiment.orders import Order
+from testbed.experiment.plan.orders import Order
 from testbed.records.collector import agent_counts, read_traces
 from topologies import two_subnets
 

@@ -27,10 +27,10 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from testbed.analysis import metrics
 from testbed.analysis.stats.estimates import holm
-from testbed.analysis.summaries import _settings, protocol_costs
 from testbed.records import run_directory
 from testbed.records.fidelity.health import MAX_LATE_SHARE
 from testbed.records.tables import RunTables
+from testbed.summary.rows import protocol_costs, row_settings
 
 RUN = (
     *("delivery_ratio", "t_ave", "t_last"),
@@ -69,7 +69,7 @@ def main() -> int:
 
 def told(row: Mapping[Hashable, Any]) -> str:
     """A row of `compared` in words."""
-    called = _settings.format_label(row["protocol"], row["variant"])
+    called = row_settings.format_label(row["protocol"], row["variant"])
     where = f"{called}, {row['nodes']} nodes, loss {row['loss_ratio']}"
     both = f"{row['hosts']:.4g} on hosts, {row['simulated']:.4g} simulated"
     return f"{where}: {row['metric']} {both}, p = {row['p_holm']:.2g}"

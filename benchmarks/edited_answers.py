@@ -24,7 +24,7 @@ from typing import NamedTuple
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from agents import registry
-from testbed.teaching.checker import _verdict, diagnosis
+from testbed.teaching.checker import diagnosis, verdict
 from testbed.teaching.checker.task import Task
 from testbed.teaching.grading import assignment
 
@@ -118,7 +118,7 @@ def _first_loss(chosen: assignment.Assignment, task: Task) -> str:
                 return finding.kind
     except (AttributeError, NameError):  # in the constructor
         return "crash"
-    report = _verdict.judge(task)
+    report = verdict.judge(task)
     return "impure" if report.impurities else "promise" if report.failure else ""
 
 

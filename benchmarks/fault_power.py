@@ -4,8 +4,8 @@ it takes.
 Draws whole validations with the repeats of the shipped experiments. Times, sends and reached nodes
 come from the independent reference; if only the number of reached nodes matters, from the
 synchronous engine. The claims' own `assess` and `judge` get these runs. Holm's procedure is applied
-to the registered family, including the parts that are judged by models. If a part stays open, a
-second look follows. The result is how often each part is supported.
+to the registered family, including the parts that are judged by models. If a part stays open,
+further looks follow. The result is how often each part is supported.
 
     python benchmarks/fault_power.py [--quick] [--validations 500] [--stretch 1.03] [--markdown]
 """
@@ -26,16 +26,16 @@ import pandas as pd
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
-from testbed.analysis import claims
-from testbed.analysis.claims import die_out, node_failure, packet_loss
+from testbed import claims
 from testbed.analysis.stats import estimates
-from testbed.analysis.verdicts import verdict
-from testbed.analysis.verdicts.model_samples import FACTOR, ModelSampler
-from testbed.analysis.verdicts.selection import Arm
+from testbed.claims.lecture import die_out, node_failure, packet_loss
+from testbed.claims.rules.model_samples import FACTOR, ModelSampler
 from testbed.experiment import Cell
 from testbed.experiment.faults import describe
-from testbed.runner.validation import _plans
+from testbed.runner.validation import plans
 from testbed.simulator.oracles import reference
+from testbed.verdicts import verdict
+from testbed.verdicts.selection import Arm
 
 POOL = 4000
 SEED = 21
@@ -52,7 +52,7 @@ def main() -> None:
     parser.add_argument("--stretch", type=float, default=1.0)
     parser.add_argument("--markdown", action="store_true", help="tables in Markdown")
     arguments = parser.parse_args()
-    plan = _plans.make(["C1", "C5", "C6", "C7"], arguments.variant, (), {})
+    plan = plans.make(["C1", "C5", "C6", "C7"], arguments.variant, (), {})
     own = {name for claim in (node_failure, die_out) for name in claim.CLAIM.experiments}
     cells = {step.name: step.experiment.cells for step in plan.steps_of(own, 0)}
     pools = {(name, cell.index): _pool(cell) for name in cells for cell in cells[name]}
@@ -105,7 +105,8 @@ def _power(
         arms: dict[str, list[Arm]] = {}
         words: dict[str, str] = {}
         for look, level in enumerate(levels):
-            arms = _more_runs(arms, cells, pools, rng, arguments.stretch)
+            for _ in range(2 ** max(0, look - 1)):
+                arms = _more_runs(arms, cells, pools, rng, arguments.stretch)
             findings = _findings(arms, rng, quick=arguments.variant == "quick")
             for row in claims.decide_claims([*findings, *modelled], {FAMILY: level}):
                 name = f"{row.claim} {row.part}"

@@ -35,7 +35,7 @@ from testbed.emulator import lab, shaping
 from testbed.emulator.shaping import backend_choice
 from tests.network import weather
 from tests.network.weather import Figure, Run
-from topologies.parts.impairments import Distribution, Impairment
+from topologies.links.impairments import Distribution, Impairment
 
 RATIOS = (0.01, 0.05, 0.2, 0.5, 0.9)
 TESTS = 20

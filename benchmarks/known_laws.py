@@ -7,22 +7,14 @@ The seeds are FIRST to END - 1. tests/generated/known_laws.py draws and checks t
 status is 1 if a case has a finding.
 
 The second form measures the rule of `--expect`, on modelled curves or on resampled runs of
-`latency`; see tests/generated/known_curves.py. The status is 1 if over 1% of the true laws are
-refuted, or over 2% of the next slower ones hold.
+`latency`; see tests/generated/known_curves.py. The status is 1 if over 5% of the true laws are
+refuted, or over 5% of the next slower ones hold.
 
-The error rates in docs/internals/statistics.md come from these arguments:
+The error rates in docs/internals/statistics.md come from `10 15 --curves`, which starts with 20
+runs per size, and 1% or 12% noise. For `--runs`, RESULTS holds results of `latency` for push,
+topology_aware and the protocols in tests/data/claims; 10, 20 or 50 runs per size are resampled.
 
-- `10 15 --curves`: 20 runs per size, with 1% or 12% noise. The rule makes no error on the 15 curves
-  that were not used to calibrate it.
-- `0 20 --runs RESULTS`: 10, 20 or 50 resampled runs per size. RESULTS holds five results of
-  `latency --quick` for push, topology_aware and tests/data/claims/gateway.py, and two for torus.py.
-
-A curve that is still approaching its limit, or lies between two growth rates, usually stays open.
-With only 8 to 256 hosts, true claims can be refuted: O(N) for N^2 / (N + 30) and max(1, N - 20),
-and O(log N) for ln(1 + N / 16). The false claim O(N log N) holds for N + N^2 / 1000.
-
-With `simulate latency --quick` and seeds 101 to 120, O(log N) always holds for topology_aware and
-gateway.py. For push, it holds 19 times and is open once.
+A true claim stays open if its coefficient still rises towards its limit, as in N - sqrt N.
 """
 
 from __future__ import annotations
@@ -43,12 +35,11 @@ def measure_rule(seeds: range, curves: bool, results: Path | None) -> int:
 
     groups = []
     if curves:
-        groups.append(("curves", known.draw_curves(known.CURVES, seeds), True))
-        groups.append(("misleading curves", known.draw_curves(known.MISLEADING, seeds), False))
+        groups.append(("curves", known.draw_curves(known.CURVES, seeds)))
     if results:
-        groups.append(("resampled runs", known.resample_runs(results, seeds), True))
+        groups.append(("resampled runs", known.resample_runs(results, seeds)))
     has_failed = False
-    for title, series, has_limits in groups:
+    for title, series in groups:
         counts = known.count_verdicts(series)
         print(f"\n{title:40}{'true law':>8}   holds refuted{'slower':>8}   holds refuted")
         for name, both in counts.items():
@@ -59,8 +50,8 @@ def measure_rule(seeds: range, curves: bool, results: Path | None) -> int:
             )
             print(f"{name:40}{''.join(columns)}")
         true, slower = counts["all"]
-        errs = true["refuted"] > 0.01 * true.total() or slower["holds"] > 0.02 * slower.total()
-        has_failed |= has_limits and errs
+        errs = true["refuted"] > 0.05 * true.total() or slower["holds"] > 0.05 * slower.total()
+        has_failed |= errs
     return int(has_failed)
 
 

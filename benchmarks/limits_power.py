@@ -21,15 +21,14 @@ from statistics import NormalDist
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
-from testbed import experiment
-from testbed.analysis import claims
-from testbed.analysis.stats.alpha_spending import EARLY, allocate_error_rate
+from testbed import claims, experiment
+from testbed.analysis.stats.alpha_spending import DOUBLING
 from testbed.analysis.stats.estimates import Estimate
-from testbed.analysis.verdicts._limits.cases import CONTROL, ID
-from testbed.analysis.verdicts.verdict import ALPHA
+from testbed.claims.limits.cases import CONTROL, ID
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner import simulation
+from testbed.verdicts.verdict import ALPHA
 
 
 def main() -> None:
@@ -46,7 +45,7 @@ def main() -> None:
             )
             tables.append(run_directory.load(path))
         findings = claims.on_runs(ID, tables)
-    critical = normal.inv_cdf(1 - allocate_error_rate((0.5, 1.0), ALPHA, EARLY)[0] / claim.tests)
+    critical = normal.inv_cdf(1 - ALPHA * DOUBLING[0] / claim.tests)
     print(f"{'test':<34}{'value':>7}{'error':>7}{'runs':>6}{'needed':>8}{'power':>8}")
     for each in findings:
         assert isinstance(each.measured, Estimate) and each.margin, each.blocks

@@ -31,7 +31,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 from agents.address_table import PORT
 from agents.runtime.udp_driver import ANCILLARY_BYTES, SO_TIMESTAMPNS, STAMP
 from testbed.emulator import lab
-from testbed.emulator.hosts._fault_rules import TABLE, FaultRules
+from testbed.emulator.hosts.fault_rules import TABLE, FaultRules
 from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.kernel.nft import Nft
 from testbed.emulator.network import Network

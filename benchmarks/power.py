@@ -25,7 +25,7 @@ import pandas as pd
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
-from testbed.analysis.verdicts.verdict import INCONCLUSIVE, NOT_RUN, REFUTED, Verdict
+from testbed.verdicts.verdict import INCONCLUSIVE, NOT_RUN, REFUTED, Verdict
 
 
 def main() -> None:

@@ -4,10 +4,9 @@
 
 Each run is push with fan-out 2, from one source to the last infection. The engine that draws every
 node has 10^6 and 10^7 nodes, each size in its own process to measure its peak memory. The counts
-engine has 2^32 nodes. The same push is also measured as a plain loop that Numba compiles, on one
-core. `ratio` is the time of another package over ours at the same size, one run at a time (bigger
-is better). These packages can be in another environment: python -m venv peers && peers/bin/pip
-install ndlib six EoN; --peer-python peers/bin/python
+engine has 2^32 nodes. `ratio` is the time of another package over ours at the same size, one run
+at a time (bigger is better). These packages can be in another environment: python -m venv peers &&
+peers/bin/pip install ndlib six EoN; --peer-python peers/bin/python
 """
 
 from __future__ import annotations
@@ -22,13 +21,8 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
-from functools import partial
 from pathlib import Path
 from typing import Any
-
-import numba
-import numpy as np
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
@@ -55,9 +49,7 @@ def per_node(nodes: int, repeats: int) -> dict[str, Any]:
     seeds = iter(range(1000))
     mixing = EpidemicParameters(nodes=nodes, fan_out=FAN_OUT)
     outcomes = []
-    with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as cores:
-        spread = partial(uniform.spread, mixing, each=cores.map)
-        times = timed(lambda: outcomes.append(spread(seed=next(seeds))), repeats)
+    times = timed(lambda: outcomes.append(uniform.spread(mixing, seed=next(seeds))), repeats)
     outcome = outcomes[-1]
     return {
         "engine": "per node",
@@ -76,50 +68,6 @@ def by_counts(repeats: int) -> dict[str, Any]:
     return {"engine": "counts", "nodes": mixing.nodes, **times}
 
 
-def push_loop(nodes: int, seed: int) -> int:
-    """Push with fan-out 2 for Numba, with one splitmix64 number and one look-up for each target.
-    Returns the number of rounds."""
-    known = np.zeros(nodes, np.int16)
-    order = np.zeros(nodes, np.int64)
-    known[0], reached, rounds = 1, 1, 0
-    state: Any = np.uint64(seed)
-    while reached < nodes:
-        rounds += 1
-        for sender in range(reached):
-            me = order[sender]
-            first: Any = -1
-            for _ in range(2):
-                target: Any = first
-                while target == first:
-                    state += np.uint64(0x9E3779B97F4A7C15)
-                    z = state ^ (state >> np.uint64(30))
-                    z *= np.uint64(0xBF58476D1CE4E5B9)
-                    z = (z ^ (z >> np.uint64(27))) * np.uint64(0x94D049BB133111EB)
-                    z = ((z ^ (z >> np.uint64(31))) >> np.uint64(32)) * np.uint64(nodes - 1)
-                    target = np.int64(z >> np.uint64(32))
-                    target += target >= me
-                first = target
-                if known[target] == 0:
-                    known[target] = rounds
-                    order[reached] = target
-                    reached += 1
-    return rounds
-
-
-def compiled(nodes: int, repeats: int) -> dict[str, Any]:
-    """The plainest loop, on one core."""
-    push: Any = numba.njit(push_loop)
-    begin = time.perf_counter()
-    push(100, 1)
-    ready = time.perf_counter() - begin
-    return {
-        "engine": "compiled loop",
-        "nodes": nodes,
-        **timed(lambda: push(nodes, 2), repeats),
-        "compile_s": ready,
-    }
-
-
 def peers(python: str, nodes: int, repeats: int) -> list[dict[str, Any]]:
     script = Path(__file__).with_name("si_peers.py")
     done = subprocess.run(
@@ -136,7 +84,6 @@ def rows(options: argparse.Namespace) -> list[dict[str, Any]]:
         child = [sys.executable, __file__, "--only", str(size), "--repeats", str(options.repeats)]
         found.append(json.loads(subprocess.check_output(child, text=True)))
     found.append(by_counts(options.repeats))
-    found.append(compiled(SIZES[-1], options.repeats))
     small = per_node(options.peer_nodes, 20)
     found.append(small)
     for peer in peers(options.peer_python, options.peer_nodes, options.repeats):
@@ -179,7 +126,7 @@ def main() -> None:
             continue
         more = " ".join(
             f"{name}={row[name]:.4g}"
-            for name in ("rounds", "sends", "peak_mb", "compile_s", "ratio", "ratio_cpu")
+            for name in ("rounds", "sends", "peak_mb", "ratio", "ratio_cpu")
             if name in row
         )
         print(

@@ -3,7 +3,7 @@ true.
 
 Draws whole validations with the repeats and rounds of the shipped experiments: times and sends from
 the independent reference, and counts at the core from a binomial distribution. It applies the
-claims' own `assess` functions, Holm's procedure over the registered family and both looks, and
+claims' own `assess` functions, Holm's procedure over the registered family and all looks, and
 counts how often every part is supported. `--stretch` makes all times longer by a factor, as late
 timers and latency do. `--load 1.05` multiplies the load of the core router. At the ends of their
 margins, C11's constant (1.03) and C12's load (1.05) are wrong. They may be supported in at most 5%
@@ -28,17 +28,16 @@ import pandas as pd
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
-from testbed import experiment
-from testbed.analysis import claims
-from testbed.analysis.claims import push_latency, topology_aware, uniform_core_load
+from testbed import claims, experiment
 from testbed.analysis.stats import estimates
-from testbed.analysis.stats.alpha_spending import EARLY, allocate_error_rate
-from testbed.analysis.verdicts import _constant_load, verdict
-from testbed.analysis.verdicts.model_samples import ModelSampler
-from testbed.analysis.verdicts.selection import Arm
+from testbed.analysis.stats.alpha_spending import DOUBLING
+from testbed.claims.lecture import push_latency, topology_aware, uniform_core_load
+from testbed.claims.rules import constant_load
+from testbed.claims.rules.model_samples import ModelSampler
 from testbed.experiment import Cell
-from testbed.runner.validation._plans import TWICE
 from testbed.simulator.oracles import reference
+from testbed.verdicts import verdict
+from testbed.verdicts.selection import Arm
 
 POOL = 4000
 """Number of reference epidemics for each cell. The runs of a validation are drawn from them."""
@@ -152,16 +151,17 @@ class Budget:
 
 
 def validations(budget: Budget, count: int) -> Iterator[tuple[int, list[verdict.Verdict]]]:
-    """Validations with one or two looks: the number of looks, and the verdicts."""
-    levels = allocate_error_rate(TWICE, verdict.ALPHA, EARLY)
+    """Validations with their further looks: the number of looks, and the verdicts."""
+    levels = [share * verdict.ALPHA for share in DOUBLING]
     gc.freeze()  # statsmodels collects garbage at each of Holm's procedures
     for _ in range(count):
         arms: list[Arm] = []
         fallen: dict[str, verdict.Verdict] = {}
         looks = 0
         for level in levels:
-            drawn = budget.runs()
-            arms = [_joined(*pair) for pair in zip(arms, drawn, strict=True)] if arms else drawn
+            for _ in range(2 ** max(0, looks - 1)):
+                drawn = budget.runs()
+                arms = [_joined(*pair) for pair in zip(arms, drawn, strict=True)] if arms else drawn
             for row in _judge([*budget.modelled], arms, level):
                 name = f"{row.claim} {row.part}"
                 if name not in fallen or fallen[name].verdict == verdict.INCONCLUSIVE:
@@ -178,7 +178,7 @@ def _judge(modelled: list[verdict.Finding], arms: list[Arm], level: float) -> li
         *modelled,
         *push_latency.assess(uniform),
         *uniform_core_load.assess(uniform_load),
-        _constant_load.assess_constant_load(topology_aware.CLAIM, "load: form", aware_load),
+        constant_load.assess_constant_load(topology_aware.CLAIM, "load: form", aware_load),
         topology_aware.assess_load(aware_load),
         topology_aware.assess_time(aware),
         topology_aware.assess_slowdown(aware, uniform),

@@ -36,7 +36,7 @@ def main() -> int:
         return 128 + signal.SIGHUP
     gc.set_threshold(*GC_THRESHOLDS)
     from testbed.cli import main as run
-    from testbed.runner import background
+    from testbed.runner.workers import background
 
     background.allowed = True
     status = run()

@@ -1,4 +1,4 @@
-"""The errors that users see, and the hint for a misspelt name.
+"""The errors that users see.
 
 Each error is one line that names the thing, the value and the remedy. The command line prints it
 without a traceback. Any other exception is a bug, and keeps its traceback.
@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import warnings
 
-from agents.options import suggest_names as suggest_names
 from agents.runtime import error_location
 
 

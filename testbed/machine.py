@@ -6,7 +6,7 @@ import math
 import os
 import sys
 
-from testbed import _control_groups
+from testbed import control_groups
 from testbed.errors import UsageError
 
 
@@ -33,10 +33,10 @@ def count_processors() -> int:
     up."""
     if not hasattr(os, "sched_getaffinity"):
         return os.cpu_count() or 1
-    return math.ceil(min([len(os.sched_getaffinity(0)), *_control_groups.read_processor_quotas()]))
+    return math.ceil(min([len(os.sched_getaffinity(0)), *control_groups.read_processor_quotas()]))
 
 
 def memory_bytes() -> int:
     """Returns the total memory of the machine, or the container's limit if that is lower."""
     installed = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
-    return min([installed, *(limit for limit, _ in _control_groups.read_memory_limits())])
+    return min([installed, *(limit for limit, _ in control_groups.read_memory_limits())])

@@ -11,12 +11,13 @@ import html
 import json
 import os
 import sys
-import textwrap
 import threading
 import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
 from typing import TYPE_CHECKING, Any
+
+from testbed.spelling import wrap_lines
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -129,7 +130,7 @@ class BarProgress(Plain):
 
     def say(self, text: str) -> None:
         console = self._bar.console
-        text = textwrap.fill(text, console.width, break_long_words=False, break_on_hyphens=False)
+        text = "\n".join(wrap_lines(text, console.width))
         console.print(text, markup=False, emoji=False, highlight=False, soft_wrap=True)
 
 

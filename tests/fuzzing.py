@@ -17,6 +17,7 @@ from pathlib import Path
 from random import Random
 from zlib import crc32
 
+import numpy as np
 import pandas as pd
 
 from agents import address_table, registry, trace, wire
@@ -29,15 +30,16 @@ from testbed.emulator.kernel import nft
 from testbed.errors import UsageError
 from testbed.experiment import experiment_file
 from testbed.experiment.faults import weather
-from testbed.records import collector, run_directory, schema_checks
+from testbed.records import collector, schema_checks
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import COLUMNS
+from testbed.records.upgrade import FORMAT
 from testbed.reports import redraw
-from testbed.reports.docs import claims as claims_page
 from testbed.runner.sweep import plan
-from testbed.runner.validation import _resumption
+from testbed.runner.validation import resumption
 from tests import fuzzing_manifests as manifests
 from tests import fuzzing_messages as messages
+from tools.manual.verdicts_page import make_verdicts_page_from_runs
 from topologies import two_subnets
 
 RECORDED = Path(__file__).parent / "recorded"
@@ -123,7 +125,11 @@ def _trace(data: bytes) -> None:
 
 def _events(inputs: Sequence[bytes]) -> None:
     """Traces, each of a host of its own, as `collector.read_events` does it but for the files."""
-    records, hosts, _ = collector.parse_traces(enumerate(inputs))
+    pieces = []
+    for host, data in enumerate(inputs):
+        records, torn = collector.parse_trace(data)
+        pieces.append((records, np.full(len(records), host, dtype=np.int32), torn))
+    records, hosts, _ = collector.join_pieces(pieces)
     events = collector.make_events(records, hosts, pd.Series({1: 0}))
     assert len(events) <= len(records)
     collector.select_deliveries(events)
@@ -173,7 +179,7 @@ def _health(data: bytes) -> None:
 def _ledger(data: bytes) -> None:
     _file("validation/unfinished-1.jsonl", data)
     try:
-        with _resumption.resume(SCRATCH, {}, None) as ledger:
+        with resumption.resume(SCRATCH, {}, None) as ledger:
             assert all((path / "manifest.json").is_file() for path in ledger.whole.values())
     except RunError as error:
         assert "\n" not in str(error)
@@ -199,14 +205,15 @@ def _trial(data: bytes) -> None:
 def _verdicts(data: bytes) -> None:
     path = _file("verdicts.json", data)
     try:
-        claims_page.make_verdicts_page_from_runs([path.parent])
+        make_verdicts_page_from_runs([path.parent])
     except RunError as error:
         assert "\n" not in str(error)
 
 
 def _table(data: bytes) -> None:
     try:
-        schema_checks.read_table(_file("deliveries.parquet", data), "deliveries")
+        path = _file("deliveries.parquet", data)
+        schema_checks.check_columns(schema_checks.read_parquet(path), "deliveries", path)
     except RunError as error:
         assert "\n" not in str(error)
 
@@ -268,7 +275,7 @@ def _trace_sample() -> bytes:
 
 
 def _manifest_sample(**more: object) -> bytes:
-    found = {"format": run_directory.FORMAT, "experiment": {"name": "latency"}, "seed": 1, **more}
+    found = {"format": FORMAT, "experiment": {"name": "latency"}, "seed": 1, **more}
     return json.dumps(found).encode()
 
 

@@ -10,13 +10,13 @@ from random import Random
 from typing import Any
 
 from testbed import experiment
-from testbed.analysis.queries import cut_off_nodes
-from testbed.analysis.summaries import variant_names
+from testbed.analysis.queries.protocols import cut_off_nodes
 from testbed.progress import Progress
-from testbed.records import run_directory, schema_checks
+from testbed.records import run_directory, schema_checks, upgrade
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import RunTables
 from testbed.runner import simulation
+from testbed.summary.rows import variant_names
 
 FAULTY = """
 [grid]
@@ -70,7 +70,8 @@ def feeder(path: Path) -> Callable[[bytes], None]:
             else:
                 holder[key] = rng.choice(VALUES)
         try:
-            schema_checks.check_manifest(found, path / "manifest.json", run_directory.FORMAT)
+            upgrade.upgrade_document(found, path / "manifest.json")
+            schema_checks.check_manifest(found, path / "manifest.json")
         except RunError as error:
             assert "\n" not in str(error)
             return

@@ -6,7 +6,7 @@ from dataclasses import replace
 from itertools import pairwise, permutations, product
 
 from topologies.graph import Edge, Graph, Impairment, Mesh, Router, Site
-from topologies.parts._static_paths import aggregate_paths
+from topologies.model.static_paths import aggregate_paths
 
 RING = {"AB": 2, "BC": 3, "CD": 4, "DA": 6, "CE": 1}
 """A ring A-B-C-D with a spur C-E. These delays in ms make every shortest path unique."""

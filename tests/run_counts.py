@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pandas as pd
 
-from testbed.analysis import claims
-from testbed.analysis.verdicts.verdict import Finding, Verdict
+from testbed import claims
+from testbed.verdicts.verdict import Finding, Verdict
 
 NO_LOSS = {"loss_ratio": 0}
 NO_FAULTS = {"faults": "", "sizes": None}

@@ -17,9 +17,10 @@ import pandas as pd
 
 from agents import registry
 from agents.api import STATE
-from testbed.analysis.queries import notes, srm_losses
+from testbed.analysis.queries import notes
+from testbed.analysis.queries.protocols import srm_losses
 from testbed.records.tables import COLUMNS, RunTables
-from testbed.simulator.oracles.reference import Epidemic, draw
+from tests.plain_epidemic import Epidemic, draw
 
 Draw = Callable[..., Epidemic]
 ROUND_S = 0.5
@@ -118,7 +119,7 @@ def core_load(
         for _ in range(10):
             sends = per_row * at_once * nodes * fan_out
             packets = int(rng.binomial(sends, chosen[protocol](nodes)))
-            row = (cell, cell, at_once, float(per_row), packets, False)
+            row = (cell, cell, at_once, float(per_row), packets, False, math.nan, False)
             batches.append(dict(zip(COLUMNS["batches"], row, strict=True)))
     return tables(runs=pd.DataFrame(runs), batches=pd.DataFrame(batches))
 
@@ -322,9 +323,8 @@ def program(
     for cell, nodes in enumerate(sizes):
         for number in range(repeats + 1):
             packets = round(10 * load(nodes) * (1 + number % 3) / 2 / (1 if number else 4))
-            row = (len(batches), cell, 1, 10.0, packets, False)
-            batch = dict(zip(COLUMNS["batches"], row, strict=True))
-            batches.append(batch | {"core_bytes": 100 * packets, "idle": not number})
+            row = (len(batches), cell, 1, 10.0, packets, False, 100 * packets, not number)
+            batches.append(dict(zip(COLUMNS["batches"], row, strict=True)))
     return replace(
         drawn,
         manifest={**drawn.manifest, "programs": {"mine": {"period_s": period_s}}},

@@ -10,16 +10,17 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, cast
 
-from topologies import _hooks
+from agents.options import suggest_names
+from topologies import file_reader_hook
 from topologies.graph import Graph
-from topologies.parts import parameters as signature
-from topologies.parts._setting_names import add_named_parameters
-from topologies.parts.elements import GraphError, suggest_names
-from topologies.parts.parameters import Parameter
+from topologies.model.errors import GraphError
+from topologies.parameters import signature
+from topologies.parameters.setting_names import add_named_parameters
+from topologies.parameters.signature import Parameter
 
 FOLDER = Path(__file__).parent
 
-PARTS = {"catalog", "graph", "mn", "script"}
+PARTS = {"catalog", "file_reader_hook", "graph", "mn", "script"}
 """Files in this folder that are not topologies."""
 
 COMMON = ("hosts", "loss_ratio")
@@ -36,8 +37,8 @@ def names() -> list[str]:
 def find_builder(name: str) -> Callable[..., Graph]:
     """Returns a topology's `build` function. Raises GraphError if there is no such topology or
     function."""
-    if is_file(name) and _hooks.find_file is not None:
-        return _hooks.find_file(name)
+    if is_file(name) and file_reader_hook.find_file is not None:
+        return file_reader_hook.find_file(name)
     if name not in names():
         hint = suggest_names(name, names())
         with suppress(OSError, ValueError):  # no file can have an empty or overlong name
@@ -73,14 +74,14 @@ def is_networkx(value: object) -> bool:
 def forget_files() -> None:
     """Makes the next build read users' topology files again. A file may import modules or read
     data, so its own text does not tell whether its network has changed."""
-    if not _hooks.keeps_readings:
-        _hooks.reading += 1
+    if not file_reader_hook.keeps_readings:
+        file_reader_hook.reading += 1
 
 
 def get_cache_version(name: str) -> int:
     """Returns a cache key that changes when a user's topology must be built again; 0 for a shipped
     one."""
-    return hash((_hooks.reading, str(_hooks.seed))) if is_file(name) else 0
+    return hash((file_reader_hook.reading, str(file_reader_hook.seed))) if is_file(name) else 0
 
 
 def find_fixed_size(name: str, parameters: Mapping[str, Any]) -> int | None:

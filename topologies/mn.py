@@ -32,7 +32,7 @@ if "SUDO_UID" in os.environ:
 
 from topologies import catalog  # noqa: E402
 from topologies.graph import Graph, GraphError, bridge_device, link_device  # noqa: E402
-from topologies.parts.checks import BRIDGE_PORTS  # noqa: E402
+from topologies.model.checks import BRIDGE_PORTS  # noqa: E402
 
 # The highest metric, so that every connected or static route is better.
 _LAST_RESORT = 2**32 - 1

@@ -10,9 +10,10 @@ require_relative "seed"
 module Box
   OWN = "gossip-testbed/debian-13"
 
-  # The boxes of former versions, from the registry. Other providers than these two still get the
-  # first one, because the testbed makes no box for them.
-  FORMER = { virtualbox: "bento/debian-12", libvirt: "debian/bookworm64" }.freeze
+  PROVIDERS = %i[virtualbox libvirt].freeze
+
+  # The testbed makes no box for other providers, so they get this one from the registry.
+  FROM_REGISTRY = "bento/debian-12"
 
   OTHER_WAYS = <<~TEXT.freeze
     Alternatives (see docs/guides/machines.md):
@@ -34,13 +35,11 @@ module Box
   # The name of the box for a provider, or for any other one if it is nil.
   def name_for(provider)
     return setting("TESTBED_BOX") if setting("TESTBED_BOX")
-    return FORMER[:virtualbox] unless FORMER.key?(provider)
+    return FROM_REGISTRY unless PROVIDERS.include?(provider)
     # Each image has a box of its own, or the first one would be used for ever.
     return "#{OWN}-#{Digest::SHA256.hexdigest(setting('TESTBED_IMAGE'))[0, 8]}" if setting("TESTBED_IMAGE")
 
-    boxes = Vagrant::BoxCollection.new(Vagrant.user_data_path.join("boxes")).all
-    installed = boxes.select { |_, _, made_for| made_for == provider }.map(&:first)
-    [OWN, FORMER[provider]].find { |name| installed.include?(name) } || OWN
+    OWN
   end
 
   def setting(variable)

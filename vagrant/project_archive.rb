@@ -1,4 +1,4 @@
-# Packs the project for the machine: each file with its content, its time and its run bit.
+# Packs the project for the machine: each file with its content, its time and its permissions.
 
 require "open3"
 require "pathname"
@@ -43,7 +43,9 @@ class ProjectArchive
     real, status = reading(name) { [File.realpath(path).force_encoding("UTF-8"), File.stat(path)] }
     return unless status
 
-    entry = Tar::Entry.new(name: name, mode: 0o755, time: status.mtime)
+    # Windows has no permissions of this kind. The owner must be able to replace the copy.
+    mode = Gem.win_platform? ? 0o755 : (status.mode & 0o777) | (status.directory? ? 0o700 : 0o600)
+    entry = Tar::Entry.new(name: name, mode: mode, time: status.mtime)
     if File.symlink?(path) && packed?(real) then add_link(entry, real)
     elsif status.file? then add_file(entry, path)
     elsif !status.directory? then leave_out(name, "it is neither a file nor a folder")
@@ -72,7 +74,8 @@ class ProjectArchive
     if runs && first_line.start_with?("#!") && first_line.end_with?("\r\n")
       @warn.call("#{entry.name.scrub} has Windows line endings, so Linux cannot run it; save it with LF")
     end
-    entry.kind, entry.size, entry.mode = :file, file.size, runs ? 0o755 : 0o644
+    entry.kind, entry.size = :file, file.size
+    entry.mode &= ~0o111 unless runs
     file.rewind
     Tar.write(@archive, entry) do
       missing = entry.size - IO.copy_stream(file, @archive, entry.size)
@@ -108,7 +111,7 @@ class ProjectArchive
     nil
   end
 
-  # As testbed/commit.py reads it. Only git here knows the commit.
+  # As testbed/install/commit.py reads it. Only git here knows the commit.
   def commit
     head = git("rev-parse", "HEAD") or return "unknown\n"
     changes = git("status", "--porcelain", "--untracked-files=no")

@@ -24,10 +24,10 @@ class ResultsFolder
   # Writes a file or a folder of an archive. Raises SystemCallError.
   def write(entry, content)
     path = place(entry.name)
-    return FileUtils.mkdir_p(path) if entry.kind == :folder
+    return FileUtils.mkdir_p(path, mode: (entry.mode & 0o777 & ~File.umask) | 0o700) if entry.kind == :folder
 
     replace(path) do |partial|
-      File.open(partial, "wb", entry.mode.anybits?(0o100) ? 0o777 : 0o666) do |file|
+      File.open(partial, "wb", (entry.mode & 0o777) | 0o600) do |file|
         content.each { |part| file.write(part) }
       end
       File.utime(entry.time, entry.time, partial)

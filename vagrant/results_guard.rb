@@ -44,7 +44,7 @@ module ResultsGuard
     state = machine.state.id
     return if state == :not_created
 
-    copied = state == :running ? Transfer.fetch(machine) : !mark(machine).exist?
+    copied = state == :running ? Transfer.fetch(machine, with_edits: true) : !mark(machine).exist?
     return if copied || ENV[INSIST] == "1"
 
     remedy = state == :running ? "fix the error above" : "start it with `vagrant up`"

@@ -17,30 +17,63 @@ module Transfer
   NAMED = 10 # files that get a line of their own; on a full disk, thousands fail
 
   # Unpacks the project over an earlier copy. Files that were deleted here are deleted there, and
-  # files that were made there stay. Python overlooks an edit that keeps the size and the second
-  # of a file, so the compiled copies of edited files are removed.
+  # files that were made there stay. `.sums` has the checksums of the last complete copy. A file that
+  # was edited there stays too, unless it has also changed here; then it is saved among the results.
+  # Python overlooks an edit that keeps the size and the second of a file, so the compiled copies of
+  # changed files are removed.
   UNPACK = <<~SH.freeze
-    trap 'rm -f $work.*' EXIT
+    trap 'rm -rf $work.*' EXIT
     sudo mkdir -p #{THERE}
     sudo chown "$(id -u):$(id -g)" #{THERE}
     cd #{THERE}
     mkdir -p results
-    touch .copied
-    sums() { grep -a '[.]py$' .copied | xargs -rd '\\n' sha1sum -- 2>/dev/null | sort; }
-    sums >$work.sums
-    grep -av '/$' .copied | xargs -rd '\\n' rm -f -- || true # tar names a file that it cannot replace
+    touch .copied .sums $work.kept
+    sums() {
+      while IFS= read -r file; do [ -L "./$file" ] || [ ! -f "./$file" ] || printf '%s\\0' "$file"; done |
+        xargs -r0 sha1sum -z -- | tr '\\0' '\\n' | sort -u
+    }
+    mkdir -m 700 $work.new
+    tar --warning=no-timestamp --quoting-style=literal -xvzf $work.tar.gz -C $work.new >$work.names
+    (cd $work.new && sums) <$work.names >$work.after
+    cat .copied $work.names | sums >$work.before
+    comm -12 .sums $work.after | cut -c 43- >$work.unchanged
+    saved=results/edited-$(date -u +%Y%m%dT%H%M%S.%NZ)
+    sort -u .sums $work.after | comm -23 $work.before - | cut -c 43- | while IFS= read -r file; do
+      if grep -aqxF -- "$file" $work.unchanged; then
+        printf '%s\\n' "$file" >>$work.kept
+        echo "project: $file was edited in the machine, and is kept; to replace it, delete it there"
+      else
+        mkdir -p $saved
+        cp -p --parents -- "$file" $saved
+        echo "project: $file is replaced or removed; the machine's version is in $saved"
+      fi
+    done | sed '21s/.*/project: and more files/; 22,$d'
+    rm .sums
+    grep -av '/$' .copied | grep -avxFf $work.kept | xargs -rd '\\n' rm -f -- || true # tar names a file that it cannot replace
     grep -a '/$' .copied | grep -avx results/ | sort >$work.folders
-    tar --quoting-style=literal -tzf $work.tar.gz >.copied
+    cp $work.names .copied
     sort .copied | comm -23 $work.folders - | sort -r | while IFS= read -r folder; do
       sudo rm -rf "./${folder}__pycache__"
       rmdir "./$folder" 2>/dev/null || true # it has files that were made there
     done
-    status=0
-    tar --warning=no-timestamp -xzf $work.tar.gz || status=$?
-    sums | comm -23 $work.sums - | cut -c 43- | while IFS= read -r file; do
+    comm -23 $work.before $work.after | cut -c 43- | grep -a '[.]py$' | while IFS= read -r file; do
       sudo rm -f "$(dirname "./$file")/__pycache__/$(basename "./$file" .py)".*.pyc
     done
-    exit $status
+    grep -avxFf $work.kept .copied |
+      xargs -rd '\\n' tar --warning=no-timestamp -xzf $work.tar.gz --no-recursion --no-unquote --
+    cp $work.after .sums
+  SH
+
+  # Saves the project's files that were made or edited in the machine among the results, which
+  # outlive it. Hidden folders are those of tools.
+  RESCUE = <<~SH.freeze
+    cd #{THERE} 2>/dev/null || exit 0 # the project was never copied
+    saved=results/edited-$(date -u +%Y%m%dT%H%M%S.%NZ)
+    sudo find . -mindepth 1 \\( -path ./results -o -path './.*' -o -name __pycache__ -o -name '*.egg-info' \\
+      -o -name .venv -o -name node_modules \\) -prune -o -type f -printf '%P\\0' | sudo xargs -r0 sha1sum -z -- |
+      sort -z | comm -z -23 - <(cat .sums 2>/dev/null | tr '\\n' '\\0') | cut -z -c 43- |
+      sudo xargs -r0 sh -c 'mkdir -p "$0" && cp -p --parents -t "$0" -- "$@"' $saved
+    [ ! -d $saved ] || echo "project: the files that you made or edited in the machine are in $saved"
   SH
 
   # Packs what is new below results/. `.fetched` has a record "VERSION NAME" for each file that has
@@ -49,7 +82,7 @@ module Transfer
   # links come last, because the copy for an old link may need the new files. The README and the
   # published validation belong to the repository, so they are never copied back.
   PACK = <<~SH.freeze
-    mkdir $work
+    mkdir -m 700 $work
     cd $work
     results=#{THERE}/results
     [ -d $results ] || { results=$work/none; mkdir none; }
@@ -82,6 +115,7 @@ module Transfer
       Zlib::GzipWriter.open(archive) do |gzip|
         ProjectArchive.new(PROJECT, gzip) { |line| machine.ui.warn("project: #{line}") }.write
       end
+      run(machine, work, "install -m 600 /dev/null $work.tar.gz\n") # the upload keeps this mode
       machine.communicate.upload(archive, "#{work}.tar.gz")
     end
     run(machine, work, UNPACK)
@@ -89,9 +123,10 @@ module Transfer
 
   # Copies new results here, and returns whether all have arrived. Never raises an error, so that a
   # machine can always be switched off.
-  def fetch(machine)
+  def fetch(machine, with_edits: false)
     raise "the machine is not responding" unless machine.state.id == :running && machine.communicate.ready?
 
+    run(machine, temporary_name, RESCUE) if with_edits
     problems = Dir.mktmpdir { |folder| download(machine, folder) }
     problems.first(NAMED).each { |problem| machine.ui.warn("results: not copied: #{problem.scrub}") }
     machine.ui.warn("results: not copied: #{problems.size - NAMED} more files") if problems.size > NAMED
@@ -147,6 +182,8 @@ module Transfer
   # In a subshell: Vagrant types the script into a login shell, where `set -e` would also end the
   # shell's logout file, and make an error of it.
   def run(machine, work, script)
-    machine.communicate.execute("(\nset -e\nexport LC_ALL=C\nwork=#{work}\n#{script})")
+    machine.communicate.execute("(\nset -e\nexport LC_ALL=C\nwork=#{work}\n#{script})") do |stream, text|
+      machine.ui.warn(text.scrub.chomp) if stream == :stdout
+    end
   end
 end

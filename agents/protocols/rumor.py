@@ -28,29 +28,10 @@ from dataclasses import dataclass
 
 from agents.api import Actions, Deliver, Message, MessageId
 from agents.parts.rumor_mongering import (
-    ANSWER,
-    BUSY,
-    COLD,
-    WELCOME,
-    Hot,
     Mongering,
     MongeringOptions,
 )
 from agents.wire import MAX_BODY
-
-__all__ = [
-    "ANSWER",
-    "BUSY",
-    "COLD",
-    "WELCOME",
-    "Hot",
-    "Rumor",
-    "RumorCall",
-    "RumorFeedback",
-    "RumorOptions",
-    "RumorReply",
-    "RumorUpdate",
-]
 
 
 @dataclass(frozen=True)

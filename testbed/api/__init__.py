@@ -7,7 +7,7 @@
 Call the functions from the main thread. pandas is loaded by the first call, not by the import.
 """
 
-from testbed.api._functions import (
+from testbed.api.functions import (
     compare,
     in_lab,
     load,
@@ -17,7 +17,7 @@ from testbed.api._functions import (
     sweep,
     validate,
 )
-from testbed.api._results import Comparison, Result, Sweep, Validation
+from testbed.api.result_classes import Comparison, Result, Sweep, Validation
 
 __all__ = [
     "Comparison",

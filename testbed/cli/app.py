@@ -16,9 +16,8 @@ from itertools import chain
 
 import click
 
-from testbed import _sudo_command
-from testbed.cli._help import keep_words_whole
-from testbed.cli.commands._show import show
+from agents.options import suggest_names
+from testbed import sudo_command
 from testbed.cli.commands.check import check
 from testbed.cli.commands.compare import compare
 from testbed.cli.commands.doctor import doctor
@@ -30,12 +29,14 @@ from testbed.cli.commands.report import plot, report
 from testbed.cli.commands.run import run
 from testbed.cli.commands.setup import setup
 from testbed.cli.commands.shell import attach, shell
+from testbed.cli.commands.show import show
 from testbed.cli.commands.simulate import simulate
 from testbed.cli.commands.site import site
 from testbed.cli.commands.sweep import sweep
 from testbed.cli.commands.validate import validate
 from testbed.cli.exits import catch_user_errors, say_warning
-from testbed.errors import UsageError, suggest_names
+from testbed.cli.help import keep_words_whole
+from testbed.errors import UsageError
 
 GROUPS = {
     "Start here": (validate, doctor, setup),
@@ -78,10 +79,10 @@ class Commands(click.Group):
                 formatter.write(f"  {command:<{command_width}}  # {purpose}\n")
 
     def invoke(self, ctx: click.Context) -> object:
-        from testbed.runner import _lost_interrupts, _plugin_exit
+        from testbed.runner.workers import lost_interrupts, plugin_exit
 
         # Not around `cli.main`, where click itself exits after a completion or a closed pipe.
-        with _plugin_exit.convert_exit_to_error(), _lost_interrupts.reraise_lost_interrupts():
+        with plugin_exit.convert_exit_to_error(), lost_interrupts.reraise_lost_interrupts():
             return super().invoke(ctx)
 
     def resolve_command(
@@ -117,7 +118,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     complete_environment()
     argument_list = None if arguments is None else list(arguments)
     command_line = sys.argv[1:] if argument_list is None else argument_list
-    with warnings.catch_warnings(), _sudo_command.running_command(command_line):
+    with warnings.catch_warnings(), sudo_command.running_command(command_line):
         warnings.showwarning = partial(say_warning, warnings.showwarning, said=set())
         return catch_user_errors(
             lambda: cli.main(argument_list, prog_name="testbed", standalone_mode=False)

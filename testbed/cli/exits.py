@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 import re
-import shlex
 import sys
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -17,7 +16,7 @@ import click
 from testbed.errors import Notice, TestbedError, UsageError
 
 if TYPE_CHECKING:
-    from testbed.reports.outcome import Outcome
+    from testbed.reports.terminal.outcome import Outcome
 
 INTERRUPTED = 130
 """The exit status after Ctrl-C."""
@@ -41,10 +40,10 @@ def in_lab(work: Callable[[], int], runs: Path | None = None, *, kept: str = "")
     with the experiment's run directories.
     """
     from testbed.emulator import lab
-    from testbed.runner import _plugin_exit
+    from testbed.runner.workers import plugin_exit
 
     started_s = time.time()
-    status = lab.run(lambda: catch_user_errors(_plugin_exit.convert_exit_to_error()(work)))
+    status = lab.run(lambda: catch_user_errors(plugin_exit.convert_exit_to_error()(work)))
     if status not in KILLED:
         return status
     message = (
@@ -68,7 +67,7 @@ def _describe_surviving_results(experiment_folder: Path, started_s: float) -> st
     latest = max(complete_runs, key=lambda path: path.stat().st_mtime, default=None)
     if latest is None or latest.stat().st_mtime < started_s:
         return ""
-    return f"the run itself is complete: testbed plot {shlex.quote(str(latest))}"
+    return unfinished.completion_hint(latest)
 
 
 def present(
@@ -92,15 +91,15 @@ def present(
     else:
         outcome.show()
     if registered is None:
-        return _conclude_experiment(outcome, junit)
+        return conclude_experiment(outcome, junit)
     return _conclude_validation(outcome, junit, registered=registered, named=named)
 
 
-def _conclude_experiment(outcome: Outcome, junit: Path | None) -> int:
+def conclude_experiment(outcome: Outcome, junit: Path | None) -> int:
     """Returns the exit status of an experiment, and writes the JUnit file if one is wanted."""
     status = status_of(outcome.summary, outcome.bounds)
     if junit is not None:
-        from testbed.reports import junit as junit_report
+        from testbed.reports.export import junit as junit_report
 
         verdict_statuses = [
             exit_code([row], registered=False) if row in outcome.bounds else None
@@ -120,17 +119,17 @@ def _conclude_validation(
 ) -> int:
     """Returns the exit status of a validation, which is the worst status of its claims. Writes the
     JUnit file if one is wanted."""
-    from testbed.analysis.claims import _registry
-    from testbed.analysis.verdicts import _standing
-    from testbed.reports import junit as report
+    from testbed.claims import registry
+    from testbed.reports.export import junit as report
+    from testbed.verdicts import claim_standing
 
     rows = (
-        [*map(_standing.invert_expected_refutation, outcome.verdicts)]
+        [*map(claim_standing.invert_expected_refutation, outcome.verdicts)]
         if registered
         else outcome.verdicts
     )
-    standings = _registry.standings(rows)
-    claim_statuses = _standing.exit_statuses(standings, named=named)
+    standings = registry.standings(rows)
+    claim_statuses = claim_standing.exit_statuses(standings, named=named)
     if junit is not None:
         deciding_row_ids = {id(row) for standing in standings for row in standing.deciding}
         verdict_statuses = [
@@ -140,7 +139,7 @@ def _conclude_validation(
         report.write(
             junit, outcome, verdict_statuses, claims=[*zip(standings, claim_statuses, strict=True)]
         )
-    return _standing.choose_worst_status(claim_statuses)
+    return claim_standing.choose_worst_status(claim_statuses)
 
 
 def exit_code(verdicts: Sequence[Any], *, registered: bool) -> int:

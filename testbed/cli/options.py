@@ -51,14 +51,14 @@ def names_of(kind: str) -> Complete:
 
 def runs(ctx: click.Context, _: click.Parameter, typed: str) -> list[CompletionItem]:
     """Completes the name of an experiment that was run, or of a stored result."""
-    from testbed.records import _result_names, run_directory
+    from testbed.records import result_names, run_directory
 
     folder = ctx.params.get("results") or Path("results")
     whole = [
         manifest.parent.relative_to(folder) for manifest in run_directory.complete_runs(folder)
     ]
     names = dict.fromkeys(["latest", *(str(path.parent) for path in whole), *map(str, whole)])
-    names |= dict.fromkeys(_result_names.find_named_results(folder))
+    names |= dict.fromkeys(result_names.find_named_results(folder))
     return [CompletionItem(name) for name in names if name.startswith(typed)]
 
 
@@ -92,7 +92,7 @@ def _begin_junit_report(
     context: click.Context, _: click.Parameter, path: Path | None
 ) -> Path | None:
     if path is not None and not context.resilient_parsing:  # the shell's completion writes nothing
-        from testbed.reports import junit
+        from testbed.reports.export import junit
 
         junit.begin(path)
     return path
@@ -127,7 +127,7 @@ def cluster_options(command: Callable[..., Any]) -> Callable[..., Any]:
         click.option(
             "--cluster",
             metavar="ADDRESS",
-            help="Run on the workers of this Dask scheduler, such as tcp://HOST:8786.",
+            help="Run on the workers of this Dask scheduler, such as tls://HOST:8786.",
         ),
     ):
         command = option(command)

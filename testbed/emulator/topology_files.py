@@ -17,14 +17,14 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from agents import _opened_files
-from testbed.emulator import _script_draws, _script_files, _without_lab
+from agents import opened_files
+from testbed.emulator import script_draws, script_files, without_lab
 from testbed.experiment.files import text
 from topologies import catalog
-from topologies.formats._limits import UNKNOWN_FORMAT
+from topologies.formats.limits import UNKNOWN_FORMAT
 from topologies.graph import Graph
-from topologies.parts.elements import GraphError
-from topologies.parts.parameters import Parameter, describe, fill
+from topologies.model.errors import GraphError
+from topologies.parameters.signature import Parameter, describe, fill
 
 _IMPORT = re.compile(rb"^[^#\n]*\bimport[ \t]+[\w(*]", re.MULTILINE)
 """A script may have any suffix, but it cannot make a network without an import."""
@@ -41,7 +41,7 @@ class FileTopology:
 
     def __call__(self, **values: Any) -> Graph:
         grow = partial(_build_graph, self.path, values)
-        return _without_lab.call_isolated(grow, grow)
+        return without_lab.call_isolated(grow, grow)
 
 
 def find(name: str) -> Callable[..., Graph]:
@@ -94,13 +94,13 @@ def find_mininet_script(name: str) -> Path | None:
 def _read(path: Path, _changed_ns: int, _reading: int) -> Callable[..., Graph]:
     from testbed.emulator.shell import script_topology  # it loads Mininet
 
-    _opened_files.start()
-    _opened_files.forget(path)
-    _opened_files.watch(path)
+    opened_files.start()
+    opened_files.forget(path)
+    opened_files.watch(path)
     if find_mininet_script(str(path)) and (topology := script_topology.examine(path)):
         return topology
     parameters = partial(_read_parameters, path)
-    return FileTopology(path, _without_lab.call_isolated(parameters, parameters), False)
+    return FileTopology(path, without_lab.call_isolated(parameters, parameters), False)
 
 
 def _read_parameters(path: Path) -> tuple[Parameter, ...]:
@@ -110,21 +110,21 @@ def _read_parameters(path: Path) -> tuple[Parameter, ...]:
 def _build_graph(path: Path, values: Mapping[str, Any]) -> Graph:
     build = _load_build(path)
     try:
-        return _script_draws.mark_if_drawn(build(**fill(build, values, only_used=True)))
+        return script_draws.mark_if_drawn(build(**fill(build, values, only_used=True)))
     except GraphError:
         raise
     except (Exception, SystemExit) as error:
-        raise GraphError(_script_files.describe_error(error, path)) from error
+        raise GraphError(script_files.describe_error(error, path)) from error
 
 
 def _load_build(path: Path) -> Callable[..., Graph]:
     """Returns the `build` of a file. Call this only in a process of its own."""
     os.dup2(sys.stderr.fileno(), 1)  # standard output may be a JSON document
-    _script_draws.seed_generators()
+    script_draws.seed_generators()
     try:
-        build = _script_files.execute(path, ModuleType(f"topology_file.{path.stem}")).get("build")
+        build = script_files.execute(path, ModuleType(f"topology_file.{path.stem}")).get("build")
     except (Exception, SystemExit) as error:
-        raise GraphError(_script_files.describe_error(error, path)) from error
-    if not _script_files.is_build(build):
+        raise GraphError(script_files.describe_error(error, path)) from error
+    if not script_files.is_build(build):
         raise GraphError(f"{path.name}: no topology; define a function `build` with @topology")
     return build  # type: ignore[return-value]

@@ -9,17 +9,16 @@ from dataclasses import asdict, dataclass, field, replace
 from functools import lru_cache
 from typing import Any
 
-from testbed.experiment._bound import to_fields
-from testbed.experiment._sources import Sources
-from testbed.experiment._timers import Timer
-from testbed.experiment.expectations import Bound
+from testbed.experiment.expect.bound import Bound, to_fields
 from testbed.experiment.faults import Fault
 from testbed.experiment.faults.weather import Weather
+from testbed.experiment.probes.recurring_timers import Timer
 from testbed.experiment.settings import RunSettings
+from testbed.experiment.sources import Sources
 from topologies import catalog
 from topologies.formats import manifest_json
 from topologies.graph import Graph, GraphError
-from topologies.parts import _effects, _rule_version
+from topologies.links import impairment_effects, rule_version
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,11 +50,13 @@ class Cell:
     checked: bool = True
     """Whether the testbed checks that a node delivers only payloads that it has received, see
     `agents.receipts`. Runs without this check cannot support a claim."""
-    impairment_rule: int = _rule_version.LATEST
+    impairment_rule: int = rule_version.LATEST
     """The version of the rule that combines several impairments (loss, delay, rate) of one link.
     The manifest records it."""
     left_out: tuple[str, ...] = ()
     """The features of a user's Mininet script that the experiment does not reproduce."""
+    assumptions: tuple[str, ...] = ()
+    """The assumed values and ignored attributes of the network's data file."""
     first_repeat: int = 0
     """The number of the cell's first repeat, normally 0. A cell that adds runs to a stored result
     continues that result's numbers, so that the new runs get new seeds."""
@@ -94,7 +95,7 @@ class Cell:
                 weather = Weather(self.graph(), fault.profile)
                 for row in range(len(fault.profile)):
                     impairments |= {*weather.take(row).values()}
-        loss_ratios = set(map(_effects.compute_loss_ratio, impairments))
+        loss_ratios = set(map(impairment_effects.compute_loss_ratio, impairments))
         return (loss_ratios | {fault.loss_ratio or 0.0 for fault in self.faults}) - {0.0}
 
 
@@ -129,6 +130,11 @@ class Experiment:
     """The names of the topologies that have a number of hosts of their own, and take no `nodes`."""
     full_keys: Mapping[str, str] = field(default_factory=dict, compare=False, repr=False)
     """What each key that the user typed stands for, such as `protocol.fan_out` for `fan_out`."""
+    budget_s: float = field(default=0.0, compare=False)
+    """The estimated work that may be spent on further runs to decide `expect`; 0 if the user has
+    set the number of runs."""
+    has_default_sizes: bool = field(default=False, compare=False)
+    """Whether neither the user nor a topology has set the numbers of hosts."""
 
     def manifest(self) -> dict[str, Any]:
         """Returns every parameter, with defaults filled in, as plain values for the manifest."""
@@ -144,7 +150,8 @@ class Experiment:
                 del cell["early_loads"]
             cell["run"] |= dict.fromkeys(cell.pop("fixed_autos"))
         values["expect"] = tuple(map(to_fields, self.expect))
-        left_out = ("by_size", "sources", "origin", "metrics", "fixed_size_topologies", "full_keys")
+        left_out = {"by_size", "sources", "origin", "metrics", "fixed_size_topologies", "full_keys"}
+        left_out |= {"has_default_sizes"} if self.budget_s else {"has_default_sizes", "budget_s"}
         return {key: values[key] for key in values if key not in left_out}
 
 
@@ -169,7 +176,7 @@ def _build_cached(
     """Builds a topology. `_file_version` is only part of the cache key, so that an edited file is
     built again."""
     values = dict(parameters)
-    with nullcontext() if catalog.is_file(topology) else _rule_version.use_stored_grouping(values):
+    with nullcontext() if catalog.is_file(topology) else rule_version.use_stored_grouping(values):
         try:
             return catalog.build(topology, hosts=nodes, loss_ratio=loss_ratio, **values)
         except GraphError as error:  # in an experiment, the user sets `nodes`

@@ -19,23 +19,24 @@ from pathlib import Path
 from typing import Any
 
 from agents import registry
-from agents.options import TYPE_WORDS, OptionInfo, describe
-from testbed import _spelling
-from testbed.errors import Notice, UsageError, suggest_names
-from testbed.experiment import _metric_names, _setting_hints, expectations, faults
-from testbed.experiment._users_names import UsersNames
-from testbed.experiment.expectations import Bound
+from agents.options import TYPE_WORDS, OptionInfo, describe, suggest_names
+from testbed import spelling
+from testbed.errors import Notice, UsageError
+from testbed.experiment import faults, setting_hints
+from testbed.experiment.expect import expectations, metric_names
+from testbed.experiment.expect.bound import Bound
 from testbed.experiment.faults import Fault
 from testbed.experiment.files import text, toml
 from testbed.experiment.programs import catalog
 from testbed.experiment.programs.description import MAELSTROM
 from testbed.experiment.settings import Grid, RunSettings, check_type
+from testbed.experiment.users_names import UsersNames
 from topologies import catalog as topologies
-from topologies.parts._core import has_only_router_names, split_core
-from topologies.parts._percent import read_percentages
-from topologies.parts._setting_names import add_named_parameters, sets_field
-from topologies.parts._topo_parameters import PREFIX
-from topologies.parts.impairments import FIELDS
+from topologies.links.impairments import FIELDS
+from topologies.links.percent import read_percentages
+from topologies.model.core_setting import has_only_router_names, split_core
+from topologies.parameters.setting_names import add_named_parameters, sets_field
+from topologies.parameters.topo_parameters import PREFIX
 
 FOLDER = Path(__file__).parent / "shipped"
 VARIANTS = ("quick", "default", "full")
@@ -165,7 +166,7 @@ class Document:
                     values = tables.get(DEFAULT, {}) | tables.get(name, {})
                     for info in describe_options(kind, name, values):
                         for value in as_list(values.get(info.name, ())):
-                            if error := _setting_hints.explain_mistake(info, value):
+                            if error := setting_hints.explain_mistake(info, value):
                                 return error
         return ""
 
@@ -202,7 +203,7 @@ class Document:
         """Assigns a value that the user typed."""
         key = self._resolve_topo_key(key, value)
         links = self.topology.get(DEFAULT, {}).get("links") if "links" in key.split(".") else ""
-        if hint := _setting_hints.suggest_link_setting(key, as_list(value), links):
+        if hint := setting_hints.suggest_link_setting(key, as_list(value), links):
             raise UsageError(f"{self.source}: unknown key {key}; {hint}")
         self.full_keys[key] = self._resolve_key(key)
         table, _, rest = self.full_keys[key].partition(".")
@@ -329,7 +330,7 @@ class Document:
                 f"{self.source}: nodes = {wrong[0]!r}: give a whole number of at least 2"
             )
         if len(value) != len(sizes):
-            sweep = _spelling.choose_spelling(f"`testbed sweep --over {key}=...`", "testbed.sweep")
+            sweep = spelling.choose_spelling(f"`testbed sweep --over {key}=...`", "testbed.sweep")
             raise UsageError(
                 f"{self.source}: [run] {key} = {value}: {len(value)} values for {len(sizes)}"
                 f" size{'s' if len(sizes) != 1 else ''}; give one for each of nodes = {sizes},"
@@ -379,7 +380,7 @@ class Document:
             )
         bare = [known.partition(".")[2] for known in short]
         dotted = keys if "." in key else []
-        remedy = self._suggest_other_owners(key) or _setting_hints.suggest_setting(
+        remedy = self._suggest_other_owners(key) or setting_hints.suggest_setting(
             key, keys if "." in key and key.partition(".")[0] in TABLES else [*bare, *dotted]
         )
         raise UsageError(f"{self.source}: unknown key {key}; {remedy}") from KeyError(key)
@@ -395,7 +396,7 @@ class Document:
                 return (
                     f"it does not apply to {' or '.join(self.names(kind))}, only to "
                     f"{', '.join(owners)}; choose one, as in "
-                    f"{_spelling.spell_setting(kind, owners[0])}"
+                    f"{spelling.spell_setting(kind, owners[0])}"
                 )
         return ""
 
@@ -560,7 +561,7 @@ def _make_document(source: str, path: Path, table: Mapping[str, Any]) -> Documen
     if not isinstance(metrics, list) or not all(isinstance(each, str) for each in metrics):
         raise UsageError(f'{source}: [experiment] metrics = {metrics!r}: write a list, ["traffic"]')
     if path.parent != FOLDER:  # a test checks the shipped ones, which spares each command the time
-        metrics = _metric_names.parse_names(metrics, f"{source}: [experiment] metrics: ")
+        metrics = metric_names.parse_names(metrics, f"{source}: [experiment] metrics: ")
     description = table.get("description", "")
     return Document(source, name, description, claims, variants, simulated, metrics=tuple(metrics))
 
@@ -612,7 +613,7 @@ def _check_keys(
     """Returns a copy of a table. Raises `UsageError` for a key that is not `known`."""
     for key in content:
         if key not in known:
-            remedy = _setting_hints.suggest_impairment_key(key, [*known]) or suggest_names(
+            remedy = setting_hints.suggest_impairment_key(key, [*known]) or suggest_names(
                 key, known
             )
             raise UsageError(f"{source}: [{table}] unknown key {key}; {remedy}")
@@ -697,7 +698,7 @@ def _check_option_tables(
                 used += _parse_chosen_names(settings, kind)
             if (owner := _find_source_by_name(kind, name, used)) not in (DEFAULT, *used):
                 dotted = f"{owner}.{min(content, default='')}"  # TOML makes a table of `Level1.x`
-                if hint := _setting_hints.suggest_impairment_key(dotted, document.options(kind)):
+                if hint := setting_hints.suggest_impairment_key(dotted, document.options(kind)):
                     raise UsageError(f"{document.source}: [{kind}] unknown key {dotted}; {hint}")
                 raise UsageError(
                     f"{document.source}: [{kind}.{owner}] is not in the grid;"

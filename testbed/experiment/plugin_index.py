@@ -15,15 +15,15 @@ from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
-from agents.options import OptionInfo
-from testbed.errors import UsageError, suggest_names
+from agents.options import OptionInfo, suggest_names
+from testbed.errors import UsageError
+from testbed.experiment import plugin_modules
+from testbed.experiment.expect.metric_traits import PERCENTILES
 
 _TESTBED = Path(__file__).parents[1]
 FOLDERS = {
     "experiments": _TESTBED / "experiment" / "shipped",
-    "claims": _TESTBED / "analysis" / "claims",
     "metrics": _TESTBED / "analysis" / "metrics",
-    "plots": _TESTBED / "reports" / "plots",
 }
 KEYS = ("id", "name")
 """The fields by which a claim may be named on the command line."""
@@ -44,17 +44,17 @@ def list_entries(kind: str) -> list[dict[str, Any]]:
         return [_describe_experiment(path) for path in sorted(FOLDERS[kind].glob("*.toml"))]
     if kind == "claims":
         return sorted(
-            map(_describe_claim, _list_plugin_files(FOLDERS[kind])),
+            map(_describe_claim, plugin_modules.find_files(kind).values()),
             key=lambda claim: _make_claim_sort_key(claim["id"]),
         )
     if kind == "metrics":
         listed = (
             metric for path in FOLDERS[kind].glob("*.py") for metric in _describe_metrics(path)
         )
-        return sorted(listed, key=itemgetter("name"))
+        return sorted([*listed, *_describe_percentiles()], key=itemgetter("name"))
     return [
         {"name": path.stem, "about": read_first_sentence(path)}
-        for path in _list_plugin_files(FOLDERS[kind])
+        for path in plugin_modules.find_files(kind).values()
     ]
 
 
@@ -67,7 +67,7 @@ def check_claims(names: Sequence[str], *, checks: bool = True) -> tuple[str, ...
     """
     listed = [
         {"name": path.stem, "id": _read_claim_id(path)}
-        for path in _list_plugin_files(FOLDERS["claims"])
+        for path in plugin_modules.find_files("claims").values()
     ]
     listed.sort(key=lambda claim: _make_claim_sort_key(claim["id"]))
     known = {str(entry[key]).casefold(): str(entry["id"]) for entry in listed for key in KEYS}
@@ -107,10 +107,6 @@ def _extract_summary(code: ast.Module | ast.FunctionDef) -> str:
     if not first.endswith("."):
         first = f"{first} {rest.replace(chr(10), ' ').partition('. ')[0]}"
     return first.strip().rstrip(".")
-
-
-def _list_plugin_files(folder: Path) -> list[Path]:
-    return sorted(path for path in folder.glob("*.py") if not path.stem.startswith("_"))
 
 
 def _list_protocols() -> list[str]:
@@ -204,6 +200,19 @@ def _describe_metrics(path: Path) -> Iterator[dict[str, Any]]:
                     "of": "run",
                     **given,
                 }
+
+
+def _describe_percentiles() -> Iterator[dict[str, Any]]:
+    for name in PERCENTILES:
+        yield {
+            "name": name,
+            "about": f"{name[1:]}th percentile of the latencies of all deliveries in all runs",
+            "of": "cell",
+            "unit": "seconds",
+            "head": f"{name} ms",
+            "shown_as": "ms",
+            "words": f"{name} latency",
+        }
 
 
 def _describe_claim(path: Path) -> dict[str, Any]:

@@ -22,7 +22,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from testbed import _spelling
+from testbed import spelling
 from testbed.errors import TestbedError
 from testbed.records import lab_boundary
 
@@ -100,7 +100,7 @@ def catch_write_errors(path: Path) -> Iterator[None]:
         if isinstance(error, shutil.Error) and (first := re.search(r"\[Errno (\d+)\]", reason)):
             reason = os.strerror(number := int(first[1]))
         text, remedy = f"{path}: {reason}", SHORTAGES.get(number)
-        other_folder = f"choose another folder with {_spelling.spell_results_option()}"
+        other_folder = f"choose another folder with {spelling.spell_results_option()}"
         elsewhere = f"; {other_folder}"
         if remedy is not None:
             text = f"{text}; {remedy}"

@@ -39,6 +39,9 @@ LINES = "parts.jsonl"
 FILES = "files"
 """The folder for further files of the runs, such as the logs of programs."""
 
+LOOK = "looks"
+"""The fact that describes the runs which are added to decide claims. Later parts hold them."""
+
 ROWS = 2**20
 """The number of rows that are in memory at a time while a table is copied: 60 MB of events."""
 
@@ -98,6 +101,22 @@ class Checkpoints:
         ranges = {name: [before.get(name, 0), after.get(name, 0)] for name in tables}
         self._write_or_move(lambda: self._append_part(tables, facts, ranges))
 
+    def begin_look(self, look: Mapping[str, Any]) -> None:
+        """Records that further runs of finished cells follow. Their runs and networks are numbered
+        after the present ones, which the facts `earlier_runs` and `first_boot` give."""
+        run = self.last("run", 0)
+        first_boot = max((entry["boot"] + 1 for entry in self.joined("boots")), default=0)
+        self.add({}, run=run, earlier_runs=run, first_boot=first_boot, **{LOOK: [look]})
+
+    def list_finished_cells(self) -> set[int]:
+        """Returns the indices of the cells that lack no runs."""
+        finished: set[int] = set()
+        for part in self._parts:
+            for look in part["facts"].get(LOOK, ()):
+                finished -= {entry["index"] for entry in look["cells"]}
+            finished.update(part["facts"].get("cells", ()))
+        return finished
+
     def add_file(self, name: str, text: bytes) -> None:
         """Adds a file, such as a log, for the run directory. `name` is a relative path."""
 
@@ -141,10 +160,14 @@ class Checkpoints:
             for name in COLUMNS:
                 chunks = self._read_chunks(name)
                 first = next(chunks)
-                with pq.ParquetWriter(folder / f"{name}.parquet", first.schema) as file:
-                    file.write_table(first)
+                # Arrow would take a path with a colon for a URI.
+                with (
+                    open(folder / f"{name}.parquet", "wb") as file,
+                    pq.ParquetWriter(file, first.schema) as writer,
+                ):
+                    writer.write_table(first)
                     for chunk in chunks:
-                        file.write_table(chunk)
+                        writer.write_table(chunk)
             if self.folder is not None and self.files.is_dir():
                 shutil.copytree(self.files, folder, dirs_exist_ok=True)
 
@@ -293,7 +316,8 @@ class Checkpoints:
                 self._parts.append({"sizes": sizes, "facts": {**part["facts"]}, **void})
                 self._index_size += len(line) + 1
         except OSError as error:
-            raise RunError(f"{path}: {error.strerror}; name another run") from error
+            file = error.filename or path
+            raise RunError(f"{file}: {error.strerror}; name another run") from error
         except (ValueError, LookupError, TypeError, AttributeError, RecursionError) as error:
             raise RunError(f"{path}: damaged; remove its folder, and run again") from error
 

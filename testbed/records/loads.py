@@ -22,7 +22,7 @@ from testbed.experiment.settings import gossips_forever
 from testbed.records.fidelity.packet_counts import Count
 from testbed.records.tables import AMOUNTS
 from topologies.graph import Graph
-from topologies.parts.elements import format_link_label
+from topologies.model.elements import format_link_label
 
 Amounts = npt.NDArray[np.int64]
 """A row for each of `Graph.places`: packets and bytes with data, then those without. Two further

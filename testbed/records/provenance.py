@@ -16,9 +16,10 @@ from importlib import metadata
 from pathlib import Path
 from typing import Any
 
-from testbed import commit, machine
-from testbed.commit import REPOSITORY
+from testbed import machine
 from testbed.errors import Notice
+from testbed.install import commit
+from testbed.install.commit import REPOSITORY
 from testbed.records import lab_boundary
 
 SYSCTLS = (

@@ -23,20 +23,21 @@ from operator import itemgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from testbed import _spelling
-from testbed.errors import TestbedError, UsageError, suggest_names
+from agents.options import suggest_names
+from testbed import spelling
+from testbed.errors import TestbedError, UsageError
 from testbed.experiment.files import text
 from testbed.records import (
-    _inner_runs,
-    _result_names,
     atomic_files,
+    inner_runs,
     lab_boundary,
+    result_names,
     schema_checks,
     unfinished,
+    upgrade,
 )
 from testbed.records.atomic_files import PARTIAL, ResultsError
 from testbed.records.schema_checks import RunError
-from testbed.records.tables import FORMAT as FORMAT
 from testbed.records.tables import RunTables
 
 if TYPE_CHECKING:
@@ -47,7 +48,7 @@ MANIFEST = "manifest.json"
 file."""
 HEADLINE = "headline.txt"
 """The file with the short summary of the result."""
-_HEADLINE_VERSION_FILE, _HEADLINE_VERSION = ".headline-version", "8"
+_HEADLINE_VERSION_FILE, _HEADLINE_VERSION = ".headline-version", "9"
 """The file that says which version of the code wrote a stored headline, and the current version.
 Raise it when stored headlines become wrong, so that they are computed again."""
 SWEEP = "sweep.json"
@@ -55,6 +56,8 @@ SWEEP = "sweep.json"
 
 LATEST = "latest"
 """The link in an experiment's folder that points to its newest run."""
+_NEW_LINK = f".{LATEST}"
+_expects_verdicts = ContextVar("expects_verdicts", default=False)
 
 TABLES = ("runs", "events", "deliveries", "hosts", "counters", "batches")
 """The tables that every run directory has, each in a Parquet file."""
@@ -74,7 +77,7 @@ class RunDirectory:
 
     def write_table(self, name: str, table: pd.DataFrame) -> None:
         with atomic_files.catch_write_errors(self.partial):
-            table.to_parquet(self.partial / f"{name}.parquet", index=False)
+            (self.partial / f"{name}.parquet").write_bytes(table.to_parquet(index=False))
 
     def write_log(self, name: str, text: bytes) -> None:
         path = self.partial / "logs" / name
@@ -90,16 +93,17 @@ class RunDirectory:
     def finish(self) -> Path:
         """Completes the directory: fsyncs all files, renames it, and points `latest` at it if
         possible. An experiment of a validation leaves `latest` with a user's own result."""
-        link_name = f".{LATEST}"
         with atomic_files.catch_write_errors(self.partial):
-            is_inner = _inner_runs.mark_if_inner(self.partial)
+            is_inner = inner_runs.mark_if_inner(self.partial)
+            if _expects_verdicts.get():
+                (self.partial / unfinished.PENDING).touch()
         latest = self.final.with_name(LATEST)
-        leaves_latest = is_inner and is_complete_run(latest) and not _inner_runs.is_inner(latest)
+        leaves_latest = is_inner and is_complete_run(latest) and not inner_runs.is_inner(latest)
         with suppress(OSError):  # vfat and some shares have no symbolic links
             # The link is inside the run until the run is whole. So a SIGKILL leaves no stray link
             # beside it.
             if not leaves_latest:
-                (self.partial / link_name).symlink_to(self.final.name)
+                (self.partial / _NEW_LINK).symlink_to(self.final.name)
         with atomic_files.catch_write_errors(self.partial):
             for path in self.partial.rglob("*"):
                 if not path.is_symlink():
@@ -107,8 +111,28 @@ class RunDirectory:
             atomic_files.fsync(self.partial)
             atomic_files.move_folder(self.partial, self.final, MANIFEST)
         chown_tree_to_sudo_user(self.final)
-        _update_latest_link(self.final / link_name)
+        _update_latest_link(self.final / _NEW_LINK)
         return self.final
+
+
+@contextmanager
+def expect_verdicts() -> Iterator[None]:
+    """Marks the runs that are stored within this context as `unfinished.PENDING`."""
+    token = _expects_verdicts.set(True)
+    try:
+        yield
+    finally:
+        _expects_verdicts.reset(token)
+
+
+def restore_latest_link(run_dir: Path) -> None:
+    """Points `latest` at a run whose command ended just before doing so, unless another run has
+    become the latest since."""
+    link, latest = run_dir / _NEW_LINK, run_dir.with_name(LATEST)
+    if link.is_symlink():
+        if latest.is_symlink() and latest.lstat().st_mtime_ns > link.lstat().st_mtime_ns:
+            link.unlink()
+        _update_latest_link(link)
 
 
 def _update_latest_link(link: Path) -> None:
@@ -198,7 +222,7 @@ def check_writable(results: Path) -> None:
     if lab_boundary.is_private_path(results):
         raise UsageError(
             f"results folder {results}: /run is private to each run, and is deleted afterwards; "
-            f"choose another folder with {_spelling.spell_results_option()}"
+            f"choose another folder with {spelling.spell_results_option()}"
         )
     try:
         atomic_files.make_folder(results)
@@ -207,7 +231,7 @@ def check_writable(results: Path) -> None:
     except OSError as error:
         raise UsageError(
             f"results folder {results}: {error.strerror}; choose another one with "
-            f"{_spelling.spell_results_option()}"
+            f"{spelling.spell_results_option()}"
         ) from error
 
 
@@ -250,10 +274,10 @@ def find(name: str, results: Path) -> Path:
     manifests = complete_runs(results)
     if name == LATEST and manifests:
         return manifests[-1].parent.resolve()
-    named = _result_names.find_named_results(results)
+    named = result_names.find_named_results(results)
+    if sweep(str(named[name].resolve()) if name in named else name, results):
+        raise UsageError(f"{name!r} is a sweep; name a single run, such as one of its trials")
     if name in named:
-        if (named[name] / SWEEP).is_file():
-            raise UsageError(f"{name!r} is a sweep; name a single run, such as one of its trials")
         return named[name].resolve()
     known_names = [*named, *(str(path.parent.relative_to(results)) for path in manifests)]
     raise UsageError(
@@ -271,9 +295,7 @@ def read_trials(folder: Path) -> tuple[int, list[tuple[dict[str, Any], Path]]]:
     """Returns the number of planned trials of a sweep, and a list of the finished ones in the order
     of the grid. Each has its settings and its run directory. Raises `RunError` if none is
     finished."""
-    planned_trials = sorted(
-        schema_checks.read_document(folder / SWEEP)["trials"], key=itemgetter("index")
-    )
+    planned_trials = sorted(read_manifest(folder, SWEEP)["trials"], key=itemgetter("index"))
     run_dir_by_seed = {
         schema_checks.read_document(manifest).get("seed"): manifest.parent
         for manifest in complete_runs(folder)
@@ -299,7 +321,7 @@ def _find_newest_run(experiment_folder: Path) -> Path | None:
     manifests = _sort_oldest_first(experiment_folder.glob(f"*/{MANIFEST}"))
     if not (runs := [manifest.parent for manifest in reversed(manifests)]):
         return next(iter(unfinished.list_newest_first(experiment_folder)), None)
-    own = (run for run in runs if run.name != LATEST and not _inner_runs.is_inner(run))
+    own = (run for run in runs if run.name != LATEST and not inner_runs.is_inner(run))
     return next(own, runs[0])
 
 
@@ -310,7 +332,7 @@ def _is_outdated(latest: Path) -> bool:
     for run in latest.parent.glob("[0-9]*Z-*"):
         with suppress(OSError):  # a directory without a manifest is not a complete run
             is_newer = run.name > target and (run / MANIFEST).stat().st_mtime_ns > linked_ns
-            if is_newer and not _inner_runs.is_inner(run):
+            if is_newer and not inner_runs.is_inner(run):
                 return True
     return False
 
@@ -352,21 +374,42 @@ def load(path: Path) -> RunTables:
         raise RunError(f"{path}: this run was never finished; run the experiment again")
     cache, real_path = _loaded_tables.get({}), Path(os.path.realpath(path))
     if real_path not in cache:
-        cache[real_path] = _load_finished(path)
+        cache[real_path] = load_finished(path)
     return cache[real_path]
 
 
-def _load_finished(path: Path) -> RunTables:
-    manifest = schema_checks.read_document(path / "manifest.json")
-    schema_checks.check_manifest(manifest, path / "manifest.json", FORMAT)
+def load_finished(path: Path) -> RunTables:
+    manifest = schema_checks.read_document(path / MANIFEST)
+    stored_format = upgrade.check_format(manifest.get("format"), path / MANIFEST)
+    upgrade.upgrade_document(manifest, path / MANIFEST)
+    schema_checks.check_manifest(manifest, path / MANIFEST)
     health = schema_checks.read_document(path / "health.json")
     schema_checks.check_health(health, path / "health.json")
     has_loads = any((path / f"{name}.parquet").exists() for name in _LOAD_TABLES)
-    names = (*TABLES, *_LOAD_TABLES) if has_loads else TABLES
-    tables = {name: schema_checks.read_table(path / f"{name}.parquet", name) for name in names}
+    names = [*TABLES, *(_LOAD_TABLES if has_loads else ())]
+    if (path / "timeline.parquet").exists():
+        names.append("timeline")
+    tables = {name: _read_table(path, name, stored_format) for name in names}
     for name in _LOAD_TABLES if has_loads else ():
         schema_checks.check_loads(tables[name], tables["batches"], path / f"{name}.parquet")
     return RunTables(manifest=manifest, health=health, **tables)
+
+
+def read_manifest(folder: Path, name: str = MANIFEST) -> dict[str, Any]:
+    """Returns the manifest of a run or validation in today's format, or with `SWEEP` the plan of a
+    sweep. Raises `RunError` if it is missing, damaged or of a newer format."""
+    return upgrade.upgrade_document(schema_checks.read_document(folder / name), folder / name)
+
+
+def read_table(run_dir: Path, name: str) -> pd.DataFrame:
+    """Returns one table of a complete run, in today's format. Raises `RunError` like `load`."""
+    stored_format = schema_checks.read_document(run_dir / MANIFEST).get("format")
+    return _read_table(run_dir, name, upgrade.check_format(stored_format, run_dir / MANIFEST))
+
+
+def _read_table(run_dir: Path, name: str, stored_format: int) -> pd.DataFrame:
+    path = run_dir / f"{name}.parquet"
+    return upgrade.upgrade_table(schema_checks.read_parquet(path), name, stored_format, path)
 
 
 def read_headline(run_dir: Path) -> str:
@@ -394,17 +437,6 @@ def read_current_headline(run_dir: Path) -> str:
         if (run_dir / _HEADLINE_VERSION_FILE).read_text("utf-8") == _HEADLINE_VERSION:
             return read_headline(run_dir)
     return ""
-
-
-def read_verdicts(run_dir: Path) -> list[dict[str, Any]]:
-    """Returns the rows of verdicts.json; none if nothing was judged."""
-    path = run_dir / "verdicts.json"
-    if not path.exists():
-        return []
-    document = schema_checks.read_document(path)
-    schema_checks.check_verdicts(document, path)
-    rows: list[dict[str, Any]] = document["verdicts"]
-    return rows
 
 
 def discard(run_dir: Path) -> None:

@@ -24,7 +24,7 @@ NUMBERS = frozenset(
     | {"stop_ns", "time_ns", "host", "peer", "type", "origin", "sequence", "hop", "parent", "round"}
     | {"bytes", "value", "node", "batch", "level", "packets", "runs", "rounds", "core_packets"}
     | {"part", "quiet_ns", "own_packets", "own_bytes", *AMOUNTS}
-    | {"returned_packets", "returned_bytes"}
+    | {"returned_packets", "returned_bytes", "duration_ns"}
 )
 """Columns that must hold numbers, in any table."""
 
@@ -77,6 +77,7 @@ _CELL = {
     "overlay?": TEXT,
     "impairment_rule?": WHOLE,
     "left_out?": [TEXT],
+    "assumptions?": [TEXT],
     "run": {"kind": TEXT, "messages": WHOLE, "interval_s": NUMBER},
     "faults": [{"kind": _FAULT, "at_s": OPTIONAL, "for_s": OPTIONAL, "profile?": _PROFILE}],
 }
@@ -134,8 +135,9 @@ class RunError(UsageError):
 def read_document(path: Path) -> dict[str, Any]:
     """Reads the JSON object in a file. Raises `RunError` if it is missing or damaged."""
     try:
-        content = json.loads(path.read_bytes())
-        json.dumps(content, ensure_ascii=False).encode()  # a lone surrogate cannot be encoded
+        text = json.dumps(json.loads(path.read_bytes()), ensure_ascii=False)
+        # A recorded path may have bytes that are not UTF-8, which no page or table could show.
+        content = json.loads(text.encode(errors="surrogateescape").decode(errors="replace"))
     except FileNotFoundError:
         raise RunError(f"{path}: missing; name another run, or run it again") from None
     except OSError as error:
@@ -147,8 +149,8 @@ def read_document(path: Path) -> dict[str, Any]:
     return content
 
 
-def read_table(path: Path, name: str) -> pd.DataFrame:
-    """Reads a run directory's table `name` from a Parquet file, and checks its columns."""
+def read_parquet(path: Path) -> pd.DataFrame:
+    """Reads a Parquet file. Raises `RunError` if it is missing or damaged."""
     import pyarrow as pa  # imported here, because folders are checked before it is loaded
     import pyarrow.parquet as pq
 
@@ -166,7 +168,6 @@ def read_table(path: Path, name: str) -> pd.DataFrame:
     except Exception as error:  # for a damaged file, Arrow and pandas may raise any exception
         reason = f"{type(error).__name__}: {error}".splitlines()[0]
         raise RunError(f"{path}: not a complete Parquet file ({reason}); run again") from error
-    check_columns(frame, name, path)
     return frame
 
 
@@ -209,13 +210,8 @@ def check_loads(found: pd.DataFrame, batches: pd.DataFrame, path: Path) -> None:
     raise RunError(f"{path}: its rows do not match batches.parquet; run again, or restore both")
 
 
-def check_manifest(found: Mapping[str, Any], path: Path, version: int) -> None:
+def check_manifest(found: Mapping[str, Any], path: Path) -> None:
     """Checks the manifest of a run on hosts or of a simulated one."""
-    if found.get("format") != version:
-        raise RunError(
-            f"{path.parent}: format {repr(found.get('format'))[:20]}, this version reads "
-            f"{version}; use the version of the testbed that wrote it (manifest.json, 'commit')"
-        )
     experiment = found.get("experiment")
     if not isinstance(experiment, dict) or not isinstance(experiment.get("name"), str):
         raise RunError(f"{path}: names no experiment; restore it or run again")

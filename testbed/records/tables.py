@@ -17,15 +17,14 @@ from weakref import WeakKeyDictionary
 if TYPE_CHECKING:
     import pandas as pd
 
-FORMAT = 2
-"""The version of the file format. It rises when a file or column changes its meaning. A reader
-refuses other versions."""
-
 P = ParamSpec("P")
 Rows = TypeVar("Rows", "pd.DataFrame", "pd.Series[float]", "pd.Series[bool]")
 
 AMOUNTS = ("packets", "bytes", "data_packets", "data_bytes", "control_packets", "control_bytes")
 """The counts of a router or link. Bytes are those of IP packets, with their headers."""
+
+UNRECORDED = "unrecorded"
+"""The congestion control of programs that ran with the machine's default."""
 
 COLUMNS: dict[str, tuple[str, ...]] = {
     "runs": (
@@ -84,9 +83,10 @@ COLUMNS: dict[str, tuple[str, ...]] = {
         "packets",
         "bytes",
     ),
-    "batches": ("batch", "cell", "runs", "rounds", "core_packets", "voided"),
+    "batches": ("batch", "cell", "runs", "rounds", "core_packets", "voided", "core_bytes", "idle"),
     "routers": ("batch", "part", "router", "label", "rounds", *AMOUNTS),
     "links": ("batch", "part", "link", "label", "source", "target", "rounds", *AMOUNTS),
+    "timeline": ("batch", "time_ns", "duration_ns", "core_packets", "core_bytes"),
 }
 """The columns that each table has at least; a run directory may hold more."""
 
@@ -128,7 +128,8 @@ class RunTables:
     scatter shows whether the counts vary as independent draws do.
 
     `routers` and `links` have the load of every router and link, see `testbed.records.loads`. They
-    are empty for runs of older versions.
+    are empty for runs of older versions. So is `timeline`, the core's load over time, see
+    `testbed.records.load_series`.
     """
 
     manifest: Mapping[str, Any]
@@ -141,6 +142,7 @@ class RunTables:
     batches: pd.DataFrame
     routers: pd.DataFrame = field(default_factory=partial(_make_empty_table, "routers"))
     links: pd.DataFrame = field(default_factory=partial(_make_empty_table, "links"))
+    timeline: pd.DataFrame = field(default_factory=partial(_make_empty_table, "timeline"))
 
     @property
     def evidence(self) -> str:
@@ -172,16 +174,17 @@ def cached_frame(compute: Callable[P, Rows]) -> Callable[P, Rows]:
 
 
 def select_runs(tables: RunTables, runs: Collection[int]) -> RunTables:
-    """Returns the tables with only these runs. Each batch must hold a single run. The manifest and
-    the health report still describe all runs."""
+    """Returns the tables with only these runs. A batch is kept if its first run is. The manifest
+    and the health report still describe all runs."""
+    batches = tables.batches.reindex(columns=["batch", "first_run"])  # round engines have none
     kept = {
         "run": runs,
-        "batch": tables.batches["batch"][tables.batches["first_run"].isin(runs)],
+        "batch": batches["batch"][batches["first_run"].isin(runs)],
         "boot": tables.runs["boot"][tables.runs["run"].isin(runs)],
     }
     selected = {}
     for name in COLUMNS:
-        table = getattr(tables, name)
-        key = next(key for key in kept if key in table)
-        selected[name] = table[table[key].isin(kept[key])].reset_index(drop=True)
+        if len(table := getattr(tables, name)):
+            key = next(key for key in kept if key in table)
+            selected[name] = table[table[key].isin(kept[key])].reset_index(drop=True)
     return replace(tables, **selected)

@@ -17,22 +17,25 @@ import shlex
 import shutil
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager
+from dataclasses import replace
 from datetime import UTC, datetime
 from itertools import filterfalse
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from testbed import _spelling
+from testbed import spelling
 from testbed.errors import UsageError
-from testbed.records import atomic_files, schema_checks
-from testbed.records.checkpoints import LINES, Checkpoints
+from testbed.records import atomic_files, planned_runs, schema_checks, upgrade
+from testbed.records.checkpoints import LINES, LOOK, Checkpoints
 from testbed.records.schema_checks import RunError
-from testbed.records.tables import COLUMNS, FORMAT, RunTables
+from testbed.records.tables import COLUMNS, RunTables
 
 if TYPE_CHECKING:
     import pandas as pd
 
 PREFIX = "unfinished-"
+PENDING = ".verdicts-pending"
+"""The file that marks a stored run whose verdicts and table have yet to be written."""
 
 ASKED = "asked"
 SAME = {
@@ -40,7 +43,6 @@ SAME = {
     "evidence": "command",
     "engine": "engine",
     ASKED: "option",
-    "format": "format",
     "extends": "run to extend",
     "code": "code version",
     "opened": "version of a file that your code reads",
@@ -74,7 +76,10 @@ def open_checkpoints(
         with atomic_files.catch_shortage(name):
             yield run
     except BaseException as error:
-        if len(run) and run.folder is not None and is_unfinished(run.folder):
+        if run.folder is not None and _is_stored(run.folder):
+            remove(run)
+            error.add_note(completion_hint(_get_final_path(run.folder)))
+        elif len(run) and run.folder is not None and is_unfinished(run.folder):
             place = run.folder.parent.parent
             error.add_note(resume_hint(run.folder, None if place == folder else place))
         raise
@@ -109,12 +114,15 @@ def find_seed(folder: Path, plan: Mapping[str, Any], seed: int | None) -> int:
                 run.header["seed"],
             ):
                 return int(run.header["seed"])
-            differences = ", ".join(other) or _spelling.spell_option("seed")
+            differences = ", ".join(other) or spelling.spell_option("seed")
             others.append(f"{path} was started with a different {differences}")
-    resume = _spelling.spell_option("resume", True)
+    resume = spelling.spell_option("resume", True)
     if others:
         raise UsageError(f"{resume}: {others[0]}; restore the original, or start without {resume}")
-    raise UsageError(f"{resume}: there is no unfinished run in {place}; start without {resume}")
+    remedy = f"start without {resume}"
+    if newest := max(place.glob(f"[0-9]*/{PENDING}"), default=None):
+        remedy += f", or finish the last result, because {completion_hint(newest.parent)}"
+    raise UsageError(f"{resume}: there is no unfinished run in {place}; {remedy}")
 
 
 def is_unfinished(path: Path) -> bool:
@@ -125,15 +133,22 @@ def is_unfinished(path: Path) -> bool:
 def is_obsolete(path: Path) -> bool:
     """Returns whether an unfinished run has finished nothing, or has become a whole run
     directory."""
-    whole = path.with_name(path.name.removeprefix(PREFIX)) / "manifest.json"
     try:
         return (
-            whole.is_file()
+            _is_stored(path)
             or not is_unfinished(path)
             or (path / LINES).read_bytes().count(b"\n") < 2
         )
     except FileNotFoundError:  # its own process has just completed and removed it
         return True
+
+
+def _get_final_path(path: Path) -> Path:
+    return path.with_name(path.name.removeprefix(PREFIX))
+
+
+def _is_stored(path: Path) -> bool:
+    return (_get_final_path(path) / "manifest.json").is_file()
 
 
 @contextmanager
@@ -152,13 +167,19 @@ def load(path: Path) -> RunTables:
     with _open_for_reading(path) as run:
         if not len(run):
             raise RunError(f"{path}: no cell is finished yet; wait for the first one")
-        tables = {name: run.table(name) for name in COLUMNS}
-        for name, table in tables.items():
-            schema_checks.check_columns(table, name, path / f"{name}.arrows")
-        state = summarize_health(run, tables["runs"])
-        reasons = [f"unfinished: {describe_progress(run)}", *state["reasons"]]
-        state |= {"ok": False, "reasons": reasons}
-        return RunTables(manifest=build_manifest(run), health=state, **tables)
+        tables = read_tables(run)
+        reasons = [f"unfinished: {describe_progress(run)}", *tables.health["reasons"]]
+        return replace(tables, health={**tables.health, "ok": False, "reasons": reasons})
+
+
+def read_tables(run: Checkpoints) -> RunTables:
+    """Returns the tables that the checkpoints hold, as if no run were missing."""
+    path = run.folder or Path()
+    tables = {name: run.table(name) for name in COLUMNS}
+    for name, table in tables.items():
+        upgrade.upgrade_table(table, name, run.header["format"], path / f"{name}.arrows")
+    manifest = upgrade.upgrade_document(build_manifest(run), path / LINES)
+    return RunTables(manifest=manifest, health=summarize_health(run, tables["runs"]), **tables)
 
 
 def build_manifest(run: Checkpoints) -> dict[str, Any]:
@@ -167,6 +188,15 @@ def build_manifest(run: Checkpoints) -> dict[str, Any]:
     boots: dict[int, dict[str, Any]] = {}
     for facts in run.joined("boots"):
         boots.setdefault(facts["boot"], {}).update(facts)
+    additions, cells = [each for look in run.joined(LOOK) for each in look["cells"]], []
+    for cell in plan["experiment"]["cells"]:
+        steps = [each for each in additions if each["index"] == cell["index"]]
+        if steps:
+            lengths = {name: cell["run"][name] for name in steps[0]["run"]}
+            entry = {"cell": cell["index"], "runs": steps[0]["done"], "run": lengths}
+            plan.setdefault(planned_runs.KEY, []).append(entry)
+        cells.append({**cell, "run": cell["run"] | steps[-1]["run"]} if steps else cell)
+    plan["experiment"] = {**plan["experiment"], "cells": cells}
     return {**plan, "boots": [*boots.values()], "timelines": run.joined("timelines")}
 
 
@@ -194,21 +224,28 @@ def count_cells(path: Path) -> tuple[int, int]:
 
 
 def _count_checkpointed_cells(run: Checkpoints) -> tuple[int, int]:
-    return len({*run.joined("cells")}), len(run.header["experiment"]["cells"])
+    return len(run.list_finished_cells()), len(run.header["experiment"]["cells"])
 
 
 def resume_hint(path: Path, moved: Path | None = None) -> str:
     """Returns a note on what is kept of an interrupted run, and how to resume it. `moved` is the
     results folder to which it was moved because its disk was full."""
-    options = _spelling.spell_option("resume", True)
+    options = spelling.spell_option("resume", True)
     if moved:
-        folder = _spelling.choose_spelling(shlex.quote(str(moved)), str(moved))
-        options += _spelling.choose_spelling(" ", ", ") + _spelling.spell_option("results", folder)
+        folder = spelling.choose_spelling(shlex.quote(str(moved)), str(moved))
+        options += spelling.choose_spelling(" ", ", ") + spelling.spell_option("results", folder)
     with _open_for_reading(path) as run:
         return (
-            f"{describe_progress(run)}; to continue, repeat the {_spelling.command_or_call()} "
+            f"{describe_progress(run)}; to continue, repeat the {spelling.command_or_call()} "
             f"with {options}"
         )
+
+
+def completion_hint(run_dir: Path) -> str:
+    """Returns a note with the command that writes what a stored run still lacks."""
+    call = f"testbed.load({json.dumps(str(run_dir), ensure_ascii=False)})"
+    command = spelling.choose_spelling(f"testbed plot {shlex.quote(str(run_dir))}", call)
+    return f"the run itself is complete: {command}"
 
 
 @contextmanager
@@ -216,7 +253,8 @@ def _open_for_reading(path: Path) -> Iterator[Checkpoints]:
     """Opens the checkpoints of an unfinished run read-only. Raises `RunError` if the plan is
     damaged."""
     with closing(Checkpoints(path, reads=True)) as run:
-        schema_checks.check_manifest(run.header, path / LINES, FORMAT)
+        upgrade.check_format(run.header.get("format"), path / LINES)
+        schema_checks.check_manifest(run.header, path / LINES)
         yield run
 
 
@@ -247,7 +285,7 @@ def _list_plan_differences(header: Mapping[str, Any], plan: Mapping[str, Any]) -
     """Returns the names, as shown to users, of the entries in which two plans differ. The kernel
     does not count for simulated runs."""
     names = [name for name in SAME if name != "kernel" or plan["evidence"] == "emulated"]
-    if "opened" not in header:  # an earlier version has not recorded them
+    if header.get("code") != plan.get("code"):  # other code may open other files
         names.remove("opened")
-    words = SAME | {"engine": _spelling.spell_option("engine")}
+    words = SAME | {"engine": spelling.spell_option("engine")}
     return [words[name] for name in names if header.get(name) != plan.get(name)]

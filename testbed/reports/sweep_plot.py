@@ -5,15 +5,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
-from testbed.analysis.summaries._changed_settings import Manifest
-from testbed.analysis.summaries._row import Row
 from testbed.errors import warn_plugin_failed
 from testbed.records import atomic_files
 from testbed.records.tables import RunTables
 from testbed.reports import plots, redraw
-from testbed.reports.plots import _scope, overview
-from testbed.reports.plots._general import cells
-from testbed.reports.plots._view import OVERVIEW, View
+from testbed.reports.plots import scope
+from testbed.reports.plots.general import cells
+from testbed.reports.plots.standard import overview
+from testbed.reports.plots.view import OVERVIEW, View
+from testbed.summary.answer.changed_settings import Manifest
+from testbed.summary.rows.cell_row import Row
 
 
 class SweepPlot:
@@ -31,7 +32,7 @@ class SweepPlot:
         view = View(random=redraw.find_random_settings([sweep_dir]))
         try:
             conditions = [cell.conditions for cell in self._cells]
-            note = _scope.describe_changes([self._manifest], conditions)
+            note = scope.describe_changes([self._manifest], conditions)
             figure = overview.of_cells(cells.add_verdicts(self._cells), view, note)
         except Exception as error:
             warn_plugin_failed(f"plot {OVERVIEW} is", error, overview.__file__)

@@ -11,11 +11,12 @@ from typing import TypeVar
 
 import numpy as np
 
-from agents import _large_messages, registry
+from agents import large_messages, registry
 from agents.options import OptionError, make
 from agents.runtime.watchdog import Hung
 from testbed.errors import Notice, UsageError
-from testbed.experiment import Cell, Experiment, _dry_run
+from testbed.experiment import Cell, Experiment
+from testbed.experiment.probes import dry_run
 from testbed.experiment.programs import catalog
 from testbed.simulator.sandbox import captured_output, payload_probe
 from testbed.simulator.sandbox.watchdog import call_time_limit, describe_hang, time_limit
@@ -93,7 +94,7 @@ def allow_encoding(experiment: Experiment) -> Experiment:
 def _find_payload_setting(cell: Cell) -> str:
     """Returns a setting of the cell that works only if payloads can be recognised in messages, or
     "" if there is none."""
-    if cell.run.payload_bytes > _large_messages.MAX_SMALL:
+    if cell.run.payload_bytes > large_messages.MAX_SMALL:
         return f"payload_bytes = {cell.run.payload_bytes}"
     if cell.run.check_ms:
         return f"check_ms = {cell.run.check_ms:g}"
@@ -127,7 +128,7 @@ def _run_probe(cell: Cell, probe: Callable[..., _Result]) -> _Result | None:
     and returns the result. Returns None if the options do not fit so few nodes. Raises `UsageError`
     if the protocol hangs in the cell's own network."""
     plugin = registry.load(cell.protocol_source)
-    groups = _dry_run.shrink_groups(cell, NODES)
+    groups = dry_run.shrink_groups(cell, NODES)
     try:
         options = make(plugin.protocol.Options, cell.options)
         plugin.protocol.check(options, len(groups))
@@ -142,7 +143,7 @@ def _run_probe(cell: Cell, probe: Callable[..., _Result]) -> _Result | None:
                 raise
         # The protocol may have looked for more peers than the small subnets have.
         with call_time_limit([str(plugin.path)]):
-            groups = _dry_run.shrink_groups(cell, cell.nodes)
+            groups = dry_run.shrink_groups(cell, cell.nodes)
             return probe(plugin, options, cell.nodes, groups=groups)
     except Hung as error:
         raise UsageError(f"{cell.protocol}: {describe_hang(error, str(plugin.path))}") from None

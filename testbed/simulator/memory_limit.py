@@ -5,8 +5,9 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from testbed import _control_groups
+from testbed import control_groups
 from testbed.errors import UsageError
+from testbed.spelling import spell_option
 
 
 def check_memory(nodes: int, bytes_per_node: int, free: int | None = None) -> None:
@@ -18,7 +19,18 @@ def check_memory(nodes: int, bytes_per_node: int, free: int | None = None) -> No
         raise UsageError(
             f"nodes = {nodes} needs {_format_gigabytes(nodes * bytes_per_node)} of memory, but "
             f"only {_format_gigabytes(free)} are free: up to {_round_down(fits)} nodes fit; "
-            "testbed.simulator.rounds.counts can simulate uniform gossip at any size"
+            f"{spell_option('engine', 'counts')} can simulate uniform gossip at any size"
+        )
+
+
+def check_setting(name: str, value: int, needed_bytes: float) -> None:
+    """Raises UsageError if results that grow with a setting need more memory than is free, and
+    names the value that fits."""
+    if needed_bytes > (free := free_bytes()):
+        raise UsageError(
+            f"{name} = {value} needs {_format_gigabytes(needed_bytes)} of memory for the results, "
+            f"but only {_format_gigabytes(free)} are free; lower {name} to "
+            f"{_round_down(int(value * free / needed_bytes))} or less"
         )
 
 
@@ -30,10 +42,10 @@ def free_bytes(root: Path = Path("/")) -> int:
     except FileNotFoundError:
         return sys.maxsize
     free = int(fields[fields.index("MemAvailable:") + 1]) * 1024
-    return min([free, *(left for _, left in _control_groups.read_memory_limits(root))])
+    return min([free, *(left for _, left in control_groups.read_memory_limits(root))])
 
 
-def _format_gigabytes(count: int) -> str:
+def _format_gigabytes(count: float) -> str:
     return f"{count / 1e9:.3g} GB"
 
 

@@ -19,7 +19,8 @@ from typing import NamedTuple
 from agents.address_table import PORT
 from testbed.emulator import lab, shaping
 from testbed.emulator.kernel.namespaces import in_netns
-from testbed.emulator.network import Network, _neighbours
+from testbed.emulator.network import Network
+from testbed.emulator.routing import neighbour_tables
 from tests.agreement.probe import ETHERNET_IP_UDP_BYTES, FRAME_BYTES
 from topologies.graph import Graph, Impairment
 
@@ -47,7 +48,7 @@ class Trace(NamedTuple):
 
 def measure(trains: Trains) -> Trace:
     with Network(trains.graph, shaped=False) as net:
-        _neighbours.add_static_entries(net)
+        neighbour_tables.add_static_entries(net)
         shaper = shaping.apply(net, trains.graph, "netem")
         sockets = [_socket(host.netns) for host in net.hosts]
         events: list[Event] = []

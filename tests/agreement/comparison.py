@@ -12,9 +12,10 @@ from pathlib import Path
 import pandas as pd
 
 from testbed.emulator.shaping.backend import ports
-from testbed.emulator.shaping.backend_choice import BACKENDS, _inexact_fields, unsupported_field
-from testbed.experiment import Cell, void_reasons
+from testbed.emulator.shaping.backend_choice import BACKENDS, find_inexact_fields, unsupported_field
+from testbed.experiment import Cell
 from testbed.experiment.faults.weather import collect_port_states, key_by_router_port
+from testbed.experiment.plan import void_reasons
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.fidelity.health import MAX_LATE_SHARE
@@ -64,7 +65,7 @@ def backends(name: str) -> list[str]:
     return [
         backend.name
         for backend in BACKENDS
-        if not (unsupported_field(backend, wanted) or _inexact_fields(backend, wanted))
+        if not (unsupported_field(backend, wanted) or find_inexact_fields(backend, wanted))
     ]
 
 

@@ -33,8 +33,8 @@ from tests.agreement.figures import (
     WAIT,
     Figure,
 )
-from topologies.parts.impairments import Distribution, Impairment
-from topologies.parts.parameters import Lan
+from topologies.links.impairments import Distribution, Impairment
+from topologies.parameters.signature import Lan
 
 ByHand = Mapping[Figure, float | None]
 """The figures of a row, each with its expected mean if there is a formula."""

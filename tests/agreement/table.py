@@ -15,9 +15,10 @@ import sys
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
+from agents.options import suggest_names
 from testbed.emulator import lab
 from testbed.emulator.shaping.backend_choice import usable_backends
-from testbed.errors import TestbedError, suggest_names
+from testbed.errors import TestbedError
 from tests.agreement import comparison, hosts
 from tests.agreement.rows import ROWS, SECTIONS
 from tests.vm import stock_kernel

@@ -51,7 +51,7 @@ def check(
     titles = [title.rstrip("*") for title, _ in screen.table[0].entries]
     require(not any(map(_is_coverage, titles[1:])), "the coverage is not the first column")
     for effect in (each for each in effects if each["first"] is not None):
-        heading = re.sub(" (a|an|and) ", " per ", effect["unit"])  # JSON has the short form
+        heading = effect["unit"]
         require(heading in titles, f"no column has the {effect['unit']}")
     for title, head in screen.table[0].entries:
         if head == "mean":

@@ -11,8 +11,9 @@ from dataclasses import astuple, dataclass
 from pathlib import Path
 from statistics import fmean
 
-from testbed.analysis.summaries import _answer, cell_summary
 from testbed.records import run_directory
+from testbed.summary.answer import assembly
+from testbed.summary.rows import cell_summary
 from tests.generated import simulation
 
 LOAD = "core_packets_per_round"
@@ -170,7 +171,7 @@ def measure(case: Case, seed: int, experiments: int) -> Tally:
         rows = cell_summary.summarize_cells(run_directory.load(simulation.record(file, seed, ())))
     tally, metrics = Tally(experiments), set()
     for pair in zip(rows[::2], rows[1::2], strict=True):
-        answer = _answer.make_answer(pair)
+        answer = assembly.make_answer(pair)
         tally.with_effect += any(each["verdict"] in ("higher", "lower") for each in answer.effects)
         tally.with_remark += any("exclude the variation" in remark for remark in answer.remarks)
         metrics |= {each["metric"] for each in answer.effects if each["measure"] != "coverage"}
@@ -178,7 +179,7 @@ def measure(case: Case, seed: int, experiments: int) -> Tally:
         figures = [row[metric] for row in rows if row.get(metric, {}).get("sd") is not None]
         for figure in figures:
             others = [other["mean"] for other in figures if other is not figure]
-            if figure["sd"] and others:  # equal runs have no interval
+            if figure["low"] is not None and others:  # equal runs have no interval
                 truth = case.load if case.load and metric == LOAD else fmean(others)
                 tally.intervals += 1
                 tally.covering += figure["low"] <= truth <= figure["high"]

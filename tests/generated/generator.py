@@ -24,7 +24,7 @@ from testbed.experiment import experiment_file
 from testbed.experiment.faults.kinds import KINDS, WHEN
 from testbed.experiment.settings import KINDS as KINDS_OF_RUN
 from topologies import catalog
-from topologies.parts.impairments import FIELDS
+from topologies.links.impairments import FIELDS
 
 Table = dict[str, Any]
 

@@ -336,15 +336,7 @@ class Headline:
             self.topic = topic  # too few runs have the other share, so missed hosts are the topic
         values = self._time(time, topic, cell) if time else cell.values(topic)
         if interval:
-            mean, half = fmean(values), tables.half_width(values)
-            ends = (max(0, mean - half), mean + half)
-            if time:
-                metric, factor = ("seconds_to_all", 1e3) if " ms" in time else ("rounds_to_all", 1)
-                told = [number(each) / factor for each in numbers_in(interval)]
-                low, high = tables.nearest_interval(
-                    metric, [x / factor for x in values], cell, told
-                )
-                ends = factor * low, factor * high
+            ends = tables.interval("rounds_to_all" if time else topic, values, cell)
             check_numbers(numbers_in(interval), ends, "the interval")
         amounts, _, shared_terms = (cost or "").partition(", each counted")
         for each in re.findall(COST, amounts):
@@ -644,7 +636,7 @@ class Headline:
 
     def _backlog(self, amount: str) -> None:
         waiting_kb = [
-            fmean(run.handed_bytes - run.carried_bytes for run in cell.runs) / cell.nodes / 1e3
+            fmean((run.handed_bytes - run.carried_bytes) / run.started for run in cell.runs) / 1e3
             for cell in self.sending
         ]
         require(any(shows(amount, each) for each in waiting_kb), f"it was {waiting_kb}")
@@ -684,6 +676,9 @@ class Headline:
         require(is_clear or "may be as cheap" in doubt, "the difference is not significant")
 
     def _lightest(self, cell: Cell, rivals: Sequence[Cell], cost: str, load: str) -> None:
+        if "per round" in load:
+            load, periods = re.subn(r" (while|until) .+", "", load)
+            require(periods, "the load does not name its period")
         for text in cost, load:
             self._cost(text, self.topic, cell)
         costs = comparisons.samples("cost", cost, self.topic, rivals)[0]

@@ -1,12 +1,13 @@
 """Series of means whose law of growth is known, for the error rates of `--expect`.
 
-`benchmarks/known_laws.py` prints the rates. The rule in `stats/_laws.py` began with other curves.
+`benchmarks/known_laws.py` prints the rates. The runs of a series double at each look.
 """
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Mapping
+from functools import partial
 from itertools import product
 from math import atan, ceil, exp, log, log2, sqrt, tanh
 from pathlib import Path
@@ -14,13 +15,15 @@ from pathlib import Path
 import numpy as np
 
 from testbed.analysis import metrics
-from testbed.analysis.stats import _laws, estimates
-from testbed.experiment._growth_laws import LAWS
+from testbed.analysis.stats import estimates, growth_tests
+from testbed.experiment.expect.growth_laws import LAWS
 from testbed.records import run_directory
 
 CONSTANT, LOG, SQRT, LINEAR, N_LOG_N, SQUARE = LAWS
-Series = tuple[str, str, _laws.Means]
-"""A name, the slowest law that bounds the series, and its means."""
+Draw = Callable[[int, int], np.ndarray]
+"""Returns so many new runs of a size."""
+Series = tuple[str, str, Mapping[int, int], Draw]
+"""A name, the slowest law that bounds the series, its planned runs by size, and their source."""
 
 CURVES = {
     "3 - 4 / sqrt N": (CONSTANT, lambda n: 3 - 4 / sqrt(n)),
@@ -54,7 +57,6 @@ CURVES = {
     "N - log2 N": (LINEAR, lambda n: n - log2(n)),
     "N log2(N / 2)": (N_LOG_N, lambda n: n * log2(n / 2)),
     "(N - 1)(N - 2) / 2": (SQUARE, lambda n: (n - 1) * (n - 2) / 2),
-    # The rule was not changed after these were added.
     "4 (1 - 2 / N)^2": (CONSTANT, lambda n: 4 * (1 - 2 / n) ** 2),
     "3 tanh(N / 20)": (CONSTANT, lambda n: 3 * tanh(n / 20)),
     "1 + ln N / N": (CONSTANT, lambda n: 1 + log(n) / n),
@@ -70,17 +72,16 @@ CURVES = {
     "N (ln N + ln ln N)": (N_LOG_N, lambda n: n * (log(n) + log(log(n)))),
     "N ceil(log2 N) - N": (N_LOG_N, lambda n: n * ceil(log2(n)) - n),
     "N^2 - N ln N": (SQUARE, lambda n: n * n - n * log(n)),
-}
-MISLEADING = {
+    # The true law of these hardly shows at the tested sizes.
     "N / (N + 200)": (CONSTANT, lambda n: n / (n + 200)),
     "50 + ln N": (LOG, lambda n: 50 + log(n)),
     "ln N + sqrt N / 10": (SQRT, lambda n: log(n) + sqrt(n) / 10),
     "N^(1/4)": (SQRT, lambda n: n**0.25),
     "N (20 + ln N)": (N_LOG_N, lambda n: n * (20 + log(n))),
 }
-"""Their true law hardly shows at these sizes. They are counted apart."""
 SIZES = (
     (8, 16, 32, 64, 128),
+    (8, 16, 32, 64, 256, 1024),
     (8, 16, 32, 64, 256),
     (16, 32, 64, 256, 1024),
     (10, 20, 50, 100, 200, 500),
@@ -95,6 +96,8 @@ OF_RUNS = {
     ("push", "added_core_packets"): N_LOG_N,
     ("topology_aware", "core_packets_per_round"): CONSTANT,
     ("gateway", "core_packets_per_round"): CONSTANT,
+    ("cube", "rounds_to_all"): SQRT,
+    ("late", "rounds_to_all"): LOG,
     ("torus", "rounds_to_all"): SQRT,
     ("torus", "core_packets_per_round"): SQRT,
 }
@@ -104,8 +107,15 @@ OF_RUNS = {
 def draw_curves(curves: dict, seeds: range) -> Iterator[Series]:
     for rng in map(np.random.default_rng, seeds):
         for (name, (law, curve)), sizes, scatter in product(curves.items(), SIZES, SCATTER):
-            runs = {n: curve(n) * rng.normal(1, scatter, RUNS) for n in sizes}
-            yield name, law, {n: estimates.mean(runs[n]) for n in sizes}
+            yield name, law, dict.fromkeys(sizes, RUNS), partial(_draw_normal, rng, curve, scatter)
+
+
+def _draw_normal(rng, curve, scatter: float, nodes: int, runs: int) -> np.ndarray:
+    return curve(nodes) * rng.normal(1, scatter, runs)
+
+
+def _resample(rng, pool: dict, nodes: int, runs: int) -> np.ndarray:
+    return rng.choice(pool[nodes], runs)
 
 
 def resample_runs(results: Path, seeds: range) -> Iterator[Series]:
@@ -120,16 +130,31 @@ def resample_runs(results: Path, seeds: range) -> Iterator[Series]:
                 pools[protocol, metric][nodes] += [*rows[metric].dropna()]
     for rng in map(np.random.default_rng, seeds):
         for (key, pool), runs in product(pools.items(), (10, 20, 50)):
-            means = {n: estimates.mean(rng.choice(pool[n], runs)) for n in pool}
-            yield " ".join(key), OF_RUNS[key], means
+            planned = dict.fromkeys(pool, runs)
+            yield " ".join(key), OF_RUNS[key], planned, partial(_resample, rng, pool)
+
+
+def decide(planned: Mapping[int, int], draw: Draw, law: str) -> str:
+    """Returns the verdict after doubling the runs for as long as that may decide the law."""
+    runs = {n: draw(n, count) for n, count in planned.items()}
+    for look in range(growth_tests.LOOKS):
+        if look:
+            runs = {n: np.append(own, draw(n, len(own))) for n, own in runs.items()}
+        means = {n: estimates.mean(own) for n, own in runs.items()}
+        decision = growth_tests.judge(means, law)
+        if decision.word != "open" or decision.hosts:
+            break
+        if not growth_tests.estimate_run_factor(means, law):
+            break
+    return decision.word
 
 
 def count_verdicts(series: Iterator[Series]) -> dict[str, tuple[Counter, Counter]]:
     """Returns the verdicts on the true law and on the next slower one, by name and for "all"."""
     counts: dict = defaultdict(lambda: (Counter(), Counter()))
-    for name, law, means in series:
+    for name, law, planned, draw in series:
         for is_slower, claimed in enumerate(LAWS[LAWS.index(law) :: -1][:2]):
-            word = _laws.judge(means, claimed).word
+            word = decide(planned, draw, claimed)
             for key in ("all", name):
                 counts[key][is_slower][word] += 1
     return counts

@@ -7,7 +7,8 @@ and exit status are read.
 Latency is log N, N^(1/3), sqrt N or log N + N/200, and load is constant, log N or N. Some networks
 are partitioned, have one size, or gain subnets as they grow. Some protocols miss hosts only in
 large networks, or add core load only while the multicast spreads. A true claim may stay open if
-its latency fits log N poorly by chance.
+its latency fits log N poorly by chance, or because 150 rounds are too few for the growth test of a
+replaced protocol's load.
 """
 
 from __future__ import annotations
@@ -199,6 +200,12 @@ class Report:
     holds: bool
     findings: list[str]
 
+    @property
+    def lacks_only_rounds(self) -> bool:
+        """Whether the only reason against the title is that the load's growth test needs more."""
+        reasons = re.findall(r"not shown to be (.*?);", " ".join(self.screen.split()))
+        return bool(reasons) and all(each.startswith("growing more slowly") for each in reasons)
+
 
 def draw(seed: int) -> Case:
     rng = Random(seed)
@@ -260,11 +267,13 @@ def _validate(case: Case, folder: Path) -> tuple[str, int]:
         chdir(folder),
         warnings.catch_warnings(),
         mock.patch("testbed.reports.plots.draw", return_value={}),
-        mock.patch("testbed.runner.validation._early_verdicts.draw_plot"),
+        mock.patch("testbed.runner.validation.early_verdicts.draw_plot"),
         mock.patch("testbed.reports.html.write", return_value="no page"),
         # These protocols have no slow timers, so short runs save most of the time.
-        mock.patch("testbed.experiment._saturation.LONG_RUN_ROUNDS", SHORT_RUN_ROUNDS),
-        mock.patch("testbed.analysis.queries._independent_runs.LONG_RUN_ROUNDS", SHORT_RUN_ROUNDS),
+        mock.patch("testbed.experiment.plan.saturation.LONG_RUN_ROUNDS", SHORT_RUN_ROUNDS),
+        mock.patch(
+            "testbed.analysis.queries.load.independent_runs.LONG_RUN_ROUNDS", SHORT_RUN_ROUNDS
+        ),
         redirect_stdout(io.StringIO()) as screen,
         redirect_stderr(screen),
     ):

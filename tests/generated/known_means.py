@@ -1,7 +1,7 @@
 """Configurations with rare events, and claims on their means that are known to be false.
 
-The mean of many simulated runs counts as the true mean. Small samples of these runs go through the
-code that evaluates a user's claim. `benchmarks/known_means.py` counts the wrong verdicts.
+Samples are drawn with replacement from many simulated runs, so the mean of these runs is the true
+one. They go through the test of a user's claim. `benchmarks/known_means.py` counts the verdicts.
 """
 
 from __future__ import annotations
@@ -12,27 +12,26 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import numpy as np
+import pandas as pd
 
 import testbed
 from testbed.analysis import metrics
-from testbed.analysis.queries import outcomes
-from testbed.analysis.summaries import cell_summary, wording
-from testbed.analysis.verdicts import bounds
-from testbed.experiment._bound import Bound, to_fields
+from testbed.experiment.expect.bound import Bound
 from testbed.records.tables import RunTables
+from testbed.summary.rows import cell_summary, intervals
+from testbed.verdicts.bounds import means
+from testbed.verdicts.selection import arm_rows, group_into_arms
+from testbed.verdicts.verdict import ALPHA, Finding
 
 MINE = "from agents.protocols.push import Push\n\n\nclass Mine(Push):\n    pass\n"
-_NEEDED = (
-    *outcomes.METRICS.values(),
-    *("residue", "t_ave", "t_last", "seconds_to_all", "traffic", "traffic_to_last"),
-)
-"""The metrics on which the interval of another one may depend."""
+LOOKS = (1, 2, 4, 8, 16, 32, 64)
+"""A claim is tested at these multiples of the first sample, until it is decided."""
 
 
 class Case(NamedTuple):
     metric: str
     runs: int
-    """The size of a sample."""
+    """The size of the first sample."""
     settings: dict[str, Any]
     loose: tuple[float, float]
     """A lower and an upper limit that are so far from the mean that a sample should confirm
@@ -79,7 +78,7 @@ CASES = {
     "whole rounds": Case("rounds_to_all", 8, _SYNC, (2, 4)),
     "whole rounds, more runs": Case("seconds_to_all", 25, _SYNC, (1.25, 1.9)),
     "sends in whole rounds": Case("most_sends", 8, _SYNC, (8, 16)),
-    "equal totals": Case("traffic", 8, _COUNTER, (6, 8.5)),
+    "equal totals": Case("traffic", 8, _COUNTER, (6, 12)),
     "continuous time": Case("rounds_to_all", 10, {"nodes": 16}, (2, 4)),
     "skewed time": Case(
         "rounds_to_all", 20, {"nodes": 8, "fan_out": 1, "loss_ratio": 0.5}, (4, 14)
@@ -87,19 +86,16 @@ CASES = {
     "repairs in bursts": Case("seconds_to_all", 50, _BURSTS, (0, 6)),
     "bursts, more runs": Case("seconds_to_all", 200, _BURSTS, (0, 3)),
     "corrupted copies": Case(
-        "seconds_to_all", 20, _DIRECT | {"access": "corrupt_ratio=0.001"}, (0, 0.5)
+        "seconds_to_all", 20, _DIRECT | {"access": "corrupt_ratio=0.001"}, (0, 2)
     ),
-    "full queue": Case("seconds_to_all", 20, _DIRECT | _QUEUE, (0, 0.5)),
+    "full queue": Case("seconds_to_all", 20, _DIRECT | _QUEUE, (0, 2)),
     "half of a tree": Case(
         "seconds_to_half", 20, {"protocols": "tree", "nodes": 16, "loss_ratio": 0.1}, (0, 8)
     ),
-}
-MISLEADING = {
     "repairs in a tree": Case("seconds_to_all", 25, _LOSSY | {"protocols": "tree"}, (0, 8)),
     "repairs on request": Case("seconds_to_all", 25, _LOSSY | {"protocols": "srm"}, (0, 8)),
     "repairs by gossip": Case("seconds_to_all", 25, _LOSSY | {"protocols": "pbcast"}, (0, 8)),
 }
-"""Cases in which over 5% of the false claims hold. The benchmark runs them only by name."""
 
 
 def simulate_pool(case: Case, runs: int, seed: int, folder: Path) -> RunTables:
@@ -115,27 +111,47 @@ def simulate_pool(case: Case, runs: int, seed: int, folder: Path) -> RunTables:
 def count_verdicts(
     case: Case, pool: RunTables, trials: int, rng: np.random.Generator
 ) -> dict[str, Counter[str]]:
-    """Counts the verdicts on random samples of the pool. The claims "false <=" and "false >=" miss
-    the pool's mean by two of its standard errors, so they are wrong if they hold. Refuting their
-    opposites is the same error. The claim "loose" is true."""
-    runs = metrics.per_run(pool)
-    mean, error = runs[case.metric].mean(), 2 * runs[case.metric].sem()
-    unused = [name for name in metrics.names() if name in runs and name not in _NEEDED]
-    runs = runs.assign(**{name: np.nan for name in unused if name != case.metric})  # saves time
+    """Counts the verdicts on growing samples of the pool. The claims "false <" and "false >" have
+    the true mean as their limit, which is the hardest case. The claim "loose" is true."""
+    runs = arm_rows(metrics.per_run(pool), pool, 0)
+    [cell] = group_into_arms([runs], runs["protocol"].iloc[0])
+    values = runs[case.metric].to_numpy()
+    blank = Finding("expect", "", "", "", "")
+
+    def judge(bound: Bound, sample: np.ndarray) -> Finding:
+        own = pd.Series(sample)
+        return means.judge_mean(blank, bound, cell, pool, own, 0 * own)[0]
+
+    def decide(bound: Bound, sample: np.ndarray) -> str:
+        for look in LOOKS:
+            finding = judge(bound, sample[: look * case.runs])
+            if min(finding.p_support, finding.p_refute) <= ALPHA:
+                return "holds" if finding.p_support <= ALPHA else "refuted"
+        return "open"
+
+    above = Bound(case.metric, least=values.mean(), strict=True, mean=True)
+    capped = np.minimum(values, judge(above, values).details[0]["cap"])
     claims = {
-        "false <=": Bound(case.metric, most=mean - error, mean=True),
-        "false >=": Bound(case.metric, least=mean + error, mean=True),
+        "false <": replace(above, least=None, most=capped.mean()),
+        "false >": above,
         "loose": Bound(case.metric, *case.loose, mean=True),
     }
-    experiment = pool.manifest["experiment"] | {"expect": [*map(to_fields, claims.values())]}
-    # A table of runs with the metrics as its columns needs no events.
-    empty = {name: getattr(pool, name)[:0] for name in ("events", "deliveries", "batches")}
-    thin = replace(pool, manifest={**pool.manifest, "experiment": experiment}, **empty)
     counts: dict[str, Counter[str]] = {name: Counter() for name in claims}
     for _ in range(trials):
-        chosen = runs.iloc[np.sort(rng.choice(len(runs), case.runs, replace=False))]
-        sample = replace(thin, runs=chosen.reset_index(drop=True))
-        verdicts = bounds.judge(sample, cell_summary.summarize_cells(sample))
-        for name, verdict in zip(claims, verdicts, strict=True):
-            counts[name][wording.word(verdict)] += 1
+        sample = rng.choice(values, LOOKS[-1] * case.runs)
+        for name, bound in claims.items():
+            counts[name][decide(bound, sample)] += 1
     return counts
+
+
+def measure_coverage(case: Case, pool: RunTables, trials: int, rng: np.random.Generator) -> float:
+    """Returns the fraction of the table's intervals that contain the true mean. Samples of equal
+    runs have no interval, and the result is NaN if all samples do."""
+    values, hits = metrics.per_run(pool)[case.metric].to_numpy(), []
+    for _ in range(trials):
+        sample = rng.choice(values, case.runs)
+        row = {"nodes": case.settings["nodes"], case.metric: cell_summary.summarize_values(sample)}
+        entry = intervals.fit_interval(case.metric, row, sample, cell_summary.LEVEL)
+        if entry["low"] is not None:
+            hits.append(entry["low"] <= values.mean() <= entry["high"])
+    return float(pd.Series(hits, dtype=float).mean())

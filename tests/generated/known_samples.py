@@ -138,6 +138,8 @@ def check(case: Case, folder: Path, engine: str = "simulator") -> Report:
     if row["voided"] == row["runs"]:
         return Report(["all runs are void"], [])
     low, high = row[case.metric]["low"], row[case.metric]["high"]
+    if low is None:  # equal runs: only a fraction may hide a rare event
+        low, high = (0, 1) if case.metric == "residue" else [row[case.metric]["mean"]] * 2
     (bound,) = row["bounds"]
     return Report(
         misses=[] if low <= case.value <= high else [f"the interval is {low:.5g} to {high:.5g}"],

@@ -11,12 +11,12 @@ import numpy as np
 
 import testbed
 from testbed.analysis import metrics
-from testbed.analysis.metrics._registry import traits
-from testbed.analysis.summaries import wording
+from testbed.analysis.metrics.registry import traits
 from testbed.errors import UsageError
-from testbed.experiment._bound import WITH_HOSTS, Bound
-from testbed.experiment._expect import claim_parser
-from testbed.runner.simulation._rounds import MODELLED
+from testbed.experiment.expect import claim_parser
+from testbed.experiment.expect.bound import WITH_HOSTS, Bound
+from testbed.runner.simulation.rounds import MODELLED
+from testbed.summary.rows import wording
 
 QUIET = {"plots": False, "progress": False}
 STOPPING_RULES = (
@@ -78,8 +78,9 @@ def collect_values(result: testbed.Result, metric: str) -> np.ndarray:
 
 
 def list_metrics(result: testbed.Result) -> list[str]:
-    """Returns the metrics that have a value in a result."""
-    return [name for name in metrics.names() if len(collect_values(result, name))]
+    """Returns the metrics that have a value in the runs or batches of a result."""
+    names = (name for name in metrics.names() if metrics.load(name).OF != "cell")
+    return [name for name in names if len(collect_values(result, name))]
 
 
 def name_subject(metric: str, cells: str = "") -> str:

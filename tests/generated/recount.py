@@ -338,11 +338,19 @@ class Run:
         return float(8e-6 * max(by_round.values(), default=0) / self.row.round_s)
 
     @property
+    def started(self) -> int:
+        """The number of hosts that ran at some time."""
+        stops = (s for s in self.spells if s.effect in ("kill", "pause"))
+        return self.cell.nodes - len(
+            {s.host for s in stops if s.from_s <= 0 and s.until_s == math.inf}
+        )
+
+    @property
     def traffic_to_last(self) -> float | None:
         if not self.deliveries:
             return None
         last_ns = max(each.time_ns for each in self.deliveries)
-        return sum(1 for each in self.sends if each.time_ns <= last_ns) / self.cell.nodes
+        return sum(1 for each in self.sends if each.time_ns <= last_ns) / self.started
 
     @property
     def handed_bytes(self) -> int:
@@ -577,11 +585,11 @@ OF_RUN: dict[str, Callable[[Run], float | None]] = {
     "seconds_to_p50": lambda run: run.seconds_to(0.5),
     "seconds_to_p95": lambda run: run.seconds_to(0.95),
     "seconds_to_all": lambda run: run.seconds_to(1),
-    "traffic": lambda run: len(run.sends) / run.cell.nodes,
+    "traffic": lambda run: len(run.sends) / run.started,
     "core_crossings_per_round": lambda run: run.core_crossings_per_round,
     "core_peak_mbit_per_second": lambda run: run.core_peak_mbit_per_second,
     "traffic_to_last": lambda run: run.traffic_to_last,
-    "sent_bytes": lambda run: ratio(run.carried_bytes, run.cell.nodes * len(run.sent)),
+    "sent_bytes": lambda run: ratio(run.carried_bytes, run.started * len(run.sent)),
     "sent_bytes_per_second": lambda run: ratio(
         run.carried_bytes, run.running_s(range(run.cell.nodes))
     ),

@@ -12,7 +12,6 @@ BAR = "│"
 ambiguous."""
 LAST_HEAD = r"\bmean( +(vs .+|ratio))?$"
 MARKS = "†‡§¶"
-RULE = "─"
 NUMBER = r"\d+(?:,\d{3})*(?:\.\d+)?"
 
 
@@ -78,9 +77,8 @@ def read(output: str, rows: list[dict[str, str]], legend: str) -> Screen:
     screen = Screen(rows, legend, fixed=_joined(fixed))
     footnotes = dict(re.findall(rf"^(\(\d+\)) ([^{BAR}]+?)(?=\n\(\d|\n\n)", output, re.MULTILINE))
     for block in filter(None, blocks):
-        rule = next((place for place, line in enumerate(block) if RULE in line), None)
-        if rule is not None:
-            _add_verdicts(screen, block[:rule], block[rule + 1 :])
+        if block[1:] and re.search(f"{BAR} *holds if *{BAR}", block[1]):
+            _add_verdicts(screen, *block)
         elif BAR in "".join(block):
             _add_block(screen, block, footnotes)
         else:
@@ -161,13 +159,13 @@ def _add_block(screen: Screen, block: Sequence[str], footnotes: dict[str, str]) 
         row.entries = dict.fromkeys(screen.table[0].entries, "") | row.entries
 
 
-def _add_verdicts(screen: Screen, head: Sequence[str], body: Sequence[str]) -> None:
-    heads = [_joined(words) for words in zip(*(line.split(BAR) for line in head), strict=True)]
-    rows: list[list[str]] = []
+def _add_verdicts(screen: Screen, title: str, head: str, *body: str) -> None:
+    heads = [text.strip() for text in head.split(BAR)]
+    name_lines = []
     for line in body:
-        cells = [cell.strip() for cell in line.split(BAR)]
-        if not rows or cells[-1]:
-            rows.append(cells)
-        else:
-            rows[-1] = [_joined(pair) for pair in zip(rows[-1], cells, strict=True)]
-    screen.verdicts += [dict(zip(heads, row, strict=True)) for row in rows]
+        if BAR not in line:  # a long name
+            name_lines.append(line)
+            continue
+        cells = [text.strip() for text in line.split(BAR)]
+        name, name_lines = _joined([*name_lines, *cells[: -len(heads)]]), []
+        screen.verdicts.append({title: name, **dict(zip(heads, cells[-len(heads) :], strict=True))})

@@ -12,16 +12,14 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
-from rich.box import SIMPLE_HEAD
-
 from testbed import experiment
-from testbed.analysis.summaries import _chosen
 from testbed.cli.exits import present
 from testbed.progress import Progress
-from testbed.reports import _table_layout, text_tables
-from testbed.reports.outcome import Outcome
+from testbed.reports.terminal import table_layout, text_tables
+from testbed.reports.terminal.outcome import Outcome
 from testbed.runner import simulation
 from testbed.runner.preflight import allow_encoding
+from testbed.summary.effects import chosen_metrics
 from tests.generated.screen import BAR, COLUMNS, Screen, read
 from topologies.graph import Graph
 
@@ -63,7 +61,7 @@ def simulate(file: Path, seed: int, metrics: Sequence[str] = ()) -> Output:
         if not metrics:
             return output
         usual = replace(
-            outcome, summary=[*map(dict, _chosen.clear_chosen_metrics(outcome.summary))]
+            outcome, summary=[*map(dict, chosen_metrics.clear_chosen_metrics(outcome.summary))]
         )
         return replace(_present(usual, warned, graphs), chosen=output)
 
@@ -73,8 +71,7 @@ def _present(
 ) -> Output:
     with (
         mock.patch.dict(os.environ, COLUMNS=str(COLUMNS), TTY_COMPATIBLE="0"),
-        mock.patch.multiple(SIMPLE_HEAD, head_vertical=BAR, mid_vertical=BAR, foot_vertical=BAR),
-        mock.patch.object(_table_layout, "_GAPS", (f" {BAR}", BAR)),
+        mock.patch.object(table_layout, "_GAPS", (f" {BAR}", BAR)),
         redirect_stdout(io.StringIO()) as screen,
     ):
         status = present(replace(outcome, details=True), as_json=False)

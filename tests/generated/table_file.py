@@ -55,8 +55,11 @@ def _check_mean(row: Mapping[str, str], metric: str, cell: Cell) -> None:
         values = min(candidates, key=lambda each: abs(fmean(each) - float(mean)))
     require(values and _equals(mean, fmean(values)), f"{metric} of {cell} is {values}, not {mean}")
     if metric in OF_RUN and len(values) > 1 and metric != "false_conviction_rate":
-        ends = tables.nearest_interval(metric, values, cell, (float(low), float(high)))
-        is_right = all(map(_equals, (low, high), ends))
+        ends = tables.interval(metric, values, cell)
+        if math.isclose(*ends, rel_tol=1e-8):
+            is_right = not (low or high)
+        else:
+            is_right = low and high and all(map(_equals, (low, high), ends))
         require(is_right, f"{metric} of {cell} is {values}, not {low} to {high}")
     require(not low or float(low) <= float(mean) <= float(high), f"{mean} is not {low} to {high}")
     if metric in tables.COSTS.split():

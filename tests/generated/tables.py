@@ -10,6 +10,7 @@ from itertools import combinations
 from statistics import fmean, stdev
 from typing import Any
 
+from scipy.optimize import brentq
 from scipy.special import betaincinv, stdtrit
 
 from tests.generated.recount import OF_RUN, Cell, Run
@@ -24,8 +25,8 @@ HEADS = {name.replace("_", " "): (name, 1.0) for name in PLAIN.split()} | {
     "false per host-hour": ("false_conviction_rate", 1),
     "rounds to last": ("t_last", 1),
     "ms to half": ("seconds_to_half", 1e3),
-    "ms to 50%": ("seconds_to_p50", 1e3),
-    "ms to 95%": ("seconds_to_p95", 1e3),
+    "mean ms to 50%": ("seconds_to_p50", 1e3),
+    "mean ms to 95%": ("seconds_to_p95", 1e3),
     "ms to all": ("seconds_to_all", 1e3),
     "mean ms to last": ("seconds_to_last", 1e3),
     "median ms to last": ("median_to_last", 1e3),
@@ -53,7 +54,6 @@ SHARES = """residue reach delivery_ratio delivery_while_up duplicate_share outda
 UNTIL = (
     r"until (?:the runs ended|the last delivery|(?:\d+ rounds? after )?the last host received it)"
 )
-GOSSIP = ("push", "pull", "push_pull", "topology_aware", "subnet_first", "rumor")
 GRID = ("topology", "nodes", "loss_ratio", "timing")
 EFFORT = ("repeats", "rounds", "concurrent", "datagrams_per_s", "max_horizon_rounds")
 """These settings say how much is simulated. All others are conditions."""
@@ -71,142 +71,19 @@ def half_width(values: Sequence[float]) -> float:
 
 def interval(metric: str, values: Sequence[float], cell: Cell) -> tuple[float, float]:
     """The 95% interval of the mean, by the rules of the manual."""
-    mean, half, runs = fmean(values), half_width(values), len(values)
-    if metric not in SHARES.split():
-        ceiling = cell.nodes if metric.startswith("hosts_") else math.inf
-        offsets = [-half, half, *_convert_residue_interval(metric, cell)]
-        return max(0, mean + min(offsets)), min(ceiling, mean + max(offsets))
-    low, high, deliveries = max(0, mean - half), min(1, mean + half), 0
-    if metric in ("residue", "reach", "delivery_ratio"):
-        hosts = fmean(len(run.hosts["reached"] | run.hosts["missed"]) for run in cell.sending)
-        sent = 1 if cell.kind == "saturated" else fmean(len(run.sent) for run in cell.runs)
-        deliveries = round(runs * max(0, hosts - 1) * sent)
-    has_faults = cell.faults or any(run.hosts["dead"] for run in cell.runs)
-    is_uniform = cell.protocol in ("push", "pull", "push_pull")
-    is_independent = not has_faults and (is_uniform or _has_independent_copies(cell))
-    if {*values} <= {0, 1}:
-        return _binomial(mean, runs if half or not is_independent else deliveries or runs)
-    if deliveries and min(mean, 1 - mean) <= max(0.05, half):
-        ends = _binomial(mean, deliveries)
-        low, high = min(low, ends[0]), max(high, ends[1])
-        shared = [host.send for host in cell.graph.hosts]
-        shared += [way for link in cell.graph.links for way in (link.up, link.down)]
-        if cell.faults or (not is_independent and any(way.loss_ratio for way in shared)):
-            unseen = 1 - 0.025 ** (1 / runs)
-            return (low, max(high, unseen)) if mean < 0.5 else (min(low, 1 - unseen), high)
-    return low, high
+    mean, half, runs, sd = fmean(values), half_width(values), len(values), stdev(values)
+    if metric == "maelstrom_valid":
+        return _binomial(mean, runs)
+    ends = [mean - half, mean + half]
+    if runs >= 10 and sd > 1e-8 * abs(mean):
+        skew = fmean(((value - mean) / sd) ** 3 for value in values)
 
+        def transform(t: float, z: float) -> float:
+            return t + skew * t**2 / 3 + skew**2 * t**3 / 27 + skew / (6 * runs) - z / runs**0.5
 
-def _has_independent_copies(cell: Cell) -> bool:
-    if cell.protocol != "centralized" or any(way.burst_packets for way in cell.graph.impairments()):
-        return False
-    repairs = cell.stated["options"]["mode"] == "ack" or cell.run["transport"] == "tcp"
-    return cell.run["messages"] <= 1 or not repairs
-
-
-def nearest_interval(
-    metric: str, values: Sequence[float], cell: Cell, told: Sequence[float]
-) -> tuple[float, float]:
-    """The permitted interval that is closest to the `told` one. It is exact for whole rounds. Other
-    allowances depend on a model, so they may be anything up to the limit that the manual gives."""
-    low, high = interval(metric, values, cell)
-    if step := _find_round(metric, cell):
-        low, high = lowest, highest = _count_whole_rounds(values, step, low, high)
-    else:
-        lowest, highest = _allow_for_unseen_events(metric, values, cell)
-    highest = max(highest, high, fmean(values) + _allow_for_retransmission(metric, values, cell))
-    if match := re.fullmatch(r"(rounds|seconds)_to_(half|p\d+|reach|arrival)|t_ave", metric):
-        to_all = cell.values(f"{match[1] or 'rounds'}_to_all")
-        if len(to_all) > 1 and math.inf not in to_all:  # its upper end limits this one
-            high = min(high, fmean(to_all) + half_width(to_all))
-    return min(low, max(lowest, told[0])), max(high, min(highest, told[1]))
-
-
-def _find_round(metric: str, cell: Cell) -> float:
-    """A round in the metric's unit, if it is the time of one delivery of random gossip in
-    synchronous rounds; otherwise 0."""
-    is_single = cell.kind == "dissemination"
-    is_of_one = re.fullmatch(r"(rounds|seconds)_to_(half|all|p\d+)|t_last", metric)
-    if not (
-        is_single and is_of_one and cell.protocol in GOSSIP and cell.stated["timing"] == "sync"
-    ):
-        return 0
-    round_s = cell.runs[0].row.round_s
-    delays = [fmean(each.values()) for run in cell.runs for each in run.arrivals.values()]
-    if len(delays) < 2 or stdev(delays) <= 0.02 * round_s:  # the spread may not be random
-        return 0
-    return round_s if metric.startswith("seconds") else 1
-
-
-def _count_whole_rounds(
-    values: Sequence[float], step: float, low: float, high: float
-) -> tuple[float, float]:
-    """Runs that differ by at most one round widen an interval to the binomial one."""
-    steps = [(value - min(values)) / step for value in values]
-    if any(min(each, abs(each - 1)) > 0.04 for each in steps):
-        return low, high
-    mean, higher = fmean(values), fmean(each > 0.5 for each in steps)
-    least, most = (step * (end - higher) for end in _binomial(higher, len(values)))
-    return max(0, min(low, mean + (least if higher else -most))), max(high, mean + most)
-
-
-def _allow_for_retransmission(metric: str, values: Sequence[float], cell: Cell) -> float:
-    """On a lossy network, runs that agree may lack a repair, or a repeated multicast."""
-    ways, is_tcp = cell.graph.impairments(), cell.run["transport"] == "tcp"
-    may_repair = is_tcp or cell.protocol not in GOSSIP
-    may_lose = any(way.loss_ratio or way.corrupt_ratio or way.queue_packets for way in ways)
-    if not (may_repair and may_lose) or metric in SHARES.split():
-        return 0
-    unseen, spread = _binomial(0, len(values))[1], max(values) - min(values)
-    outliers = [each - min(values) for each in values if each - min(values) > spread / 10]
-    share, of_rare = len(outliers) / len(values), 0.0
-    if 0 < share < 0.5:
-        of_rare = fmean(outliers) * (_binomial(share, len(values))[1] - share)
-    if not metric.startswith(("seconds", "median_", "longest_", "rounds", "t_")):
-        return of_rare if spread else unseen * values[0]
-    round_s = cell.runs[0].row.round_s
-    unit_s = round_s if metric.startswith(("rounds", "t_")) else 1
-    # An even spread shows a repair only if the runs sent enough messages to lose one.
-    sent = sum(event.event == "send" for run in cell.runs for event in run.events)
-    lost_some = (1 - max(way.loss_ratio for way in ways)) ** (sent / 2) <= 0.025
-    shows_repair = spread * unit_s >= max(0.2, round_s / 2) and (of_rare or lost_some)
-    if shows_repair and not any(way.burst_packets for way in ways):
-        return of_rare
-    return max(of_rare, unseen * 40 * max(1, round_s) / unit_s)
-
-
-def _allow_for_unseen_events(
-    metric: str, values: Sequence[float], cell: Cell
-) -> tuple[float, float]:
-    mean, runs = fmean(values), len(values)
-    unseen = _binomial(0, runs)[1]
-    if metric in ("residue", "reach", "delivery_ratio"):
-        return (mean, unseen) if metric == "residue" else (1 - unseen, mean)
-    if metric in ("hosts_missed", "hosts_reached"):
-        return mean - cell.nodes * unseen, mean + cell.nodes * unseen
-    has_steps = cell.stated["timing"] == "sync"
-    has_steps |= any(way.delay_ms for way in cell.graph.impairments())
-    if metric in SHARES.split() or not has_steps:
-        return mean, mean
-    # A step is a round or a hop. Neither exceeds the larger of one round and the highest value.
-    in_seconds = metric.startswith(("seconds", "median_", "longest_"))
-    step = max(*values, cell.runs[0].row.round_s if in_seconds else 1)
-    if max(values) - min(values) > 0.05 * step:
-        higher = fmean(value > (min(values) + max(values)) / 2 for value in values)
-        unseen = max(abs(end - higher) for end in _binomial(higher, runs))
-    return max(0, mean - step * unseen), mean + step * unseen
-
-
-def _convert_residue_interval(metric: str, cell: Cell) -> list[float]:
-    """How far a binomial interval of the residue extends from the mean of a count of hosts."""
-    sign = {"hosts_missed": 1, "hosts_reached": -1}.get(metric)
-    if not sign or cell.kind != "dissemination" or len(values := cell.values("residue")) < 2:
-        return []
-    mean, half, ends = fmean(values), half_width(values), interval("residue", values, cell)
-    if ends == (max(0, mean - half), min(1, mean + half)):
-        return []
-    hosts = fmean(cell.values("hosts_missed")) + fmean(cell.values("hosts_reached"))
-    return [sign * hosts * (end - mean) for end in ends]
+        ends += [mean - sd * brentq(transform, -99, 99, args=z) for z in (-1.959964, 1.959964)]
+    ceiling = 1 if metric in SHARES.split() else math.inf
+    return max(0, min(ends)), min(cell.nodes if metric.startswith("hosts_") else ceiling, max(ends))
 
 
 def _binomial(share: float, trials: int) -> tuple[float, float]:
@@ -462,13 +339,8 @@ def check_mean(text: str, metric: str, factor: float, cell: Cell, label: str = "
     elif half or all(ends):
         require(len(values) > 1, "a single run has no interval")
         low, high = interval(metric, values, cell)
-        if not half:
-            told = [number(end) / factor for end in ends]
-            unscaled = [each / factor for each in values]
-            low, high = (factor * x for x in nearest_interval(metric, unscaled, cell, told))
-        is_spread_right = (
-            shows(half, (high - low) / 2) if half else all(map(shows, ends, (low, high)))
-        )
+        margin = max(value - low, high - value)
+        is_spread_right = shows(half, margin) if half else all(map(shows, ends, (low, high)))
         right = shows(mean, value) and is_spread_right
     else:
         right = shows(mean, value, 0.05 if metric.startswith("hosts") else 0.005 * value)

@@ -16,7 +16,7 @@ from testbed.experiment.faults.kinds import KINDS
 from tests.generated import checker, generator
 from tests.tiers import first_seeds
 from topologies import catalog
-from topologies.parts.impairments import FIELDS
+from topologies.links.impairments import FIELDS
 
 pytestmark = pytest.mark.long
 

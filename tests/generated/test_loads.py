@@ -16,9 +16,9 @@ import pytest
 
 from testbed.experiment.faults.kinds import KINDS
 from testbed.records import run_directory
-from testbed.reports import text_tables
-from testbed.reports.plots import _general
-from testbed.reports.plots._general import labels, layout
+from testbed.reports.plots import general
+from testbed.reports.plots.general import labels, layout
+from testbed.reports.terminal import text_tables
 from testbed.runner import tasks
 from tests.generated import answer_table, generator, recount, screen
 from tests.generated.recount import Cell
@@ -124,7 +124,7 @@ def in_comparison(run_dir: Path, cells: Sequence[Cell]) -> Iterator[Printed]:
 
 
 def in_overview(run_dir: Path, cells: Sequence[Cell]) -> Iterator[Printed]:
-    drawn = _general.cells_of([run_directory.load(run_dir)])
+    drawn = general.cells_of([run_directory.load(run_dir)])
     for metric in layout.choose_default_metrics(drawn)[0]:
         if is_load(name := " ".join(labels.describe_metric(metric, drawn)), ""):
             for point, cell in zip(drawn, cells, strict=True):

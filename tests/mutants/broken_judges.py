@@ -17,11 +17,11 @@ from pathlib import Path
 
 import pytest
 
-from testbed.analysis import claims
-from testbed.analysis.verdicts.verdict import Finding
+from testbed import claims
+from testbed.verdicts.verdict import Finding
 from tests.mutants import test_refutations
 
-UNIT_TESTS = Path(__file__).parents[1] / "unit/testbed/analysis/claims"
+UNIT_TESTS = Path(__file__).parents[1] / "unit/testbed/claims"
 UNCHANGED = "is unchanged"
 CHANGES: dict[str, Callable[[list[Finding]], list[Finding]]] = {
     UNCHANGED: lambda findings: findings,

@@ -18,8 +18,8 @@ from agents import registry
 from agents.parts import message_store, targets
 from agents.parts.rumor_set import Rumours
 from agents.timing import Timing
-from testbed.analysis.metrics import rounds_to_all
-from testbed.experiment import replicates
+from testbed.analysis.metrics.spread import rounds_to_all
+from testbed.experiment.plan import replicates
 from testbed.records.tables import RunTables
 from testbed.simulator.events import unicast_paths
 from tests.mutants import checks

@@ -17,24 +17,24 @@ import numpy as np
 
 from agents import registry
 from agents.trace import Event
-from testbed import experiment
-from testbed.analysis import claims
+from testbed import claims, experiment
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Proportion
 from testbed.analysis.theory.chain import Chain
 from testbed.analysis.theory.pull_chain import pull_chain
 from testbed.analysis.theory.push_chain import push_chain
 from testbed.analysis.theory.push_pull_chain import push_pull_chain
-from testbed.analysis.verdicts import selection, target_check, verdict
-from testbed.experiment import replicates
+from testbed.claims.rules import target_check
+from testbed.experiment.plan import replicates
 from testbed.progress import Progress
 from testbed.records.fidelity import health
 from testbed.records.tables import RunTables
 from testbed.runner import simulation
-from testbed.runner._manifest import describe_message_types
+from testbed.runner.manifest_entries import describe_message_types
 from testbed.simulator.events.engine import Simulation
 from testbed.simulator.events.trace_recorder import Recorder
 from testbed.simulator.events.unicast_paths import Network
+from testbed.verdicts import selection, verdict
 from tests.mutants.databases import replicas_of
 from tests.mutants.members import TESTED
 from tests.mutants.multicasts import deliveries_of_pbcast, star_of_srm, windows_of_srm

@@ -10,10 +10,10 @@ import numpy as np
 from scipy import special
 from scipy import stats as sps
 
-from testbed.analysis.metrics import rounds_to_all
+from testbed.analysis.metrics.spread import rounds_to_all
 from testbed.analysis.stats import estimates
 from testbed.analysis.theory import coupon_collector
-from testbed.analysis.verdicts import selection
+from testbed.verdicts import selection
 from tests.mutants.patching import put, wrapped
 
 

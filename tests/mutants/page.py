@@ -10,10 +10,10 @@ from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
-from testbed.reports.docs.markdown import format_table
 from tests.mutants import trials
 from tests.mutants.catalog import MUTANTS
 from tests.mutants.checks import CHECKS
+from tools.manual.markdown import format_table
 
 PAGE = Path(__file__).parents[2] / "docs" / "internals" / "mutants.md"
 
@@ -33,8 +33,7 @@ A bug is detected by a changed verdict, by the health check of the runs, or by a
 checks pass on the correct code.
 
 {by_component}
-`tests/network/counters/test_mutant_networks.py` has further mutants for emulated networks, and
-`tests/unit/testbed/analysis/claims/test_engine_claims.py` has mutants for the parts of claims.
+The test suite has further mutants for emulated networks, and for the parts of claims.
 
 ## Wrong protocols, by claim
 
@@ -50,12 +49,9 @@ than too few runs. No claim flags an unmodified protocol. For each mutant that a
 {by_claim}
 A real validation may detect more or fewer mutants. Here each mutant runs alone and only once, so
 there are no comparisons with other protocols and no extra runs for inconclusive parts. Some
-experiments are also scaled down; see `SMALLER` in `tests/mutants/trials.py`.
+experiments are also scaled down.
 
-The table shows stored results, which `python -m tests.mutants.trials` updates. The test suite
-reruns a few mutants on a small scale, and requires every claim about simulated runs to refute one.
-To check those tests, `python -m tests.mutants.broken_judges` makes each claim report nothing, and
-then always hold, and expects a test failure in both cases.
+The table shows stored results, which `python -m tests.mutants.trials` updates.
 """
 
 

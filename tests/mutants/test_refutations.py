@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from testbed.analysis import claims
-from testbed.analysis.verdicts.verdict import REFUTED, Verdict
+from testbed import claims
+from testbed.verdicts.verdict import REFUTED, Verdict
 from tests.mutants import trials
 from tests.tiers import short_if
 
@@ -176,7 +176,7 @@ ELSEWHERE = {
     "usenet": "test_usenet.py",
     "limits": "test_limits.py",
 }
-"""The tests of the other claims, in tests/unit/testbed/analysis/claims."""
+"""The tests of the other claims, in tests/unit/testbed/claims."""
 
 
 def judge(case: Case, mistake: str, folder: Path) -> list[Verdict]:

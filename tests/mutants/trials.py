@@ -23,16 +23,15 @@ from functools import cache
 from pathlib import Path
 
 from agents.registry import FOLDER
-from testbed import experiment, machine
+from testbed import claims, experiment, machine
 from testbed.__main__ import GC_THRESHOLDS
-from testbed.analysis import claims
-from testbed.analysis.verdicts import _three_levels
-from testbed.analysis.verdicts.verdict import NOT_RUN, REFUTED, SUPPORTED, VERIFIED, Verdict
+from testbed.claims.rules import three_levels
 from testbed.experiment import experiment_file
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner import simulation
+from testbed.verdicts.verdict import NOT_RUN, REFUTED, SUPPORTED, VERIFIED, Verdict
 from tests.mutants.edits import edited, whole
 from tests.mutants.slips import HARMLESS, SLIPS
 
@@ -96,7 +95,7 @@ def experiments(protocol: str) -> dict[str, str]:
     for claim in TRIALS[protocol]:
         for name in claims.load(claim).CLAIM.experiments:
             file = tomllib.loads((experiment_file.FOLDER / f"{name}.toml").read_text("utf-8"))
-            takes_copies = name not in _three_levels.EXPERIMENTS  # --replace leaves these out
+            takes_copies = name not in three_levels.EXPERIMENTS  # --replace leaves these out
             if takes_copies and ROLES.get(protocol, protocol) in file["grid"]["protocol"]:
                 used = file.keys() - {"experiment", "quick", "full"}
                 found[name] = json.dumps({key: file[key] for key in used}, sort_keys=True)

@@ -16,11 +16,12 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import testbed
-from testbed._interactive.mininet_cli import Commands
-from testbed._interactive.network import add_instruments
 from testbed.emulator import Topo, lab
-from testbed.emulator.network import Network, _neighbours
+from testbed.emulator.network import Network
+from testbed.emulator.routing import neighbour_tables
 from testbed.emulator.shell import tc_emulation
+from testbed.live.network import add_instruments
+from testbed.live.prompt.mininet_cli import Commands
 from topologies import catalog
 
 PORT = 7007
@@ -47,7 +48,7 @@ def _count_arrivals(receiver: socket.socket) -> int:
 @contextmanager
 def _send_streams(net: Any, streams: Sequence[tuple[str, str]]) -> Iterator[list[socket.socket]]:
     """Sends until the body ends, and yields the receivers' sockets."""
-    _neighbours.add_static_entries(net)
+    neighbour_tables.add_static_entries(net)
     senders = [(net.socket(one), (net[other].IP(), PORT)) for one, other in streams]
     receivers = [net.socket(other) for _, other in streams]
     for receiver in receivers:

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 import testbed
 from testbed.emulator import lab
-from testbed.emulator.network import _neighbours
+from testbed.emulator.routing import neighbour_tables
 from testbed.emulator.shell import tc_emulation
 from tests.network.dead_links import Star, make_prompt
 
@@ -61,7 +61,7 @@ def change_a_graph() -> Shown:
 
 def _flood(net: Any, receiver: str, *commands: str) -> str:
     """Sends 200 kB at once from h1, and returns what the prompt shows after these commands."""
-    _neighbours.add_static_entries(net)
+    neighbour_tables.add_static_entries(net)
     with net.socket("h1") as sender:
         for _ in range(200):
             sender.sendto(bytes(1000), (net[receiver].IP(), 9))

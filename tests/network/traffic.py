@@ -14,8 +14,9 @@ from agents.address_table import PORT
 from testbed.emulator.kernel import nfqueue
 from testbed.emulator.kernel.namespaces import in_netns
 from topologies.graph import Graph
-from topologies.parts.elements import PERFECT, Host, Impairment, Router
-from topologies.parts.layout import lay_out
+from topologies.links.impairments import PERFECT, Impairment
+from topologies.model.elements import Host, Router
+from topologies.model.layout import lay_out
 
 FAMILYWISE_ERROR = 1e-5
 FALSE_ALARM = 1e-7

@@ -30,8 +30,8 @@ from testbed.emulator.shaping import backend_choice
 from tests import kernel_features
 from tests.network.traffic import BUFFER_BYTES, FAMILYWISE_ERROR, two_subnets
 from topologies.graph import Graph
-from topologies.parts.impairments import Impairment
-from topologies.parts.link_model import FRAME_BYTES, quantile
+from topologies.links.impairments import Impairment
+from topologies.links.link_model import FRAME_BYTES, quantile
 
 SO_TIMESTAMPNS = 35
 HEADERS = 28

@@ -22,8 +22,9 @@ from testbed.records.fidelity.packet_counts import (
     RouterCounts,
 )
 from topologies.graph import Graph
-from topologies.parts.elements import PERFECT, Router
-from topologies.parts.layout import lay_out
+from topologies.links.impairments import PERFECT
+from topologies.model.elements import Router
+from topologies.model.layout import lay_out
 
 pytestmark = pytest.mark.long
 

@@ -13,10 +13,10 @@ import pandas as pd
 import pytest
 
 import testbed
-from testbed.analysis.metrics._registry import traits
-from testbed.analysis.queries._subnet_arrivals import METRICS
-from testbed.reports.plots._general import by_subnet, points
-from testbed.reports.plots._view import View
+from testbed.analysis.metrics.registry import traits
+from testbed.analysis.queries.subnet_arrivals import METRICS
+from testbed.reports.plots.general import by_subnet, points
+from testbed.reports.plots.view import View
 from tests.generated import random_claims as claims
 from tests.property.test_verdicts import is_of_completed_spread
 from tests.tiers import first_seeds

@@ -14,18 +14,18 @@ import pytest
 
 import testbed
 from testbed.analysis import metrics
-from testbed.analysis.metrics._registry import traits
+from testbed.analysis.metrics.registry import traits
 from testbed.analysis.queries.cell_conditions import read_conditions
-from testbed.analysis.summaries import cell_summary, figures, wording
-from testbed.analysis.summaries._comparability import Mismatch, find_mismatches
-from testbed.analysis.summaries._expect import user_claims
-from testbed.analysis.verdicts._expect import censoring
 from testbed.cli import main
 from testbed.errors import UsageError
-from testbed.experiment._bound import WITH_HOSTS, Bound
-from testbed.experiment.void_reasons import CUT_SHORT
-from testbed.reports import text_tables
-from testbed.runner import _later_claims
+from testbed.experiment.expect.bound import WITH_HOSTS, Bound
+from testbed.experiment.plan.void_reasons import CUT_SHORT
+from testbed.reports.terminal import text_tables
+from testbed.runner.stored import later_claims
+from testbed.summary.effects.comparability import Mismatch, find_mismatches
+from testbed.summary.expect import user_claims
+from testbed.summary.rows import cell_summary, figures
+from testbed.verdicts.bounds import censoring
 from tests.generated import known_means
 from tests.generated import random_claims as claims
 from tests.generated.random_claims import extend, read_verdicts, simulate
@@ -36,8 +36,6 @@ pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.erro
 OF_THE_RUN = ("run_rounds", "window_rounds", "backlog_bytes", "data_bytes")
 RATES = ("core_crossings_per_round", "idle_core_packets_per_round", "data_after_flip")
 """These two groups have the kind "time" or "cost", but are no times or totals of a spread."""
-_DIRECT = {"protocols": "centralized", "mode": "fire_and_forget"}
-_RARE_LOSS = {"nodes": 32, "loss_ratio": 0.001, "access_delay_ms": 1, "repeats": 20}
 each_engine = pytest.mark.parametrize("engine", claims.ENGINES)
 
 
@@ -60,7 +58,7 @@ def test_a_claim_on_a_configuration_without_runs_does_not_hold(seed):
     key, ran, lacking = rng.choice(
         [("loss_ratio", 0, 0.3), ("nodes", 6, 8), ("dead_ratio", 0, 0.25)]
     )
-    simulate(**{"protocols": "push", "nodes": 6, "repeats": 5, "seed": seed, key: [ran, lacking]})
+    simulate(**{"protocols": "push", "nodes": 6, "repeats": 7, "seed": seed, key: [ran, lacking]})
     result = extend(protocols="pull", **{key: ran})
     metric = rng.choice([m for m in claims.list_metrics(result) if traits(m).kind == "time"])
 
@@ -242,7 +240,7 @@ def test_no_route_decides_a_claim_that_depends_on_a_round_that_the_machine_chose
     stated = simulate(**settings, seed=seed, round_s=0.1, expect=texts).tables
     for tables in (stated, result.tables):
         tables.manifest["experiment"]["cells"][0]["run"]["round_s"] = None
-    [later] = _later_claims.apply_claims(result.run_dir, [replace(result.tables)], texts)
+    [later] = later_claims.apply_claims(result.run_dir, [replace(result.tables)], texts)
     words = read_verdicts(judge(replace(stated)))
     assert words == read_verdicts(judge(later))
     assert [*words.values()][:2] == ["open", "open" if delay_ms else "holds"]
@@ -293,7 +291,7 @@ def test_a_mean_with_missed_hosts_is_not_printed_as_100_percent(capfd):
     options = "--protocol tree --set k=64 --set repair=none --set loss_ratio=0.004 --seed 1"
     claim = ["--set", "nodes=32", "--expect", "mean coverage >= 1%", "--no-plots"]
     main(["simulate", "latency", *options.split(), *claim])
-    assert re.search(r"holds +99\.\d+% \[\d\d, 100\]", capfd.readouterr().out)
+    assert re.search(r"holds +99\.\d+% \[9\d\.\d+, 100\.0+\]", capfd.readouterr().out)
 
 
 @pytest.mark.parametrize("seed", first_seeds(1, of=40))
@@ -341,7 +339,7 @@ def test_a_ratio_needs_the_same_percentage_of_hosts_on_both_sides(seed):
     assert f"{percents[0]}%" in note
 
 
-# 5. An interval allows for events that were not observed.
+# 5. A false claim on a mean holds in at most 5% of the experiments.
 
 
 @pytest.mark.parametrize("name", known_means.CASES)
@@ -351,143 +349,67 @@ def test_few_false_claims_on_a_mean_hold(name, tmp_path):
     case = known_means.CASES[name]
     pool = known_means.simulate_pool(case, 600, 1, tmp_path)
     counts = known_means.count_verdicts(case, pool, 40, np.random.default_rng(1))
-    assert counts["false <="]["holds"] <= 7 and counts["false >="]["holds"] <= 7
+    assert counts["false <"]["holds"] <= 7 and counts["false >"]["holds"] <= 7
     assert counts["loose"]["holds"] >= 30
 
 
 @pytest.mark.parametrize("seed", first_seeds(2, of=30, short=1))
-def test_an_interval_allows_for_a_source_whose_only_copy_is_lost(seed):
+def test_a_verdict_allows_for_a_source_whose_only_copy_is_lost(seed):
     """The source stops after its first copy in 1 of k runs."""
     rng = Random(seed)
     k, loss = rng.choice([10, 12, 20]), rng.choice([0.1, 0.2])
     protocol = rng.choice(["push", "topology_aware", "./mine.py"])
-    settings = {"retention": "coin", "k_counter": k, "loss_ratio": loss}
-    [row] = simulate(protocols=protocol, nodes=24, repeats=20, seed=seed, **settings).summary
+    settings = {"retention": "coin", "k_counter": k, "loss_ratio": loss, "repeats": 20}
     missed = loss / k * 23 / 24
-    assert row["residue"]["high"] >= missed and row["coverage"]["low"] <= 1 - missed
-    assert row["hosts_missed"]["high"] >= 24 * missed
+    false = [f"mean residue < {missed}", f"mean hosts_missed < {24 * missed}"]
+    result = simulate(protocols=protocol, nodes=24, seed=seed, **settings, expect=false)
+    assert "holds" not in read_verdicts(result.verdicts).values()
 
 
 @pytest.mark.parametrize("seed", first_seeds(2, of=30))
 @each_engine
 def test_equal_runs_of_a_random_protocol_do_not_prove_their_value(seed, engine):
-    rng = Random(seed)
-    protocol, fan_out = rng.choice(["push", "topology_aware"]), rng.choice([4, 5])
-    settings = {"nodes": [14, 16, 18], "timing": "sync", "repeats": 5, "fan_out": fan_out}
-    names = ["rounds_to_all", "rounds_to_half"]
-    if engine == "event":
-        names += ["seconds_to_all", "t_last", "most_sends"]
-    else:
-        settings |= {"engine": engine, "retention": "forever"}
-    result = simulate(protocols="push" if engine == "counts" else protocol, seed=seed, **settings)
+    settings = {"nodes": [14, 16, 18], "timing": "sync", "repeats": 5, "fan_out": 4 + seed % 2}
+    result = simulate(protocols="push", seed=seed, **settings | claims.select_engine(engine))
     for row in result.summary:
-        for name in names:
-            assert row[name]["low"] < row[name]["mean"] < row[name]["high"], name
-
-
-@pytest.mark.parametrize("seed", first_seeds(1, of=30))
-@each_engine
-def test_an_interval_allows_for_a_source_whose_only_round_is_lost(seed, engine):
-    settings = {"protocols": "push", "nodes": 24, "retention": "infect_and_die", "fan_out": 8}
-    result = simulate(**settings, loss_ratio=0.5, seed=seed, **claims.select_engine(engine))
-    assert result.summary[0]["residue"]["high"] >= 0.5**8 * 23 / 24
+        for entry in (row["rounds_to_all"], row["rounds_to_half"]):
+            assert entry["low"] is None or entry["low"] < entry["mean"] < entry["high"]
 
 
 @pytest.mark.parametrize(
-    ("settings", "limits_s", "words"),
+    ("settings", "false"),
     [
         # A repair takes about 3 s, so the true mean is 0.044 s.
-        ({"protocols": "srm", "loss_ratio": 0.001}, (0.035, 2), ["open", "holds"]),
-        ({"protocols": "srm", "loss_ratio": 0.001, "horizon_rounds": 2}, (0.035,), ["open"]),
-        # Each packet of a burst doubles the timeout, so the true mean is above 2 s.
-        ({"protocols": "centralized", "access": "loss_ratio=0.01,burst_packets=5"}, (1,), ["open"]),
+        ({"protocols": "srm", "nodes": 16, "repeats": 50, "seed": 1}, "seconds_to_all <= 0.035"),
+        (
+            {"protocols": "srm", "nodes": 16, "repeats": 50, "seed": 1, "horizon_rounds": 2},
+            "seconds_to_all <= 0.035",
+        ),
+        # In 0.7% of the runs, one of 7 copies is lost and sent again after 1 s.
+        ({}, "seconds_to_all <= 0.005"),
+        ({}, "most_sends <= 7"),
+        ({}, "traffic <= 1.75"),
+        ({}, "core_packets_per_multicast <= 8"),
     ],
 )
-def test_a_verdict_states_the_wait_that_it_assumes(settings, limits_s, words):
-    repeats, seed = (50, 1) if settings["protocols"] == "srm" else (10, 2)
-    texts = [f"mean seconds_to_all <= {limit}" for limit in limits_s]
-    result = simulate(**settings, nodes=16, repeats=repeats, seed=seed, expect=texts)
-    assert [*read_verdicts(result.verdicts).values()] == words
-    for verdict in (each for each in result.verdicts if each.claim == "expect"):
-        assert any(note.endswith("assumed to take 40 s") for note in verdict.notes)
-
-
-def test_a_users_protocol_without_timers_needs_no_allowance_unless_the_result_is_old():
-    settings = {"nodes": 16, "loss_ratio": 0.001, "round_s": 0.05, "repeats": 10, "seed": 1}
-    result = simulate(protocols="./mine.py", **settings, expect="mean rounds_to_all <= 4")
-    assert [*read_verdicts(result.verdicts).values()] == ["holds"]
-    del result.tables.manifest["memory"]["mine"]["defines_on_timer"]
-    assert [*read_verdicts(judge(replace(result.tables))).values()] == ["open"]
-
-
-@pytest.mark.parametrize("delay_ms", [0, 1])
-def test_runs_that_lost_no_packet_allow_for_a_retransmission(delay_ms):
-    """In 0.7% of the runs, one of 7 copies is lost and sent again after 1 s."""
-    settings = {"protocols": "centralized", "nodes": 8, "repeats": 10, "seed": 2}
-    result = simulate(**settings, loss_ratio=0.001, access_delay_ms=delay_ms)
-    assert {*claims.collect_values(result, "most_sends")} == {7}
-    false = ["mean seconds_to_all <= 0.005", "mean most_sends <= 7", "mean traffic <= 1.75"]
-    assert [*read_verdicts(result.expect(false).verdicts).values()] == ["open"] * 3
-    true = ["mean seconds_to_all <= 0.05", "mean most_sends <= 8", "mean traffic >= 1.75"]
-    assert [*read_verdicts(result.expect(true).verdicts).values()] == ["holds"] * 3
-
-
-def test_a_time_to_half_allows_for_a_run_in_which_most_hosts_wait():
-    """At 30% loss, 5 of 7 copies are lost in 2.9% of the runs, which then take at least 1 s."""
-    settings = {"protocols": "centralized", "nodes": 8, "repeats": 10, "seed": 1}
-    result = simulate(**settings, loss_ratio=0.3, access_delay_ms=1)
-    assert max(claims.collect_values(result, "seconds_to_half")) < 0.01
-    texts = [f"mean seconds_to_half <= {limit}" for limit in (0.01, 0.2)]
-    assert [*read_verdicts(result.expect(texts).verdicts).values()] == ["open", "holds"]
-
-
-@pytest.mark.parametrize(
-    ("metric", "true_mean_s", "settings"),
-    [
-        # One of 7 copies is lost in 1.4% of the runs, and TCP sends it again after 0.2 s.
-        ("seconds_to_all", 0.0048, _DIRECT | {"transport": "tcp", "loss_ratio": 0.002}),
-        # A copy has 21 fragments, so 0.4% of the hosts wait for 1 s.
-        ("seconds_to_arrival", 0.006, {"payload_bytes": 30_000, "loss_ratio": 0.0002}),
-        # 95% of 18 live hosts are all of them, and one waits for 1 s in 1.7% of the runs.
-        ("seconds_to_p95", 0.019, {"nodes": 22, "dead_ratio": 0.2, "loss_ratio": 0.001}),
-    ],
-    ids=["tcp", "fragments", "dead hosts"],
-)
-def test_the_interval_allows_for_each_cause_of_a_retransmission(metric, true_mean_s, settings):
-    settings = {"protocols": "centralized", "nodes": 8, "repeats": 10, "seed": 2} | settings
-    result = simulate(**settings, access_delay_ms=1)
-    assert max(claims.collect_values(result, metric)) < 0.003
-    assert result.summary[0][metric]["high"] > true_mean_s
-
-
-def test_equal_totals_allow_for_a_missed_host():
-    """Each host that is reached sends 8 copies, and one host in about 5,000 is not."""
-    texts = [f"mean traffic >= {limit}" for limit in (8, 7)]
-    result = simulate(protocols="push", nodes=8, retention="rounds", repeats=5, seed=1)
-    assert [*read_verdicts(result.expect(texts).verdicts).values()] == ["open", "holds"]
+def test_runs_that_lost_no_packet_do_not_confirm_their_mean(settings, false):
+    usual = {"protocols": "centralized", "nodes": 8, "repeats": 10, "seed": 2, "loss_ratio": 0.001}
+    result = simulate(**usual | settings, expect=f"mean {false}")
+    assert max(claims.collect_values(result, "seconds_to_all")) < 0.001
+    assert [*read_verdicts(result.verdicts).values()] == ["open"]
 
 
 @pytest.mark.parametrize(
     ("claim", "settings"),
     [
-        ("mean rounds_to_all <= 1", {"fan_out": 7, "replacement": False, "timing": "sync"}),
-        ("mean most_sends <= 8", {"retention": "rounds"}),
-        ("mean traffic <= 8", {"retention": "rounds"}),
-        ("mean coverage >= 95%", {"retention": "rounds", "loss_ratio": 0.1, "repeats": 20}),
-        ("mean coverage >= 90%", {"retention": "coin", "k_counter": 40, "repeats": 20}),
-        ("mean coverage >= 97%", _DIRECT | {"nodes": 32, "loss_ratio": 0.01, "repeats": 20}),
-        (
-            "mean coverage >= 95%",
-            _DIRECT | {"nodes": 32, "level1": "loss_ratio=0.01", "repeats": 20},
-        ),
-        ("mean most_sends <= 7", _DIRECT | {"loss_ratio": 0.001}),
-        ("mean t_last <= 0.02", _DIRECT | _RARE_LOSS),
-        ("mean seconds_to_arrival <= 0.02", {"protocols": "centralized"} | _RARE_LOSS),
-        ("mean seconds_to_half <= 0.02", {"protocols": "centralized"} | _RARE_LOSS),
-        ("core_packets_per_multicast <= 90", {"protocols": "tree", "nodes": 16}),
+        ("mean rounds_to_all <= 4", {}),
+        ("mean traffic <= 16", {"retention": "rounds"}),
+        ("mean coverage >= 95%", {"retention": "rounds", "loss_ratio": 0.1}),
+        ("core_packets_per_multicast <= 90", {"protocols": "tree"}),
     ],
 )
-def test_a_true_claim_that_no_rare_event_threatens_holds(claim, settings):
-    settings = {"protocols": "push", "nodes": 8, "repeats": 5, "seed": 12} | settings
+def test_a_true_claim_holds_after_the_advised_runs(claim, settings):
+    settings = {"protocols": "push", "nodes": 8, "repeats": 10, "seed": 12} | settings
     verdicts = simulate(**settings, expect=claim).verdicts
-    assert [wording.word(each) for each in verdicts if each.claim == "expect"] == ["holds"]
+    [needed] = (each.needed_runs for each in verdicts if each.claim == "expect")
+    assert [*read_verdicts(extend(repeats=needed).verdicts).values()] == ["holds"]

@@ -42,17 +42,9 @@ def failing(tables):
     """A slip."""
     return 1 / 0
 ''',
-    # As metrics were written once: a file for each.
-    "testbed/analysis/metrics/doubled.py": '''"""Twice the nodes."""
-
-UNIT = "nodes"
-OF = "run"
-
-
-def compute(tables):
-    return tables.runs.set_index("run")["nodes"] * 2
-''',
-    "testbed/analysis/metrics/load.py": 'UNIT, OF = "nodes", "run"\n\n\ndef compute(tables): ...\n',
+    "testbed/analysis/metrics/twice.py": (
+        "from testbed.analysis.metrics import metric\n\nresidue = metric(unit='nodes')(len)\n"
+    ),
     "testbed/analysis/metrics/misspelt.py": "def compute(:\n",
 }
 CASE = """                case "reboot":
@@ -92,8 +84,7 @@ nodes = 3
 DRAW = """
 import sys, testbed
 result = testbed.load(sys.argv[1])
-assert list(result.runs["doubled"]) == [24, 24]
-from testbed.reports.text_tables import make_summary_columns
+from testbed.reports.terminal.text_tables import make_summary_columns
 columns = {column.head: column.cells for column in make_summary_columns(result.summary)}
 assert "rounds to half, alive, rounds to all" in ", ".join(columns)
 assert columns["alive"] == ["12"]
@@ -101,9 +92,9 @@ axis = result.plot(x="nodes").axes[-1]
 assert "survivors" in axis.get_xlabel() + axis.get_ylabel()
 """
 LEFT_OUT = [
-    "metrics of load.py are skipped: NameError: testbed.analysis.metrics already defines load; "
-    "rename the file",
     "metrics of misspelt.py are skipped: SyntaxError: invalid syntax (misspelt.py, line 1)",
+    "metrics of twice.py are skipped: NameError: testbed.analysis.metrics already defines "
+    "residue; rename the metric",
     "metric failing is skipped: ZeroDivisionError: division by zero (quality.py, line 15)",
 ]
 

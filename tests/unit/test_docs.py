@@ -14,9 +14,10 @@ import pytest
 from agents import registry
 from agents.api import Deliver, Send, View
 from testbed import experiment
-from testbed.cli import _manual, app
+from testbed.cli import app
 from testbed.progress import Progress
 from testbed.teaching.checker import report
+from tools.manual import pages as manual_pages
 
 ROOT = Path(__file__).parents[2]
 DOCS = ROOT / "docs"
@@ -102,7 +103,7 @@ def test_the_index_lists_every_page() -> None:
 
 @pytest.fixture(scope="module")
 def pages() -> dict[str, str]:
-    return _manual.render_pages()
+    return manual_pages.render_pages()
 
 
 def test_the_generated_reference_is_up_to_date(pages: dict[str, str]) -> None:
@@ -133,7 +134,7 @@ def test_the_site_has_every_page_and_no_broken_link(tmp_path: Path) -> None:
 
 ARCHITECTURE = (ROOT / "docs" / "internals" / "architecture.md").read_text(encoding="utf-8")
 NAMED = set(re.findall(r"`([\w./]+)`", ARCHITECTURE))
-FOLDERS = ("agents", "testbed", "topologies", "tests", "docs", "results")
+FOLDERS = ("agents", "testbed", "topologies", "tools", "tests", "docs", "results")
 
 
 @pytest.mark.parametrize("folder", ["agents", "testbed"])

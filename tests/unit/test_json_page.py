@@ -12,16 +12,16 @@ import pytest
 
 from testbed.analysis import metrics
 from testbed.analysis.queries import program_runs
-from testbed.analysis.summaries import cell_summary
-from testbed.analysis.verdicts._expect import censoring
 from testbed.cli import main
 from testbed.cli.commands.list import KINDS
 from testbed.emulator import lab
-from testbed.experiment.batches import batches
+from testbed.experiment.plan.batches import batches
 from testbed.runner.remote import dispatch, machines
-from testbed.runner.simulation import _events
+from testbed.runner.simulation import events
+from testbed.summary.rows import cell_summary
 from testbed.teaching.grading import grade_class
 from testbed.teaching.grading.grade import Grade
+from testbed.verdicts.bounds import censoring
 
 pytestmark = pytest.mark.long
 
@@ -143,7 +143,8 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
     claimed += ["--expect", "traffic(nodes=6) <= traffic(nodes=3)"]
     claimed += ["--expect", "rounds_to_reach 50% = O(N)"]
     rare = ["latency", "--protocol", "centralized", "--set", "nodes=8", "--repeats", "3"]
-    rare += ["--set", "loss_ratio=0.0001"]  # its intervals allow for a repair
+    rare += ["--set", "loss_ratio=0.0001"]
+    cut_short = [*lossless, "--set", "horizon_rounds=1"]  # its percentiles are lower bounds
     aside = ["--seed", "1", "--no-plots", "--results", str(tmp_path / "aside")]
 
     def printed(*arguments):
@@ -164,7 +165,7 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
         ("results", printed("simulate", *load, "--no-plots", "--results", str(tmp_path / "load"))),
         *(("results", printed("simulate", *each, *aside)) for each in (campus, lossless, single)),
         ("results", printed("simulate", *claimed, *aside)),
-        ("results", printed("simulate", *rare, *aside)),
+        *(("results", printed("simulate", *each, *aside)) for each in (rare, cut_short)),
         ("sweep", printed("sweep", *claimed, *aside, "--simulate", f"--over={SWEPT}=1")),
         ("list-of-results", printed("list", "results", *at)),
         ("fetched-runs", printed("remote", "fetch", "lab1", *at)),
@@ -180,7 +181,7 @@ def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch
         ),
     ]
     # The simulator shares draws of faults only with the batches of real time.
-    monkeypatch.setattr(_events, "batches", lambda *arguments, simulated: batches(*arguments))
+    monkeypatch.setattr(events, "batches", lambda *arguments, simulated: batches(*arguments))
     shared = [*lossless, "--set", "dead_ratio=0.25", "--set", "concurrent=2"]
     timer = ["core_load", "--protocol", str(Path(__file__).parents[1] / "data/claims/sync30.py")]
     timer += ["--set", "rounds=10", "--repeats", "2"]

@@ -11,7 +11,7 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
-from testbed.experiment import void_reasons
+from testbed.experiment.plan import void_reasons
 from tests import lateness
 from tests.plain_timer import PlainTimer
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from testbed.analysis import claims
+from testbed import claims
 from testbed.cli import main
 from testbed.reports import plots
 

@@ -45,7 +45,7 @@ case "$1 $2" in
     mkdir -p "$4/cpython-3.13.1/bin"
     cp "$0" "$4/cpython-3.13.1/bin/python3"
     ;;
-testbed/_install_venv.py*)
+testbed/install/libraries.py*)
     log "$@"
     echo "Resolved 34 packages"
     echo "${NOTE:-+ numpy}" >&2
@@ -60,7 +60,7 @@ NEEDED = (
     *("mktemp", "rm", "sed", "sh", "sha256sum", "sleep", "sort", "stat", "tail", "tr", "uname"),
 )
 LOCKS = ("requirements.lock", "requirements-dev.lock")
-MAIN = f"testbed/_install_venv.py {LOCKS[0]}"
+MAIN = f"testbed/install/libraries.py {LOCKS[0]}"
 ALL = f"{MAIN} {LOCKS[1]}"
 FETCH = "python install --no-bin --install-dir .venv-python 3.13"
 VENV = "-m venv --without-pip .venv"

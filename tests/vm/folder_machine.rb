@@ -14,6 +14,7 @@ module Vagrant
   end
 end
 
+require "tempfile"
 require "./vagrant/results_guard"
 
 FolderMachine = Struct.new(:data_dir, :id, :provider_name) do
@@ -21,8 +22,15 @@ FolderMachine = Struct.new(:data_dir, :id, :provider_name) do
 
   def ready? = true
   def warn(line) = puts(line)
-  def test(script) = system("bash", "-c", "sudo() { [ $1 != find ] || echo sudo: a warning >&2; \"$@\"; }\n#{inside(script)}")
-  def execute(script) = test(script) || raise("the script failed")
+  def test(script, **options) = system("bash", "-c", "sudo() { [ $1 != find ] || echo sudo: a warning >&2; \"$@\"; }\n#{inside(script)}", **options)
+
+  def execute(script)
+    Tempfile.create do |output|
+      test(script, out: output) || raise("the script failed")
+      File.foreach(output.path) { |line| yield :stdout, line }
+    end
+  end
+
   def upload(here, there) = FileUtils.cp(here, inside(there))
   def download(there, here) = FileUtils.cp(inside(there), here)
   def inside(text) = text.gsub(%r{/tmp/|/vagrant}) { |path| "#{data_dir}#{path}" }

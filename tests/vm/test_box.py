@@ -172,14 +172,6 @@ def test_a_box_of_the_registry_gets_the_advice_to_name_an_address(user: User) ->
     assert "registry has no boxes after 2026" in user.up(TESTBED_BOX="bento/debian-12")
 
 
-def test_the_box_of_a_former_version_is_used_without_asking_the_registry(user: User) -> None:
-    former = user.home / ".vagrant.d" / "boxes" / "bento-VAGRANTSLASH-debian-12"
-    user.box(former / "202508.03.0" / "virtualbox")
-    (former / "metadata_url").write_text("https://vagrantcloud.com/bento/debian-12")
-    (user.home / ".vagrant.d" / "setup_version").write_text("1.5")
-    assert "Importing base box 'bento/debian-12'" in user.up()
-
-
 def test_a_box_of_the_users_own_is_taken_from_its_address(user: User) -> None:
     with tarfile.open(user.site / "class.box", "w") as box:
         box.add(user.box(user.home / "box"), ".")

@@ -130,7 +130,8 @@ def test_a_removed_queue_is_named_until_loss_restores_it(
     name: str, traces: dict[str, tc_losses.Shown]
 ) -> None:
     text = traces[name].text
-    assert text.startswith("delay 2ms: \nloss 1%: tc has changed the queue of h1->r1")
+    assert text.startswith("delay 2ms: tc has changed the queue of h1->r1")
+    assert "\nloss 1%: tc has changed the queue of h1->r1" in text
     assert "r2 -> h2" in text and "reached 2 of 2 hosts" in text and "core r0: " in text
     assert "without: tc has changed the queue of h1->r1; restore it with `loss RATIO h1 r1`" in text
     assert text.endswith("restored: \n")

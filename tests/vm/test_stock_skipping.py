@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from testbed import experiment
-from testbed.analysis.queries._same_records import compare_records
+from testbed.analysis.queries.same_records import compare_records
 from testbed.emulator import lab
 from testbed.progress import Progress
 from testbed.records import provenance, run_directory

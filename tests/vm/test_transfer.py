@@ -196,3 +196,48 @@ def test_a_file_that_fails_stops_no_other_file_but_keeps_the_machine(pair: Pair)
     obstacle.rmdir()
     assert pair.do(when_off) == ""
     assert obstacle.read_text() == "1"
+
+
+def test_private_files_stay_private_both_ways(pair):
+    for top in (pair.here, pair.there / "results"):
+        put(top / "own/key", mode=0o600).parent.chmod(0o700)
+    pair.do(f"{UPLOAD}; {FETCH}")
+    for top in (pair.there, pair.here / "results"):
+        assert [(top / name).stat().st_mode & 0o777 for name in ("own", "own/key")] == [
+            0o700,
+            0o600,
+        ]
+
+
+def test_a_file_that_was_edited_in_the_machine_is_kept_and_named(pair):
+    kept, conflicting, deleted, made = names = ("-a\\b [1] ", "my/both.py", "gone.py", "new.py")
+    for name in (kept, conflicting, deleted):
+        put(pair.here / name, "first")
+    pair.do(UPLOAD)
+    for name in names:
+        put(pair.there / name, "edited")
+    put(pair.here / conflicting, "second")
+    put(pair.here / made, "second")
+    (pair.here / deleted).unlink()
+    said = pair.do(UPLOAD)
+    assert all(f"project: {name} " in said for name in names)
+    (saved,) = pair.there.glob("results/edited-*")
+    assert [(saved / name).read_text() for name in names[1:]] == ["edited"] * 3
+    assert (pair.there / conflicting).read_text() == "second"
+
+    assert len(pair.do(UPLOAD).splitlines()) == 1
+    assert (pair.there / kept).read_text() == "edited"
+    (pair.there / kept).unlink()
+    assert pair.do(UPLOAD) == ""
+    assert (pair.there / kept).read_text() == "first"
+
+
+def test_files_from_the_machine_outlive_it(pair):
+    put(pair.here / "edited.py")
+    pair.do(UPLOAD)
+    for name in ("edited.py", "my/made.py", ".venv/library.py"):
+        put(pair.there / name, "work")
+    said = pair.do(DESTROY)
+    (saved,) = pair.here.glob("results/edited-*")
+    assert saved.name in said
+    assert sorted(file.name for file in saved.rglob("*.*")) == ["edited.py", "made.py"]

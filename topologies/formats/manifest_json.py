@@ -13,8 +13,9 @@ from ipaddress import IPv4Address, IPv4Network
 from typing import Any
 
 from topologies.graph import Graph
-from topologies.parts._static_paths import StaticPath
-from topologies.parts.elements import Host, Impairment, Link, Router, Subnet
+from topologies.links.impairments import Impairment
+from topologies.model.elements import Host, Link, Router, Subnet
+from topologies.model.static_paths import StaticPath
 
 _PARTS = {"routers": Router, "subnets": Subnet, "hosts": Host, "links": Link}
 _ADDRESSES = ("address", "gateway", "upper_address", "lower_address")

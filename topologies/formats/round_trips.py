@@ -5,21 +5,25 @@
     south,102,2,1                       south,north,102
 
 One way is half of an entry, from the region of its row to that of its column. Titles above the
-table and remarks below it are skipped. A list may also be one of links, see `_pair_lists`.
+table and remarks below it are skipped. A list may also be one of links, see `pair_lists`.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 from itertools import chain, filterfalse, islice, takewhile, zip_longest
 
 import networkx as nx
 
-from topologies.formats import _headings, _limits, _pair_lists, networkx_graph
-from topologies.formats._attributes import join_few, prefix_errors
-from topologies.formats._headings import Row, normalize_cell
-from topologies.graph import GraphError, Mesh
+from topologies.formats import column_headings, limits, pair_lists
+from topologies.formats.attributes import join_few, prefix_errors
+from topologies.formats.column_headings import Row
+from topologies.formats.link_attributes import Column, make_time_column
+from topologies.formats.networkx_graph import Regions
+from topologies.formats.pair_lists import make_node_key
+from topologies.graph import GraphError
 
 _OF_REGIONS = ("weight", "hosts", "rate_mbit", "latitude", "longitude")
 """Columns of a matrix that describe the region of each row."""
@@ -31,26 +35,25 @@ _MARGIN = re.compile(
 """The last rows and columns of a pivot table."""
 
 
-def read(rows: Iterable[Row], notes: list[str]) -> Mesh:
-    """Returns the mesh of a matrix or a list of pairs. Raises GraphError. Whatever is assumed or
+def read(rows: Iterable[Row], notes: list[str]) -> nx.Graph:
+    """Returns the graph of a matrix or a list of pairs. Raises GraphError. Whatever is assumed or
     left out adds a sentence to `notes`."""
     rest = _drop_comments(rows)
-    head = [*islice(rest, 2 * _pair_lists.TITLE_ROWS)]
-    for at, (_, cells) in enumerate(head[: _pair_lists.TITLE_ROWS]):
-        header, body = [*map(normalize_cell, cells)], chain(head[at + 1 :], rest)
+    head = [*islice(rest, 2 * pair_lists.TITLE_ROWS)]
+    for at, (_, cells) in enumerate(head[: pair_lists.TITLE_ROWS]):
+        header, body = [*map(make_node_key, cells)], chain(head[at + 1 :], rest)
         title = " ".join(cell for _, above in head[:at] for cell in above)
-        headings = [*map(_headings.normalize_heading, cells)]
+        headings = [*map(column_headings.normalize_heading, cells)]
         labels = _find_label_column(header, head[at + 1 :])
-        numbered = _headings.find_numbered_ends(headings)
+        numbered = column_headings.find_numbered_ends(headings)
         # A list may name its nodes like its headings, and R writes a matrix without a corner.
         is_matrix = labels is not None and (labels not in (numbered or ()) or len(header) == 2)
-        if ends := _headings.find_end_columns(headings) or (None if is_matrix else numbered):
-            return _pair_lists.read_pair_list(cells, ends, body, title, notes)
+        if ends := column_headings.find_end_columns(headings) or (None if is_matrix else numbered):
+            return pair_lists.read_pair_list(cells, ends, body, title, notes)
         if labels is not None:
-            _limits.check_regions(len({*header[labels + 1 :]} - {"", *_OF_REGIONS}))
+            limits.check_regions(len({*header[labels + 1 :]} - {"", *_OF_REGIONS}))
             filled = ((line, row[labels:]) for line, row in body if any(row[labels:]))
-            graph = _parse_matrix(cells[labels:], _take_matrix_rows(filled), title, notes)
-            return networkx_graph.read(graph, notes, measured=True)
+            return _parse_matrix(cells[labels:], _take_matrix_rows(filled), title, notes)
     raise GraphError(
         "is not a table of round-trip times or links; name the same regions in the first row and "
         "the first column, or begin with the line from,to,rtt_ms or source,target,delay_ms"
@@ -59,12 +62,15 @@ def read(rows: Iterable[Row], notes: list[str]) -> Mesh:
 
 def _drop_comments(rows: Iterable[Row]) -> Iterator[Row]:
     """Yields the rows that do not start with `#`. A comment above them is kept if it is the only
-    header of a list, as `numpy.savetxt` writes it."""
+    header, as `numpy.savetxt` writes it."""
     rows = iter(rows)
-    head = [*islice(rows, 2 * _pair_lists.TITLE_ROWS)]
+    head = [*islice(rows, 2 * pair_lists.TITLE_ROWS)]
     body = [row for row in head if not _is_comment(row)]
     for line, (first, *others) in reversed([*takewhile(_is_comment, head)]):
         cells = [first.lstrip("# "), *others]
+        if others and body and _lists_rows(others, body):
+            yield line, cells
+            break
         if _names_ends(cells):
             if _starts_with_pair([row for row in body if len(row[1]) >= len(cells)]):
                 yield line, cells
@@ -72,13 +78,20 @@ def _drop_comments(rows: Iterable[Row]) -> Iterator[Row]:
     yield from filterfalse(_is_comment, chain(body, rows))
 
 
+def _lists_rows(names: list[str], rows: Sequence[Row]) -> bool:
+    """Returns whether the first rows begin with these names, as they do below a matrix's header."""
+    return all(name == cells[0] for name, (_, cells) in zip(names, rows, strict=False))
+
+
 def _is_comment(row: Row) -> bool:
     return row[1][0].startswith("#")
 
 
 def _names_ends(cells: list[str]) -> bool:
-    headings = [*map(_headings.normalize_heading, cells)]
-    return bool(_headings.find_end_columns(headings) or _headings.find_numbered_ends(headings))
+    headings = [*map(column_headings.normalize_heading, cells)]
+    return bool(
+        column_headings.find_end_columns(headings) or column_headings.find_numbered_ends(headings)
+    )
 
 
 def _starts_with_pair(rows: Sequence[Row]) -> bool:
@@ -97,19 +110,22 @@ def _starts_with_pair(rows: Sequence[Row]) -> bool:
 def _take_matrix_rows(body: Iterable[Row]) -> list[Row]:
     """Returns the rows of a matrix as a list. Raises GraphError if there are too many, even
     allowing a row of remarks for each region."""
-    rows = [*islice(body, 2 * _limits.MOST_REGIONS + 2)]
-    _limits.check_regions(len(rows) // 2)
+    rows = [*islice(body, 2 * limits.MOST_REGIONS + 2)]
+    limits.check_regions(len(rows) // 2)
     return rows
 
 
 def _find_label_column(header: list[str], body: Sequence[Row]) -> int | None:
     """Returns the index of the first column that names a region of the header; None if there is
     none. Row numbers may stand before it."""
+    below = next((row for _, row in body if any(row[1:])), [""])
+    if make_node_key(below[0]) not in header and not any(cell[:1].isdigit() for cell in below):
+        return None  # a title that names regions, above the real header
     for at, corner in enumerate(header[:2]):
         # Without a header, the first row of a symmetric matrix also equals its first column.
         if re.fullmatch(r"[\d_]+(ms)?", corner):
             break
-        if {normalize_cell(row[at]) for _, row in body if row[at:]} & {*header[at + 1 :]} - {""}:
+        if {make_node_key(row[at]) for _, row in body if row[at:]} & {*header[at + 1 :]} - {""}:
             return at
     return None
 
@@ -117,16 +133,16 @@ def _find_label_column(header: list[str], body: Sequence[Row]) -> int | None:
 def _parse_matrix(
     header: list[str], body: Sequence[Row], title: str, notes: list[str]
 ) -> nx.DiGraph:
-    labels = {normalize_cell(row[0]) for _, row in body} - {""}
+    labels = {make_node_key(row[0]) for _, row in body} - {""}
     # R writes no cell in the corner.
-    if normalize_cell(header[0]) in labels - {*map(normalize_cell, header[1:])}:
+    if make_node_key(header[0]) in labels - {*map(make_node_key, header[1:])}:
         header = ["", *header]
-    columns = [*map(normalize_cell, header[1:])]
+    columns = [*map(make_node_key, header[1:])]
     last = (column for column in reversed(columns) if column not in ("", *_OF_REGIONS))
     margins = {*takewhile(_MARGIN.fullmatch, last), *filter(_MARGIN.fullmatch, labels - {*columns})}
     if margins:
         notes.append(f"summary rows and columns are ignored: {join_few(sorted(margins))}")
-    graph, units = nx.DiGraph(), _headings.make_one_way_factors(header[0], title, notes)
+    graph = Regions()
     for at, (column, label) in enumerate(zip(columns, header[1:], strict=True), 1):
         if column and columns.count(column) > 1:
             raise GraphError(f"has two columns named {label}; remove one")
@@ -135,16 +151,18 @@ def _parse_matrix(
         if column in labels:
             graph.add_node(column, label=label)
         elif column and column not in _OF_REGIONS:
-            if not any(row[at][:1].isdigit() for _, row in body if row[at:]):
+            has_numbers = any(row[at][:1].isdigit() for _, row in body if row[at:])
+            if column_headings.is_remark(column) or not has_numbers:
                 notes.append(f"the column {label!r} is ignored")
                 continue
             raise GraphError(
                 f"column {label!r} has no row; add one of that name, which may be empty, or "
-                f"remove the column; other columns may be {', '.join(_OF_REGIONS)}"
+                f"remove the column; other columns may be {', '.join(_OF_REGIONS)}. A list of "
+                "links needs a first line such as source,target,delay_ms"
             )
-    seen = set()
+    times, seen = _parse_corner(header[0], title), set()
     for line, (label, *cells) in body:
-        region = normalize_cell(label)
+        region = make_node_key(label)
         if region in margins or (region not in graph and not any(cells)):
             continue
         with prefix_errors(f"line {line}"):
@@ -153,35 +171,47 @@ def _parse_matrix(
             if region in seen:
                 raise GraphError(f"duplicate row {label}; remove one")
             seen.add(region)
-            _add_matrix_row(graph, region, columns, cells, units)
+            _add_matrix_row(graph, region, columns, cells, times)
     return _orient_edges(graph, header[0], notes)
 
 
+def _parse_corner(corner: str, title: str) -> Column:
+    """Returns the meaning of a matrix's entries. Published tables have either kind of time."""
+    if (kind := column_headings.find_time_kind(corner, title)) is None:
+        raise GraphError(
+            "does not say whether its times are round trips or one-way delays; add rtt_ms or "
+            "one_way_ms to the top-left cell"
+        )
+    times = make_time_column(kind, column_headings.find_time_unit(corner, title))
+    if "" not in (times.units or ()):
+        return replace(times, remedy=f"give a unit, or add {kind}_ms to the top-left cell")
+    return times
+
+
 def _add_matrix_row(
-    graph: nx.DiGraph, region: str, columns: list[str], cells: list[str], units: Mapping[str, float]
+    graph: nx.DiGraph, region: str, columns: list[str], cells: list[str], times: Column
 ) -> None:
     """Adds a row's times to the graph as edges, and its other cells as attributes of the region."""
     for column, cell in zip_longest(columns, cells, fillvalue=""):
-        if _headings.is_empty(cell):
+        if column_headings.is_empty(cell):
             continue
         if column in graph:
-            delay_ms = _pair_lists.parse_time_ms(region, column, cell, units)
-            graph.add_edge(region, column, delay_ms=delay_ms)
+            graph.add_edge(region, column, delay_ms=times.parse(f"{region} to {column}", cell))
         elif column in _OF_REGIONS:
             graph.nodes[region][column] = cell
-        elif not column:
+        elif not column and column_headings.is_number(cell):
             raise GraphError(f"{cell!r} has no column; write decimals with a point")
 
 
 def _orient_edges(graph: nx.DiGraph, corner: str, notes: list[str]) -> nx.DiGraph:
     """Returns the graph of a matrix with its edges reversed if the rows are the receivers."""
-    rows_send = _headings.are_rows_senders(corner)
+    rows_send = column_headings.are_rows_senders(corner)
     if rows_send or all(graph[b].get(a, edge) == edge for a, b, edge in graph.edges(data=True)):
         return graph
     if rows_send is None:
         raise GraphError(
-            rf"the top-left cell {corner!r} could mean the rows or the columns; write `from \ to` "
-            r"if the rows are the senders, or else `to \ from`"
+            rf"the top-left cell {corner!r} could mean the rows or the columns; after the unit, "
+            r"write `from \ to` if the rows are the senders, or else `to \ from`"
         )
     notes.append("the rows are interpreted as receivers, as the top-left cell specifies")
     return graph.reverse()

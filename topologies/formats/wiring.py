@@ -13,7 +13,8 @@ from dataclasses import dataclass, field
 from itertools import count
 from typing import Any, Literal, NamedTuple
 
-from topologies.parts.elements import PERFECT, GraphError, Impairment
+from topologies.links.impairments import PERFECT, Impairment
+from topologies.model.errors import GraphError
 
 Kind = Literal["host", "router", "switch"]
 
@@ -60,6 +61,8 @@ class Wiring:
     left_out: Sequence[str] = ()
     paths: Mapping[tuple[str, str], tuple[int, ...]] = field(default_factory=dict)
     """For pairs of hosts, the links that their packets take, as places in `wires`."""
+    problems: Sequence[str] = ()
+    """What acts on the agents' packets and is missing here, each with its remedy in brackets."""
 
 
 def abbreviate_distinct_names(names: Iterable[str]) -> str:

@@ -25,23 +25,19 @@ from topologies.formats.wiring import (
     list_nodes_of_kind,
 )
 from topologies.graph import Graph, Lan, Mesh
-from topologies.parts import _effects, _mesh
-from topologies.parts._core import check_core_names, parse_core_names
-from topologies.parts._next_hops import compute_link_cost
-from topologies.parts._static_paths import StaticPath, aggregate_paths
-from topologies.parts.checks import NAME_LENGTH, check_path
-from topologies.parts.elements import (
-    PERFECT,
-    Edge,
-    GraphError,
-    Impairment,
-    Router,
-    mac_of,
-)
-from topologies.parts.layout import lay_out
+from topologies.links import impairment_effects
+from topologies.links.impairments import PERFECT, Impairment
+from topologies.model import mesh
+from topologies.model.checks import NAME_LENGTH, check_path
+from topologies.model.core_setting import check_core_names, parse_core_names
+from topologies.model.elements import Edge, Router, mac_of
+from topologies.model.errors import GraphError
+from topologies.model.layout import lay_out
+from topologies.model.next_hops import compute_link_cost
+from topologies.model.static_paths import StaticPath, aggregate_paths
 
 if TYPE_CHECKING:
-    from topologies.parts._hierarchy import Hierarchy
+    from topologies.model.core_search import Hierarchy
 
 
 class Converted(NamedTuple):
@@ -49,6 +45,8 @@ class Converted(NamedTuple):
     found: str
     """Such as "8 hosts, 2 routers, 30% loss on 8 links"."""
     left_out: list[str]
+    problems: list[str]
+    """Why the Graph would give other figures than the script's network, each with its remedy."""
 
 
 _Walks = dict[tuple[str, str], tuple[str, ...]]
@@ -82,10 +80,15 @@ def convert(
     layout = layout.expose_links(links, levels)
     graph, unfit = layout.add_static_paths(layout.build_graph(grouping))
     left_out += graph.left_out
-    if unfit:
-        left_out.append(
-            f"its routes ({abbreviate_distinct_names(unfit)}: the experiment takes shortest paths)"
+    problems = [*wiring.problems]
+    linked = (node for wire in wiring.wires for node in wire.nodes)
+    if apart := [node for node in linked if wiring.nodes[node] == "host" and node not in net]:
+        problems.append(
+            f"no link leads from {abbreviate_distinct_names(apart)} to the other hosts (add one)"
         )
+    if pairs := abbreviate_distinct_names(unfit):
+        left_out.append(f"its routes ({pairs}: approximated by shortest paths)")
+        problems.append(f"an experiment cannot follow the route from {pairs} (remove its detours)")
     node = layout.map_node_numbers(graph)
     gaps = (
         pair for pair, route in wiring.routes.items() if route is None and node.keys() >= {*pair}
@@ -93,7 +96,10 @@ def convert(
     if cut := [(a, b) for a, b in gaps if graph.path_loss(node[a], node[b]) < 1]:
         pairs = abbreviate_distinct_names(map(" to ".join, cut))
         left_out.append(
-            f"the missing route from {pairs} (the experiment uses the path with the fewest hops)"
+            f"the missing route from {pairs} (approximated by the path with the fewest hops)"
+        )
+        problems.append(
+            f"there is no route, or only a tunnel, from {pairs} (add routes, and enable forwarding)"
         )
     if renamed := [f"{old} is {new}" for old, new in layout.names.items() if old != new]:
         left_out.append(f"unsupported names ({abbreviate_distinct_names(renamed)})")
@@ -101,7 +107,8 @@ def convert(
         graph = layout.apply_script_addresses(graph)
     except ValueError:  # a GraphError is one, too
         left_out.append("its addresses (the experiment chooses others)")
-    return Converted(graph, ", ".join(_describe_network(net)), [*wiring.left_out, *left_out])
+    summary = ", ".join(_describe_network(net))
+    return Converted(graph, summary, [*wiring.left_out, *left_out], problems)
 
 
 def _trace_walks(net: Any, wiring: Wiring) -> _Walks:
@@ -231,7 +238,7 @@ class _Layout:
     def _hierarchy(self) -> Hierarchy:
         """The hierarchy of the traffic on the script's routes. Pairs without a route take shortest
         paths."""
-        from topologies.parts._hierarchy import Hierarchy  # it imports networkx
+        from topologies.model.core_search import Hierarchy  # it imports networkx
 
         home = {host: self.names[lan.gateway.node] for lan in self._lans for host in lan.hosts}
         subnets = Counter(self.names[lan.gateway.node] for lan in self._lans)
@@ -260,7 +267,7 @@ class _Layout:
         self, subnets: Mapping[str, int], routing: str, skipped: Iterable[tuple[str, str]] = ()
     ) -> Mapping[tuple[str, str], float]:
         """Returns the traffic on shortest paths, if the `skipped` pairs of routers send nothing."""
-        from topologies.parts._traffic import compute_link_traffic  # it imports networkx
+        from topologies.model.traffic import compute_link_traffic  # it imports networkx
 
         costs = tuple(
             (a, b, compute_link_cost(ms, routing)) for a, b, ms in self._list_link_delays()
@@ -363,7 +370,7 @@ class _Layout:
 
     def build_graph(self, grouping: str) -> Graph:
         """Returns the Graph with its groups, and with addresses that the testbed chooses."""
-        from topologies.parts import _groups  # it imports networkx
+        from topologies.model import groups  # it imports networkx
 
         names, edges = self.names, self._list_edges()
         routers = [Router(names[node], switch=node not in self._routers) for node in self._backbone]
@@ -371,11 +378,11 @@ class _Layout:
         paths = map(self._convert_walk_to_path, {*self._walks.values()} if self._routers else ())
         used = {frozenset(hop) for path in paths for hop in pairwise(path)}
         costs = [Edge(e.a, e.b, Impairment(delay_ms=int({e.a, e.b} not in used))) for e in edges]
-        tree = _mesh.build_spanning_tree(Mesh(routers, costs, core=self._choose_roots()))
+        tree = mesh.build_spanning_tree(Mesh(routers, costs, core=self._choose_roots()))
         graph = self._build_on_tree(sorted(tree, key=lambda router: router.level))
         if grouping == "subnets":
-            return _groups.assign_subnet_groups(graph)
-        return _groups.assign_groups(graph, self._hierarchy, self._build_on_tree)
+            return groups.assign_subnet_groups(graph)
+        return groups.assign_groups(graph, self._hierarchy, self._build_on_tree)
 
     def _choose_roots(self) -> list[str]:
         """Returns the candidates for the root of the spanning tree; empty for the centre of the
@@ -523,7 +530,7 @@ def _describe_impairments(wires: Sequence[Wire]) -> Iterator[str]:
     """Yields a phrase for each kind of impairment, such as "30% loss on 8 links"."""
     if all(end.out.perfect for wire in wires for end in wire[:2]):
         yield "no loss or delay"
-    for name, field in _effects.FIELDS.items():
+    for name, field in impairment_effects.FIELDS.items():
         scale, words = 100 if name.endswith("_ratio") else 1, field.amount
         ways = ([getattr(end.out, name) for end in wire[:2]] for wire in wires)
         if words and (links := [each for each in ways if any(each)]):

@@ -7,9 +7,6 @@ first line of its docstring is what `testbed list metrics` shows:
     def rounds_to_all(tables: RunTables) -> pd.Series[float]:
         '''Time until the last correct node has the multicast.'''
 
-A file may also be one metric of its own name, with `UNIT`, `OF` ("run" or "batch") and
-`compute(tables)`.
-
 `@metric(..., traced=True)` marks a metric that counts sends, receipts or hops. These are not
 recorded for external programs, so the metric is missing for their runs.
 
@@ -31,9 +28,7 @@ These arguments classify the metric. Without them, the first three follow from i
     range=(-1, 1)           no interval leaves it; by default from 0 up, and 0 to 1 for a share
     better="less"           or "more" or "neither"; a plot of two metrics circles the best cells
     if_missed="infinite"    a time from the multicast on that is infinite if hosts were missed
-    waits_for=0.5           a time until this fraction of the hosts has a multicast. It is 1 by
-                            default if the previous or the next argument is given
-    mean_over="deliveries"  or "multicasts": such a time is a mean over these within each run
+    mean_over="deliveries"  or "multicasts": a time that is a mean over these within each run
 
 These arguments control how the metric is displayed. Without them, its name and unit are shown.
 
@@ -42,16 +37,15 @@ These arguments control how the metric is displayed. Without them, its name and 
     shown_as="kB per host"      the unit after a number; `{s}` ends a plural. Seconds are converted
                                 to "ms", and bytes to "kB" or "MB"
     axis_unit="kB"              the same unit on an axis, if it needs other words there
-    shown_in=("rounds", "overview")     the tables and plots that show it by default; see `_display`
-
-These units also appear in JSON and CSV files. Built-in metrics therefore keep their released
-spelling, such as "kB a host", which `_display.spell_out` converts for display.
+    shown_in=("rounds", "overview")     the tables and plots that show it by default; see
+    `display_labels`
 
 A metric returns a series, indexed by run, or with a row for each row of `batches`. It is NaN where
-the metric does not apply, and infinite for something that never happened.
+the metric does not apply, and infinite for something that never happened. Only the metrics of
+`percentiles` are indexed by cell.
 """
 
-from testbed.analysis.metrics._definition import Metric, always, metric
-from testbed.analysis.metrics._registry import load, names, per_batch, per_run
+from testbed.analysis.metrics.definition import Metric, always, metric
+from testbed.analysis.metrics.registry import load, names, per_batch, per_run
 
 __all__ = ["Metric", "always", "load", "metric", "names", "per_batch", "per_run"]

@@ -13,19 +13,10 @@ from fractions import Fraction
 
 import pandas as pd
 
-from agents import _tcp_notes
+from agents import tcp_notes
 from agents.parts.buffer import DUPLICATES
 from testbed.analysis.metrics import metric
-from testbed.analysis.queries import (
-    _arrivals,
-    _tcp_counts,
-    membership,
-    notes,
-    outcomes,
-    program_runs,
-    streams,
-)
-from testbed.analysis.queries._link_use import IP_AND_UDP_BYTES
+from testbed.analysis.queries import arrival_times, notes, outcomes, program_runs, streams
 from testbed.analysis.queries.by_run import (
     count_per_run,
     get_run_column,
@@ -33,53 +24,54 @@ from testbed.analysis.queries.by_run import (
     pack_run_and_host,
     select_event_columns,
 )
-from testbed.experiment._bound import DEFAULT_HOSTS
+from testbed.analysis.queries.load import tcp_counts
+from testbed.analysis.queries.load.link_utilization import IP_AND_UDP_BYTES
+from testbed.analysis.queries.played_faults import count_started_hosts
+from testbed.analysis.queries.protocols import membership
+from testbed.experiment.expect.bound import DEFAULT_HOSTS
 from testbed.experiment.programs.note_names import SENT_BYTES
 from testbed.records.tables import RunTables
 
 
 @metric(
     unit="seconds",
-    needs=_arrivals.has_sources,
+    needs=arrival_times.has_sources,
     words="time to reach 50% of the hosts",
-    head="ms to 50%",
+    head="mean ms to 50%",
     shown_as="ms",
     shown_in={"at_once": 20},
     if_missed="infinite",
-    waits_for=0.5,
 )
 def seconds_to_p50(tables: RunTables) -> pd.Series[float]:
-    """Time until half of the correct nodes have a multicast: the median arrival time."""
-    return _arrivals.compute_seconds_to_reach(tables, 50)
+    """Time until half of the correct nodes have a multicast in one run; see `p50`."""
+    return arrival_times.compute_seconds_to_reach(tables, 50)
 
 
 @metric(
     unit="seconds",
-    needs=_arrivals.has_sources,
+    needs=arrival_times.has_sources,
     words="time to reach 95% of the hosts",
-    head="ms to 95%",
+    head="mean ms to 95%",
     shown_as="ms",
     shown_in={"at_once": 30},
     if_missed="infinite",
-    waits_for=0.95,
 )
 def seconds_to_p95(tables: RunTables) -> pd.Series[float]:
-    """Time until 95% of the correct nodes have a multicast."""
-    return _arrivals.compute_seconds_to_reach(tables, 95)
+    """Time until 95% of the correct nodes have a multicast in one run; see `p95`."""
+    return arrival_times.compute_seconds_to_reach(tables, 95)
 
 
 @metric(
     unit="seconds",
-    needs=_arrivals.has_sources,
+    needs=arrival_times.has_sources,
     words="time to reach 99% of the hosts",
-    head="ms to 99%",
+    head="mean ms to 99%",
     shown_as="ms",
     if_missed="infinite",
-    waits_for=0.99,
 )
 def seconds_to_p99(tables: RunTables) -> pd.Series[float]:
-    """Time until 99% of the correct nodes have a multicast."""
-    return _arrivals.compute_seconds_to_reach(tables, 99)
+    """Time until 99% of the correct nodes have a multicast in one run; see `p99`."""
+    return arrival_times.compute_seconds_to_reach(tables, 99)
 
 
 def _read_percent_of_hosts(name: str, tables: RunTables) -> Fraction:
@@ -92,34 +84,32 @@ def _read_percent_of_hosts(name: str, tables: RunTables) -> Fraction:
 
 @metric(
     unit="seconds",
-    needs=_arrivals.has_sources,
+    needs=arrival_times.has_sources,
     words="time to reach most hosts",
     head="ms to reach",
     shown_as="ms",
     if_missed="infinite",
-    waits_for=DEFAULT_HOSTS,
 )
 def seconds_to_reach(tables: RunTables) -> pd.Series[float]:
     """Time to reach the fraction of correct nodes that `hosts` in `[expect]` specifies.
 
     The number of nodes is rounded up, so 99.9% of 200 are all. Without a bound it is 99.9%.
     """
-    return _arrivals.compute_seconds_to_reach(
+    return arrival_times.compute_seconds_to_reach(
         tables, _read_percent_of_hosts("seconds_to_reach", tables)
     )
 
 
 @metric(
     unit="periods",
-    needs=_arrivals.has_sources,
+    needs=arrival_times.has_sources,
     words="time to reach most hosts",
     shown_as="round{s}",
     if_missed="infinite",
-    waits_for=DEFAULT_HOSTS,
 )
 def rounds_to_reach(tables: RunTables) -> pd.Series[float]:
     """The same as `seconds_to_reach`, in rounds."""
-    seconds = _arrivals.compute_seconds_to_reach(
+    seconds = arrival_times.compute_seconds_to_reach(
         tables, _read_percent_of_hosts("rounds_to_reach", tables)
     )
     return program_runs.mask_runs_without_period(
@@ -129,14 +119,14 @@ def rounds_to_reach(tables: RunTables) -> pd.Series[float]:
 
 @metric(
     unit="seconds",
-    needs=_arrivals.has_sources,
+    needs=arrival_times.has_sources,
     head="mean ms to arrival",
     shown_as="ms",
     mean_over="deliveries",
 )
 def seconds_to_arrival(tables: RunTables) -> pd.Series[float]:
     """Mean arrival time at the correct nodes that a multicast reaches, the source included."""
-    arrivals = _arrivals.tabulate_arrivals(tables)
+    arrivals = arrival_times.tabulate_arrivals(tables)
     total = count_per_run(tables, arrivals["run"], arrivals["seconds"])
     return total / count_per_run(tables, arrivals["run"])
 
@@ -144,11 +134,11 @@ def seconds_to_arrival(tables: RunTables) -> pd.Series[float]:
 @metric(
     unit="bytes per node and multicast",
     traced=True,
-    needs=_arrivals.has_sources,
+    needs=arrival_times.has_sources,
     words="traffic",
-    head="kB sent a host",
-    shown_as="kB a host",
-    axis_unit="kB a host and multicast",
+    head="kB sent per host",
+    shown_as="kB per host",
+    axis_unit="kB per host per multicast",
     shown_in={"at_once": 50},
     cost=True,
 )
@@ -157,26 +147,28 @@ def sent_bytes(tables: RunTables) -> pd.Series[float]:
 
     What still waits at a node's link at the end is left out; it is `backlog_bytes`.
     """
-    return _average_per_node_and_multicast(tables, _tcp_notes.SENT, _count_carried_bytes(tables))
+    return _average_per_node_and_multicast(tables, tcp_notes.SENT, _count_carried_bytes(tables))
 
 
-@metric(unit="bytes per node and multicast", traced=True, needs=_arrivals.has_sources, cost=True)
+@metric(
+    unit="bytes per node and multicast", traced=True, needs=arrival_times.has_sources, cost=True
+)
 def received_bytes(tables: RunTables) -> pd.Series[float]:
     """Mean bytes that a node receives per multicast, counting only complete messages.
 
     Over TCP, all segments and ACKs that reach the node count.
     """
     datagrams = _sum_event_bytes(tables, "receive") + _sum_event_bytes(tables, "duplicate")
-    return _average_per_node_and_multicast(tables, _tcp_notes.RECEIVED, datagrams)
+    return _average_per_node_and_multicast(tables, tcp_notes.RECEIVED, datagrams)
 
 
 @metric(
     unit="bytes per second and node",
     needs=streams.has_streams,
     words="bandwidth per host",
-    head="B/s sent a host",
+    head="B/s sent per host",
     shown_as="byte{s} per second per host",
-    axis_unit="bytes a second",
+    axis_unit="bytes per second",
     shown_in={"detectors": 70},
 )
 def sent_bytes_per_second(tables: RunTables) -> pd.Series[float]:
@@ -185,7 +177,7 @@ def sent_bytes_per_second(tables: RunTables) -> pd.Series[float]:
     Lost packets count, but no backlog. For a program, the host's interface counts all packets.
     """
     counted = notes.average_notes(tables, SENT_BYTES) * get_run_column(tables, "nodes")
-    traced = _tcp_counts.count_link_bytes(tables, _tcp_notes.SENT, _count_carried_bytes(tables))
+    traced = tcp_counts.count_link_bytes(tables, tcp_notes.SENT, _count_carried_bytes(tables))
     total = counted.where(
         program_runs.is_program_run(tables), traced.where(has_recorded_events(tables))
     )
@@ -202,22 +194,22 @@ def _count_carried_bytes(tables: RunTables) -> pd.Series[float]:
 
 def _sum_event_bytes(tables: RunTables, event: str) -> pd.Series[float]:
     run, time_ns, size = select_event_columns(tables, event, "run", "time_ns", "bytes")
-    size = size + IP_AND_UDP_BYTES * _arrivals.count_packets(size)
+    size = size + IP_AND_UDP_BYTES * arrival_times.count_packets(size)
     return count_per_run(tables, run[time_ns >= 0], size[time_ns >= 0])
 
 
 def _average_per_node_and_multicast(
     tables: RunTables, direction: str, datagrams: pd.Series[float]
 ) -> pd.Series[float]:
-    total = _tcp_counts.count_link_bytes(tables, direction, datagrams)
-    each = total / get_run_column(tables, "nodes") / _arrivals.count_multicasts(tables)
+    total = tcp_counts.count_link_bytes(tables, direction, datagrams)
+    each = total / count_started_hosts(tables) / arrival_times.count_multicasts(tables)
     return each.where(has_recorded_events(tables))
 
 
 @metric(
     unit="ratio of copies",
     traced=True,
-    needs=_arrivals.has_sources,
+    needs=arrival_times.has_sources,
     words="duplicate copies",
     shown_in={"at_once": 60},
     cost=True,
@@ -235,11 +227,11 @@ def duplicate_share(tables: RunTables) -> pd.Series[float]:
     got = tables.deliveries
     useful = count_per_run(tables, got["run"].to_numpy()[got["host"] != got["origin"]])
     return (spare / (spare + useful)).where(
-        has_recorded_events(tables) & _arrivals.count_multicasts(tables).notna()
+        has_recorded_events(tables) & arrival_times.count_multicasts(tables).notna()
     )
 
 
-@metric(unit="ratio of nodes", traced=True, needs=_arrivals.has_sources)
+@metric(unit="ratio of nodes", traced=True, needs=arrival_times.has_sources)
 def forwarded_at_once(tables: RunTables) -> pd.Series[float]:
     """Fraction of nodes that first send data at the instant of their first delivery.
 
@@ -255,4 +247,6 @@ def forwarded_at_once(tables: RunTables) -> pd.Series[float]:
     got_ns = got["time_ns"].groupby(pack_run_and_host(got["run"], got["host"])).min()
     runs = sent_ns.index.to_numpy() >> 32
     at_once = count_per_run(tables, runs, sent_ns == got_ns.reindex(sent_ns.index))
-    return (at_once / count_per_run(tables, runs)).where(_arrivals.count_multicasts(tables).notna())
+    return (at_once / count_per_run(tables, runs)).where(
+        arrival_times.count_multicasts(tables).notna()
+    )

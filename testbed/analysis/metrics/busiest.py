@@ -10,7 +10,7 @@ import numpy as np
 import pandas as pd
 
 from testbed.analysis.metrics import metric
-from testbed.analysis.queries import loads
+from testbed.analysis.queries.load import loads
 from testbed.records.tables import RunTables
 
 
@@ -19,7 +19,7 @@ from testbed.records.tables import RunTables
     of="batch",
     words="busiest router",
     head="at busiest router",
-    axis_unit="packets a round",
+    axis_unit="packets per round",
 )
 def busiest_router_packets_per_round(tables: RunTables) -> pd.Series[float]:
     """Packets that the router with the highest mean load forwards, including local traffic.
@@ -34,7 +34,7 @@ def busiest_router_packets_per_round(tables: RunTables) -> pd.Series[float]:
     of="batch",
     words="busiest link",
     head="on busiest link",
-    axis_unit="packets a round",
+    axis_unit="packets per round",
 )
 def busiest_link_packets_per_round(tables: RunTables) -> pd.Series[float]:
     """Packets on the link between routers with the highest mean load, in both directions.
@@ -57,7 +57,7 @@ def busiest_router_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
     unit="packets per multicast",
     of="batch",
     words="busiest link",
-    axis_unit="packets a multicast",
+    axis_unit="packets per multicast",
     cost=True,
 )
 def busiest_link_packets_per_multicast(tables: RunTables) -> pd.Series[float]:

@@ -14,17 +14,10 @@ import numpy as np
 import pandas as pd
 
 from testbed.analysis.metrics import metric
-from testbed.analysis.queries import (
-    _added_load,
-    _core_counts,
-    _single_runs,
-    networks,
-    outcomes,
-    program_runs,
-    spread,
-    streams,
-)
+from testbed.analysis.queries import networks, outcomes, program_runs, spread, streams
 from testbed.analysis.queries.by_run import get_run_column
+from testbed.analysis.queries.load import added_load, core_counts, single_runs
+from testbed.analysis.queries.played_faults import count_started_hosts
 from testbed.analysis.queries.program_runs import is_idle_batch
 from testbed.analysis.queries.spread import compute_rounds_to_reach, find_last_infection_ns
 from testbed.records.tables import RunTables
@@ -34,7 +27,7 @@ from testbed.records.tables import RunTables
     unit="packets per period and multicast",
     of="batch",
     words="core load",
-    axis_unit="packets a round",
+    axis_unit="packets per round",
     shown_in={"rounds": 60},
 )
 def core_packets_per_round(tables: RunTables) -> pd.Series[float]:
@@ -50,9 +43,7 @@ def core_packets_per_round(tables: RunTables) -> pd.Series[float]:
 
 def _divide_by_rounds(tables: RunTables, column: str) -> pd.Series[float]:
     batches = tables.batches
-    rounds = np.maximum(
-        batches["rounds"] * batches["runs"], _single_runs.compute_min_rounds(tables)
-    )
+    rounds = np.maximum(batches["rounds"] * batches["runs"], single_runs.compute_min_rounds(tables))
     rates: pd.Series[float] = batches[column] / rounds
     return rates.where(
         ~streams.is_stream_batch(tables)
@@ -67,9 +58,6 @@ def core_bytes_per_round(tables: RunTables) -> pd.Series[float]:
 
     Missing also for older runs.
     """
-    batches = tables.batches
-    if "core_bytes" not in batches:
-        return pd.Series(np.nan, index=batches.index)
     return _divide_by_rounds(tables, "core_bytes")
 
 
@@ -110,14 +98,14 @@ def core_peak_mbit_per_second(tables: RunTables) -> pd.Series[float]:
     A run's last round counts as a whole one, so a run of only a round or two can have a higher
     mean. Missing without a core, over TCP, and for protocols that send to groups.
     """
-    return 8e-6 * _core_counts.compute_peak_bytes(tables) / get_run_column(tables, "round_s")
+    return 8e-6 * core_counts.compute_peak_bytes(tables) / get_run_column(tables, "round_s")
 
 
 @metric(
     unit="packets per period",
     of="batch",
     words="core load without multicasts",
-    axis_unit="packets a round",
+    axis_unit="packets per round",
     kind="cost",
 )
 def idle_core_packets_per_round(tables: RunTables) -> pd.Series[float]:
@@ -134,8 +122,8 @@ def idle_core_packets_per_round(tables: RunTables) -> pd.Series[float]:
     of="batch",
     words="core load",
     head="core packets per multicast",
-    shown_as="packet{s} a multicast through the core",
-    axis_unit="packets a multicast",
+    shown_as="packet{s} per multicast through the core",
+    axis_unit="packets per multicast",
     shown_in={"programs": 50},
     cost=True,
 )
@@ -149,7 +137,7 @@ def added_core_packets(tables: RunTables) -> pd.Series[float]:
     packets = np.where(
         program_runs.is_program_batch(tables), np.nan, batches["core_packets"].astype(float)
     )
-    for cell_load in _added_load.measure_at_core(tables).values():
+    for cell_load in added_load.measure_at_core(tables).values():
         packets[cell_load.rows] = cell_load.packets[:, 0]
     added: pd.Series[float] = pd.Series(packets, batches.index) / batches["runs"]
     is_dissemination = batches["cell"].isin(
@@ -163,7 +151,7 @@ def added_core_packets(tables: RunTables) -> pd.Series[float]:
     of="batch",
     needs=streams.has_streams,
     words="core load",
-    axis_unit="packets a planned multicast",
+    axis_unit="packets per planned multicast",
     cost=True,
 )
 def core_packets_per_message(tables: RunTables) -> pd.Series[float]:
@@ -184,8 +172,8 @@ def core_packets_per_message(tables: RunTables) -> pd.Series[float]:
     of="batch",
     needs=streams.has_streams,
     words="core load",
-    shown_as="packet{s} a multicast through the core",
-    axis_unit="packets a multicast",
+    shown_as="packet{s} per multicast through the core",
+    axis_unit="packets per multicast",
     cost=True,
 )
 def core_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
@@ -209,7 +197,7 @@ def core_packets_per_multicast(tables: RunTables) -> pd.Series[float]:
     of="batch",
     needs=streams.has_streams,
     words="core load",
-    axis_unit="bytes a multicast",
+    axis_unit="bytes per multicast",
     cost=True,
 )
 def core_bytes_per_message(tables: RunTables) -> pd.Series[float]:
@@ -218,8 +206,6 @@ def core_bytes_per_message(tables: RunTables) -> pd.Series[float]:
     With their IP headers. Missing for older runs.
     """
     batches = tables.batches
-    if "core_bytes" not in batches:
-        return pd.Series(np.nan, index=batches.index)
     cells = tables.runs.drop_duplicates("cell").set_index("cell")
     sent = batches["cell"].map(streams.count_planned_multicasts(cells)) * batches["runs"]
     counted = (
@@ -235,21 +221,12 @@ def core_bytes_per_message(tables: RunTables) -> pd.Series[float]:
     of="batch",
     needs=streams.has_streams,
     words="core load",
-    axis_unit="bytes a second and host",
+    axis_unit="bytes per second per host",
 )
 def core_bytes_per_node(tables: RunTables) -> pd.Series[float]:
-    """Bytes per second that cross the core router in a stream, divided by the number of nodes.
-
-    All packets count, with their IP headers. So this is the cost of a group that is never quiet.
-    Missing for older runs, and for a stream that took no time.
-    """
-    batches = tables.batches
-    if "core_bytes" not in batches:
-        return pd.Series(np.nan, index=batches.index)
-    cells = tables.runs.drop_duplicates("cell").set_index("cell")
-    seconds = batches["rounds"] * batches["runs"] * batches["cell"].map(cells["round_s"])
-    rates: pd.Series[float] = batches["core_bytes"] / seconds / batches["cell"].map(cells["nodes"])
-    return rates.where(streams.is_stream_batch(tables) & ~is_idle_batch(tables) & (seconds > 0))
+    """`core_bytes_per_second`, divided by the number of nodes that ran."""
+    hosts = count_started_hosts(tables).groupby(get_run_column(tables, "cell")).mean()
+    return core_bytes_per_second.compute(tables) / tables.batches["cell"].map(hosts).astype(float)
 
 
 @metric(
@@ -258,13 +235,20 @@ def core_bytes_per_node(tables: RunTables) -> pd.Series[float]:
     needs=streams.has_streams,
     words="core load",
     head="B/s at core",
-    axis_unit="bytes a second",
+    axis_unit="bytes per second",
     shown_in={"detectors": 80},
 )
 def core_bytes_per_second(tables: RunTables) -> pd.Series[float]:
-    """Bytes per second that cross the core router in a stream, including IP headers."""
-    nodes = tables.runs.drop_duplicates("cell").set_index("cell")["nodes"]
-    return core_bytes_per_node.compute(tables) * tables.batches["cell"].map(nodes).astype(float)
+    """Bytes per second that cross the core router in a stream.
+
+    All packets count, with their IP headers. So this is the cost of a group that is never quiet.
+    Missing for older runs, and for a stream that took no time.
+    """
+    batches = tables.batches
+    cells = tables.runs.drop_duplicates("cell").set_index("cell")
+    seconds = batches["rounds"] * batches["runs"] * batches["cell"].map(cells["round_s"])
+    rates: pd.Series[float] = batches["core_bytes"] / seconds
+    return rates.where(streams.is_stream_batch(tables) & ~is_idle_batch(tables) & (seconds > 0))
 
 
 @metric(unit="packets per multicast", of="batch", traced=True, needs=streams.has_streams, cost=True)
@@ -296,7 +280,7 @@ def core_control_per_message(tables: RunTables) -> pd.Series[float]:
     needs=spread.has_single_multicast,
     words="sent between subnets",
     head="sent between subnets per round",
-    axis_unit="packets a round",
+    axis_unit="packets per round",
     kind="cost",
 )
 def core_crossings_per_round(tables: RunTables) -> pd.Series[float]:
@@ -310,7 +294,7 @@ def core_crossings_per_round(tables: RunTables) -> pd.Series[float]:
     last = find_last_infection_ns(tables)
     if tables.hosts.empty:
         return last * np.nan
-    counts = _core_counts.count_crossings(tables)["to_last"]
+    counts = core_counts.count_crossings(tables)["to_last"]
     periods = compute_rounds_to_reach(tables, 1.0)
     periods = periods.clip(lower=1.0).where(periods > 0)
     rates: pd.Series[float] = counts.where(np.isfinite(last)) / periods

@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 from agents.parts.buffer import DUPLICATES
 from agents.parts.retention import round_limit
 from testbed.analysis.metrics import metric
-from testbed.analysis.queries import _arrivals, _costs, notes, program_runs, streams
+from testbed.analysis.queries import arrival_times, notes, program_runs, streams
 from testbed.analysis.queries.by_run import (
     count_per_run,
     get_run_column,
@@ -25,6 +25,8 @@ from testbed.analysis.queries.by_run import (
     max_per_host,
     select_event_columns,
 )
+from testbed.analysis.queries.load import cost_period
+from testbed.analysis.queries.played_faults import count_started_hosts
 from testbed.records.tables import RunTables
 
 HEADERS = 28
@@ -34,14 +36,15 @@ HEADERS = 28
 @metric(
     unit="messages per node",
     traced=True,
-    shown_as="message{s} a host",
+    shown_as="message{s} per host",
     shown_in={"rounds": 50},
     cost=True,
 )
 def traffic(tables: RunTables) -> pd.Series[float]:
     """Mean number of messages of all types that a node sends.
 
-    Messages sent while a protocol warms up do not count. Missing if no event was recorded.
+    Nodes that never ran do not count, as in every cost per node. Nor do messages sent while a
+    protocol warms up. Missing if no event was recorded.
     """
     run, time_ns = select_event_columns(tables, "send", "run", "time_ns")
     return _count_per_node(tables, run[time_ns >= 0])
@@ -51,9 +54,9 @@ def traffic(tables: RunTables) -> pd.Series[float]:
     unit="messages per node",
     traced=True,
     words="traffic until the last host received it",
-    shown_as="message{s} a host",
-    axis_unit="messages a host",
-    needs=_arrivals.has_sources,
+    shown_as="message{s} per host",
+    axis_unit="messages per host",
+    needs=arrival_times.has_sources,
 )
 def traffic_to_last(tables: RunTables) -> pd.Series[float]:
     """The part of `traffic` that is sent until the last delivery.
@@ -61,7 +64,7 @@ def traffic_to_last(tables: RunTables) -> pd.Series[float]:
     It compares a protocol that stops by itself with one that does not.
     """
     run, time_ns = select_event_columns(tables, "send", "run", "time_ns")
-    last_ns = _costs.find_last_delivery_ns(tables)
+    last_ns = cost_period.find_last_delivery_ns(tables)
     sent = _count_per_node(tables, run[(time_ns >= 0) & (time_ns <= look_up_runs(last_ns, run))])
     return sent.where(last_ns.notna())
 
@@ -70,7 +73,7 @@ def traffic_to_last(tables: RunTables) -> pd.Series[float]:
     unit="messages per node",
     traced=True,
     words="payload traffic",
-    axis_unit="messages a host",
+    axis_unit="messages per host",
     cost=True,
 )
 def updates(tables: RunTables) -> pd.Series[float]:
@@ -111,7 +114,7 @@ def most_early_sends(tables: RunTables) -> pd.Series[float]:
 def _count_per_node(tables: RunTables, run: NDArray[Any]) -> pd.Series[float]:
     """Returns the mean number of sends of a node in each run. `run` has the run number of each
     send."""
-    return (count_per_run(tables, run) / get_run_column(tables, "nodes")).where(
+    return (count_per_run(tables, run) / count_started_hosts(tables)).where(
         has_recorded_events(tables)
     )
 
@@ -122,7 +125,7 @@ def data_bytes(tables: RunTables) -> pd.Series[float]:
     run, size, kind = select_event_columns(tables, "send", "run", "bytes", "type")
     data = streams.carry_data(tables, kind)
     total = count_per_run(
-        tables, run[data], size[data] + HEADERS * _arrivals.count_packets(size[data])
+        tables, run[data], size[data] + HEADERS * arrival_times.count_packets(size[data])
     )
     return total / count_per_run(tables, run[data])
 
@@ -193,7 +196,7 @@ def control_heard_per_member(tables: RunTables) -> pd.Series[float]:
     A datagram for a group costs its sender one datagram, and every member one as well [Birman et
     al., TOCS 17(2), 1999, of SRM]. Missing also if every node multicasts.
     """
-    return streams.count_control_per_member(tables)
+    return streams.count_control_per_member(tables, count_started_hosts(tables))
 
 
 @metric(

@@ -23,7 +23,7 @@ from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.spread import select_correct_nodes
 from testbed.experiment.programs.note_names import ACKNOWLEDGED, FORGOTTEN, TRANSIT
 from testbed.records.tables import RunTables, cached_frame
-from topologies.parts import _effects
+from topologies.links import impairment_effects
 
 _NAMES = ("median_stable_latency", "max_stable_latency", "maelstrom_valid", "msgs_per_op")
 _HALVINGS = 24
@@ -111,7 +111,7 @@ def max_stable_lateness(tables: RunTables) -> pd.Series[float]:
     unit="messages per operation",
     needs=_is_requested,
     words="traffic",
-    shown_as="message{s} an operation",
+    shown_as="message{s} per operation",
     shown_in={"maelstrom": 20},
     cost=True,
 )
@@ -188,7 +188,7 @@ def _has_fixed_delays(tables: RunTables, cell: Conditions) -> bool:
     wires = program_runs.get_programs(tables).get(cell.protocol, {}).get("wires")
     return not (
         cell.has_queues
-        or _effects.any_has_effect(cell.impairments, "reorders")
+        or impairment_effects.any_has_effect(cell.impairments, "reorders")
         or any(fault.kind in _HOLDING for fault in cell.faults)
         or (wires == "tcp" and (cell.loses_packets or cell.faults))
     )

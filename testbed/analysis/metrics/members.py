@@ -10,7 +10,7 @@ import pandas as pd
 
 from agents.parts.membership_notes import FAILED, JOINED, LEFT
 from testbed.analysis.metrics import metric
-from testbed.analysis.queries import membership
+from testbed.analysis.queries.protocols import membership
 from testbed.records.tables import RunTables
 
 
@@ -100,7 +100,7 @@ def seconds_to_return(tables: RunTables) -> pd.Series[float]:
 @metric(
     unit="convictions",
     needs=membership.has_reporters,
-    shown_as="false conviction{s} a run",
+    shown_as="false conviction{s} per run",
     axis_unit="per run",
     shown_in={"members": 50},
     better="less",
@@ -149,7 +149,7 @@ def true_convictions(tables: RunTables) -> pd.Series[float]:
     unit="convictions",
     needs=membership.has_reporters,
     words="convictions of paused hosts",
-    shown_as="conviction{s} of paused hosts a run",
+    shown_as="conviction{s} of paused hosts per run",
     axis_unit="per run",
     shown_in={"detectors": 54},
 )

@@ -13,7 +13,8 @@ from agents.protocols.pbbf import AWAKE
 from agents.protocols.rmtp import RmtpData, RmtpRepair
 from agents.protocols.srm import SrmData
 from testbed.analysis.metrics import metric
-from testbed.analysis.queries import message_types, notes, rmtp_repairs, rmtp_statuses, srm_losses
+from testbed.analysis.queries import message_types, notes
+from testbed.analysis.queries.protocols import rmtp_repairs, rmtp_statuses, srm_losses
 from testbed.records.tables import RunTables
 
 
@@ -28,7 +29,7 @@ def request_peak(tables: RunTables) -> pd.Series[float]:
     """SRM: peak number of requests for a lost multicast within one network delay, before any
     backoff.
 
-    The delay is that of the first copies, see `testbed.analysis.queries.srm_losses`.
+    The delay is that of the first copies, see `testbed.analysis.queries.protocols.srm_losses`.
     """
     return srm_losses.average_per_run(tables, "peak")
 

@@ -11,7 +11,8 @@ import pandas as pd
 from agents.parts.sessions import LOG
 from agents.parts.write_log import TENTATIVES
 from testbed.analysis.metrics import metric
-from testbed.analysis.queries import bit_flips, notes, replica_agreement
+from testbed.analysis.queries import notes
+from testbed.analysis.queries.protocols import bit_flips, replica_agreement
 from testbed.records.tables import RunTables
 
 
@@ -66,7 +67,7 @@ def outdated(tables: RunTables) -> pd.Series[float]:
     return replica_agreement.compute_outdated_share(tables)
 
 
-@metric(unit="periods", needs=notes.has_notes, shown_as="round{s}", waits_for=1)
+@metric(unit="periods", needs=notes.has_notes, shown_as="round{s}")
 def rounds_to_agreement(tables: RunTables) -> pd.Series[float]:
     """Time from the last update until all replicas agree permanently; infinite if they never do."""
     return replica_agreement.compute_rounds_to_agreement(tables)

@@ -45,7 +45,6 @@ def _has_spread_time(tables: RunTables) -> pd.Series[bool]:
     words="time to reach half the hosts",
     shown_in={"rounds": 10},
     if_missed="infinite",
-    waits_for=0.5,
 )
 def rounds_to_half(tables: RunTables) -> pd.Series[float]:
     """Time until half of the correct nodes have the multicast; infinite if that never happens.
@@ -98,7 +97,6 @@ def rounds_second_half(tables: RunTables) -> pd.Series[float]:
     shown_as="ms",
     shown_in={"programs": 10},
     if_missed="infinite",
-    waits_for=0.5,
 )
 def seconds_to_half(tables: RunTables) -> pd.Series[float]:
     """The same as `rounds_to_half`, in seconds. It also applies to programs that have no rounds."""

@@ -9,7 +9,9 @@ import numpy as np
 import pandas as pd
 
 from testbed.analysis.metrics import metric
-from testbed.analysis.queries import _costs, cut_off_nodes, membership, outcomes, streams
+from testbed.analysis.queries import outcomes, streams
+from testbed.analysis.queries.load import cost_period
+from testbed.analysis.queries.protocols import cut_off_nodes, membership
 from testbed.records.tables import RunTables
 
 
@@ -79,7 +81,6 @@ def seconds_to_last(tables: RunTables) -> pd.Series[float]:
     head="median ms to last",
     shown_as="ms",
     shown_in={"maelstrom": 50},
-    waits_for=1,
 )
 def median_to_last(tables: RunTables) -> pd.Series[float]:
     """Median over the multicasts of the time until their last delivery.
@@ -101,7 +102,6 @@ def median_to_last(tables: RunTables) -> pd.Series[float]:
     head="max ms to last",
     shown_as="ms",
     shown_in={"stream_at_once": 30, "maelstrom": 80},
-    waits_for=1,
 )
 def longest_to_last(tables: RunTables) -> pd.Series[float]:
     """Longest delay between a multicast and its arrival at a node."""
@@ -251,7 +251,7 @@ def busiest_node(tables: RunTables) -> pd.Series[float]:
     sent = streams.tabulate_multicasts(tables)
     events = tables.events
     selected = events["event"].isin(["send", "receive", "duplicate"]) & (events["time_ns"] >= 0)
-    until_ns = _costs.find_last_delivery_ns(tables).where(
+    until_ns = cost_period.find_last_delivery_ns(tables).where(
         outcomes.tabulate_outcomes(tables)["missed"] == 0
     )
     selected &= ~(events["time_ns"] > events["run"].map(until_ns))

@@ -18,19 +18,20 @@ from weakref import WeakKeyDictionary
 
 import pandas as pd
 
-from agents._large_messages import MAX_SMALL, packets, wire_bytes
+from agents.large_messages import MAX_SMALL, packets, wire_bytes
 from testbed.analysis.queries import faults as stored_faults
 from testbed.analysis.queries import networks
-from testbed.analysis.queries._link_use import LinkUse, measure_link_use
-from testbed.experiment import _dead_hosts, _steady_state
-from testbed.experiment._timers import Timer, read_timers
+from testbed.analysis.queries.load.link_utilization import LinkUse, measure_link_use
+from testbed.experiment import dead_ratio_fault
 from testbed.experiment.faults import KINDS, Fault
+from testbed.experiment.probes import steady_state
+from testbed.experiment.probes.recurring_timers import Timer, read_timers
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
 from topologies.graph import PERFECT, Graph, GraphError, Impairment, sizes
-from topologies.parts import _effects, _rule_version
-from topologies.parts._core import split_core
-from topologies.parts._impairment_field import Effect
+from topologies.links import impairment_effects, rule_version
+from topologies.links.impairment_field import Effect
+from topologies.model.core_setting import split_core
 
 EFFORT = ("repeats", "rounds", "datagrams_per_s", "agents", "max_horizon_rounds")
 """The settings of `[run]` that affect only how much is measured, and by which processes. They are
@@ -38,7 +39,6 @@ not part of a cell's conditions."""
 WINDOW = ("warmup_rounds", "horizon_rounds", "linger_rounds")
 """The settings of `[run]` that decide how long a run is observed. They do not change what happens
 in it."""
-UNRECORDED = "unrecorded"
 
 _ROUND_BASED_PROTOCOLS = ("push", "pull", "push_pull", "topology_aware", "subnet_first", "rumor")
 """Protocols that act once a round and have no timers, so that a round may have any length."""
@@ -73,7 +73,8 @@ class Conditions:
     evidence: str = "emulated"
     engine: str = ""
     """The round-based model that produced the runs; empty if the protocol's own code ran."""
-    impairment_rule: int = _rule_version.LATEST
+    impairment_rule: int = rule_version.LATEST
+    has_old_core_rule: bool = False
     rounds_s: tuple[float, ...] = ()
     """The round lengths that the cell's runs used; empty for an external program without a gossip
     period."""
@@ -98,8 +99,6 @@ class Conditions:
     """The name or time of the cell's result, if a plot must tell several results apart."""
     sent_tcp: bool | None = None
     """Whether routers counted TCP packets of an external program; None if they counted nothing."""
-    defines_on_timer: bool = True
-    """Whether the protocol's class does. Programs and older results count as having timers."""
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Conditions) and not find_differences([self, other])
@@ -146,7 +145,7 @@ class Conditions:
         )
         if self._has_outdated_links:
             values["impairment_rule"] = self.impairment_rule
-        other_faults = _dead_hosts.list_other_faults(self.faults, self.dead_ratio)
+        other_faults = dead_ratio_fault.list_other_faults(self.faults, self.dead_ratio)
         values["faults"] = ", ".join(fault.kind for fault in other_faults)
         values |= fault_fields
         values |= {name: value for name, value in run.items() if name not in EFFORT}
@@ -193,7 +192,7 @@ class Conditions:
         rounds = (
             1
             if self._has_plain_links
-            else _steady_state.compute_default_warm_up(self.graph, self.run)
+            else steady_state.compute_default_warm_up(self.graph, self.run)
         )
         of_timers = (timer.warm_up_rounds(self.run.planned_round_s) for timer in self.timers)
         return self.run.warmup_rounds - rounds in (0, *of_timers)
@@ -203,7 +202,7 @@ class Conditions:
         """Returns whether short saturated runs are known to have the same load as long ones."""
         protocol = self.protocol_source or self.protocol
         graph = None if self._has_plain_links else self.graph
-        return _steady_state.is_steady(protocol, self.options, self.run, graph)
+        return steady_state.is_steady(protocol, self.options, self.run, graph)
 
     @property
     def may_have_timers(self) -> bool:
@@ -239,7 +238,7 @@ class Conditions:
             or self.run.sending_s()
             or timed
             or any(fault.record.turns or fault.kind == "leave" for fault in self.faults)
-            or _effects.any_has_effect(self.impairments, "delays", "throttles")
+            or impairment_effects.any_has_effect(self.impairments, "delays", "throttles")
         )
 
     # The network
@@ -249,13 +248,14 @@ class Conditions:
         """Returns the network. A large one takes seconds to build, and the other properties avoid
         that."""
         names = ("network", "topology", "parameters", "nodes", "loss_ratio", "impairment_rule")
-        return networks.rebuild_graph({name: getattr(self, name) for name in names})
+        cell = {name: getattr(self, name) for name in (*names, "has_old_core_rule")}
+        return networks.rebuild_graph(cell)
 
     @property
     def _has_outdated_links(self) -> bool:
         """Returns whether an older version built this network, and today's rules would build a
         different one from the same settings, or refuse them."""
-        if self.impairment_rule == _rule_version.LATEST:
+        if self.impairment_rule == rule_version.LATEST:
             return False
         rows = [row for fault in self.faults for row in fault.profile or ()]
         if self.loss_ratio and any("loss_ratio" in dict(row.fields) for row in rows):
@@ -263,7 +263,7 @@ class Conditions:
         if self.network or self._has_plain_links:
             return False
         try:
-            return self.graph != replace(self, impairment_rule=_rule_version.LATEST).graph
+            return self.graph != replace(self, impairment_rule=rule_version.LATEST).graph
         except GraphError:
             return True
 
@@ -354,7 +354,7 @@ class Conditions:
     def delay_ms(self) -> tuple[float, float]:
         """Returns the smallest and the largest one-way delay between two hosts, including jitter.
         Queueing and `check_ms` are not included."""
-        if not _effects.any_has_effect(self.impairments, "delays"):
+        if not impairment_effects.any_has_effect(self.impairments, "delays"):
             return 0.0, 0.0
         return networks.compute_delay_range_ms(self.graph)
 
@@ -370,16 +370,16 @@ class Conditions:
 
     @property
     def corrupts(self) -> bool:
-        return _effects.any_has_effect(self.impairments, "corrupts")
+        return impairment_effects.any_has_effect(self.impairments, "corrupts")
 
     @property
     def duplicates(self) -> bool:
-        return _effects.any_has_effect(self.impairments, "copies")
+        return impairment_effects.any_has_effect(self.impairments, "copies")
 
     @property
     def has_queues(self) -> bool:
         """Returns whether any link has a rate limit or a queue limit."""
-        return _effects.any_has_effect(self.impairments, *_effects.QUEUES)
+        return impairment_effects.any_has_effect(self.impairments, *impairment_effects.QUEUES)
 
     @property
     def queueing_ms(self) -> float:
@@ -393,7 +393,7 @@ class Conditions:
     @property
     def may_overflow(self) -> bool:
         """Returns whether a full queue may have dropped a packet."""
-        limited = _effects.any_has_effect(self.impairments, "overflows")
+        limited = impairment_effects.any_has_effect(self.impairments, "overflows")
         use = self.link_use
         return limited and (use is None or use.may_overflow or use.busy_ratio >= 1)
 
@@ -403,16 +403,16 @@ class Conditions:
         large messages or links that keep state."""
         return (
             self.run.payload_bytes > MAX_SMALL
-            or _effects.any_has_effect(self.impairments, *_effects.STATE)
-            or any(_has_weather_effect(fault, *_effects.STATE) for fault in self.faults)
+            or impairment_effects.any_has_effect(self.impairments, *impairment_effects.STATE)
+            or any(_has_weather_effect(fault, *impairment_effects.STATE) for fault in self.faults)
         )
 
     @property
     def _further_link_losses(self) -> list[str]:
         """Returns the causes of loss on an idle link that `path_loss` leaves out, such as
         "corruption"."""
-        names = _effects.list_used_fields(self.impairments, "loses")
-        return [_effects.FIELDS[name].words for name in names if name != "loss_ratio"]
+        names = impairment_effects.list_used_fields(self.impairments, "loses")
+        return [impairment_effects.FIELDS[name].words for name in names if name != "loss_ratio"]
 
     @property
     def packets_a_message(self) -> int:
@@ -438,7 +438,7 @@ class Conditions:
         by_weather = any("loss_ratio" in dict(row.fields) for row in rows)
         if is_live:
             return by_weather or any(fault.kind == "loss" for fault in self.faults)
-        return by_weather and self.impairment_rule != _rule_version.LATEST
+        return by_weather and self.impairment_rule != rule_version.LATEST
 
     @property
     def other_losses(self) -> list[str]:
@@ -458,14 +458,10 @@ def read_conditions(tables: RunTables) -> Mapping[int, Conditions]:
         cells = {cell["index"]: cell for cell in _read_cells_from_runs(tables)}
         for cell in tables.manifest.get("experiment", {}).get("cells", ()):
             cells[cell["index"]] = cells.get(cell["index"], {}) | cell
-        if tables.manifest.get("programs"):  # older versions ran them with the machine's TCP
-            for cell in cells.values():
-                cell["run"] = {"congestion_control": UNRECORDED, **cell.get("run", {})}
         origin = tables.evidence, str(tables.manifest.get("engine", ""))
         rounds = _collect_round_lengths(tables)
         counting = _collect_routers_counting_returns(tables)
         sent_tcp = _find_cells_with_tcp(tables)
-        memory = tables.manifest.get("memory", {})
         conditions = {
             index: replace(
                 parse_conditions(cell, *origin),
@@ -473,7 +469,6 @@ def read_conditions(tables: RunTables) -> Mapping[int, Conditions]:
                 counting_returns=counting.get(index),
                 sent_tcp=sent_tcp.get(index),
                 is_live="script" in tables.manifest,
-                defines_on_timer=memory.get(cell.get("protocol"), {}).get("defines_on_timer", True),
             )
             for index, cell in cells.items()
         }
@@ -539,7 +534,6 @@ def parse_conditions(
         "timers": read_timers(cell),
         "evidence": evidence,
         "engine": engine if engine in ENGINES_WITHOUT_NETWORK else "",
-        "impairment_rule": networks.get_impairment_rule(cell),
     }
     return Conditions(**field_values)
 
@@ -624,7 +618,7 @@ def _only_delays(fault: Fault) -> bool:
 
 
 def _has_weather_effect(fault: Fault, *effects: Effect) -> bool:
-    names = _effects.list_fields(*effects)
+    names = impairment_effects.list_fields(*effects)
     return any(value for row in fault.profile or () for name, value in row.fields if name in names)
 
 
@@ -632,8 +626,8 @@ def _list_fault_fields(cell: Conditions) -> Iterator[tuple[str, Any]]:
     """Yields the name and value of each field of the faults. Several faults of one kind are
     numbered from 1. `dead_ratio` stands for all fields of its fault."""
     if cell.dead_ratio is not None:
-        yield _dead_hosts.KEY, cell.dead_ratio
-    faults = _dead_hosts.list_other_faults(cell.faults, cell.dead_ratio)
+        yield dead_ratio_fault.KEY, cell.dead_ratio
+    faults = dead_ratio_fault.list_other_faults(cell.faults, cell.dead_ratio)
     kinds = [fault.kind for fault in faults]
     for index, fault in enumerate(faults):
         several = kinds.count(fault.kind) > 1

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from functools import lru_cache
 from itertools import pairwise
 from math import prod
 from statistics import fmean
 from typing import Any
 
-from testbed.experiment._path_ranges import DELAY_MS, LOSS_RATIO, compute_path_range
+from testbed.experiment.probes.path_ranges import DELAY_MS, LOSS_RATIO, compute_path_range
 from topologies import catalog
 from topologies.formats import manifest_json
 from topologies.graph import Graph, Impairment
-from topologies.parts import _effects, _rule_version
-from topologies.parts._setting_names import impairs_level
+from topologies.links import impairment_effects, rule_version
+from topologies.parameters.setting_names import impairs_level
 
 UNIMPAIRED = {
     "loss": "end_to_end",
@@ -26,22 +28,28 @@ UNIMPAIRED = {
 def rebuild_graph(cell: Mapping[str, Any]) -> Graph:
     """Builds the network of a manifest's cell. Raises `GraphError` for a topology that is not known
     here."""
+    graph = _build_graph(cell)
+    if cell.get("has_old_core_rule") and any(map(graph.subnets_of, graph.cores)):
+        return _apply_old_core_rule(graph)
+    return graph
+
+
+@lru_cache(maxsize=64)
+def _apply_old_core_rule(graph: Graph) -> Graph:
+    return replace(graph, has_old_core_rule=graph.lan == "routed" and not graph.core_is_chosen)
+
+
+def _build_graph(cell: Mapping[str, Any]) -> Graph:
     if network := cell.get("network"):
         return manifest_json.from_text(network)
     own: Mapping[str, Any] = cell["parameters"]
     with (
-        _rule_version.use_version(get_impairment_rule(cell)),
-        _rule_version.use_stored_grouping(own),
+        rule_version.use_version(cell.get("impairment_rule", rule_version.LATEST)),
+        rule_version.use_stored_grouping(own),
     ):
         return catalog.build(
             cell["topology"], hosts=cell["nodes"], loss_ratio=cell["loss_ratio"], **own
         )
-
-
-def get_impairment_rule(cell: Mapping[str, Any]) -> int:
-    """Returns the version of the rules by which a cell's settings became link impairments. If the
-    manifest lacks it, it is 2 for a cell with `max_horizon_rounds`, and otherwise 1."""
-    return int(cell.get("impairment_rule", 2 if "max_horizon_rounds" in cell.get("run", ()) else 1))
 
 
 def path_loss(cell: Mapping[str, Any]) -> tuple[float, float] | None:
@@ -71,7 +79,9 @@ def compute_loss_range(network: Graph) -> tuple[float, float]:
 def compute_delay_range_ms(network: Graph) -> tuple[float, float]:
     """Returns the shortest and the longest delay between two hosts, if each link adds its jitter
     once."""
-    return compute_path_range(network, DELAY_MS._replace(of_link=_effects.compute_delay_ms))
+    return compute_path_range(
+        network, DELAY_MS._replace(of_link=impairment_effects.compute_delay_ms)
+    )
 
 
 def compute_shares_reaching_core(network: Graph) -> tuple[float, ...]:

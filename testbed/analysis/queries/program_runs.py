@@ -40,12 +40,10 @@ def is_program_batch(tables: RunTables) -> pd.Series[bool]:
 
 def is_idle_batch(tables: RunTables) -> pd.Series[bool]:
     """Returns, for each batch, whether no node multicast anything."""
-    if "idle" not in tables.batches:
-        return pd.Series(False, index=tables.batches.index)
-    return tables.batches["idle"].fillna(False).astype(bool)
+    return tables.batches["idle"].isin([True])
 
 
-def _tails(tables: RunTables) -> pd.Series[bool]:
+def is_tail_batch(tables: RunTables) -> pd.Series[bool]:
     """Returns, for each row of `batches`, whether it has a program's packets after the end of its
     runs."""
     if not get_programs(tables):

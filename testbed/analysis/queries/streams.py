@@ -197,16 +197,18 @@ def count_control_received(
     return heard[0] + heard[1]
 
 
-def count_control_per_member(tables: RunTables, *, sending: bool = False) -> pd.Series[float]:
+def count_control_per_member(
+    tables: RunTables, hosts: pd.Series[float], *, sending: bool = False
+) -> pd.Series[float]:
     """Returns, by run, the mean datagrams without data that a non-source node receives per
-    multicast; NaN without such a node. `sending` counts only from the first multicast to the
-    last."""
+    multicast; NaN without such a node. `hosts` is the number of nodes that ran. `sending` counts
+    only from the first multicast to the last."""
     heard, at_sources = (
         count_control_received(tables, by_sources=by_sources, sending=sending)
         for by_sources in (False, True)
     )
     sources = tabulate_multicasts(tables).groupby("run")["origin"].nunique()
-    members = tables.runs.set_index("run")["nodes"] - sources
+    members = hosts - sources
     return (heard - at_sources) / members.where(members > 0)
 
 

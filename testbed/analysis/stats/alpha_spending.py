@@ -18,25 +18,26 @@ from collections.abc import Sequence
 POWER = 3.0
 """The power of t. After half of the runs, an eighth of the error rate may be spent."""
 
+DOUBLING = (0.8, 0.1, 0.05, 0.05)
+"""The shares of the error rate for looks that each double the runs. The first decides almost
+always. Doubling the runs gains more power than the smaller shares cost."""
 
-EARLY = 1 / 3
-"""The power for two looks of which the first decides almost always. It may spend four fifths of the
-error rate. The second look has twice the runs, so the rest is enough for it."""
+DOUBLING_ONCE = (0.8, 0.2)
+"""The same for only two looks."""
 
 
-def allocate_error_rate(looks: Sequence[float], alpha: float, power: float = POWER) -> list[float]:
+def allocate_error_rate(looks: Sequence[float], alpha: float) -> list[float]:
     """Returns the error rate that each interim analysis (look) may use. `looks` are rising shares
-    of the runs, and the last one is 1. A lower `power` leaves more for the first look.
+    of the runs, and the last one is 1.
 
     allocate_error_rate([1/3, 2/3, 1], 0.05) = [0.0019, 0.0130, 0.0352]
-    allocate_error_rate([1/2, 1], 0.05, EARLY) = [0.0397, 0.0103]
     """
     before = (0.0, *looks[:-1])
     if not looks or looks[-1] != 1 or any(b >= a for b, a in zip(before, looks, strict=True)):
         raise ValueError(
             f"looks {tuple(looks)}: give increasing fractions of the runs, ending with 1"
         )
-    return [alpha * (a**power - b**power) for b, a in zip(before, looks, strict=True)]
+    return [alpha * (a**POWER - b**POWER) for b, a in zip(before, looks, strict=True)]
 
 
 def count_new_runs(total: int, looks: Sequence[float], place: int) -> int:

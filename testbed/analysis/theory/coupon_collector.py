@@ -9,8 +9,6 @@ without replacement within a round; both change the count by at most one round o
 
 from __future__ import annotations
 
-import math
-
 from testbed.simulator.rounds.distinct_hits import check_ratio
 
 
@@ -21,15 +19,6 @@ def mean_sends(nodes: int, loss_ratio: float = 0.0) -> float:
     mean_sends(64) = 297.9, mean_sends(64, loss_ratio=0.5) = 595.8
     """
     return sum(1 / p for p in _list_infection_probabilities(nodes, loss_ratio))
-
-
-def sd_sends(nodes: int, loss_ratio: float = 0.0) -> float:
-    """Standard deviation of the sends up to the last infection; it stays near 1.28 N for large N.
-
-    Domain: as `mean_sends`.
-    sd_sends(64) = 78.5
-    """
-    return math.sqrt(sum((1 - p) / p**2 for p in _list_infection_probabilities(nodes, loss_ratio)))
 
 
 def _list_infection_probabilities(nodes: int, loss_ratio: float) -> list[float]:

@@ -41,22 +41,6 @@ def most_children(nodes: int, arity: int) -> int:
     return min(nodes - 1, arity)
 
 
-def count_cut_off(nodes: int, arity: int, failed: int = 1) -> int:
-    """Returns how many nodes miss a multicast when `failed` does not forward: itself and all below
-    it.
-
-    count_cut_off(15, 2) = 7; the root's failure cuts off everybody
-    """
-    _check_parameters(nodes, arity)
-    if not 0 <= failed < nodes:
-        raise ValueError(f"failed = {failed} is not within 0..{nodes - 1}")
-    first, last, total = failed, failed, 0
-    while first < nodes:
-        total += min(last, nodes - 1) - first + 1
-        first, last = first * arity + 1, last * arity + arity
-    return total
-
-
 def list_descendants(nodes: int, arity: int, top: int) -> list[int]:
     """Returns the descendants of node `top`, level by level.
 

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from testbed.cli._screen import is_standard_output
 from testbed.cli.exits import print_json
 from testbed.cli.options import UserPathType, as_json, metric_option, results_option, runs
+from testbed.cli.screen import is_standard_output
 
 if TYPE_CHECKING:
-    from testbed.analysis.summaries.differences import Comparison
+    from testbed.summary.answer.differences import Comparison
 
 
 @click.command()
@@ -96,16 +96,15 @@ def _finite_or_none(value: Any) -> Any:
 
 
 def show(found: Comparison, output: Path | None) -> None:
-    from testbed.analysis.summaries.differences import format_condition_value
-    from testbed.reports import _effects_table, text_tables
-    from testbed.reports._expect import verdict_blocks
-    from testbed.reports.terminal import Terminal
+    from testbed.reports.terminal import effects_table, table_layout, verdict_blocks
+    from testbed.reports.terminal.console import Terminal
+    from testbed.summary.answer.differences import format_condition_value
 
     console = Terminal()
-    answer, columns, notes = _effects_table.prepare_comparison(found)
+    answer, columns, notes = effects_table.prepare_comparison(found)
     if not found.has_chosen_metrics:
         verdict_blocks.show(console, found._claims)
-    _effects_table.show(console, answer)
+    effects_table.show(console, answer)
     named = found.labels == found.names
     if not named:  # names of runs are too long for a column
         console.say("A: {}\nB: {}".format(*found.names))
@@ -120,7 +119,7 @@ def show(found: Comparison, output: Path | None) -> None:
                 f"{name}: {format_condition_value(before)} against {format_condition_value(after)}"
             )
     if columns:
-        console.print(text_tables.render_tables(columns, console.width))
+        table_layout.show_columns(console, columns, keys=2)
     for line in notes:
         console.say(line)
     if output is not None:

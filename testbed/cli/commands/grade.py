@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from testbed.cli.exits import in_lab, print_json, say
+from testbed.cli.exits import in_lab, print_json
 from testbed.cli.options import UserPathType, as_json
 from testbed.errors import LabRefused, UsageError
 
@@ -47,6 +47,11 @@ if TYPE_CHECKING:
     help="Mark submissions after this time (such as '2026-10-01 18:00') as late. Applies to "
     "Blackboard and Gradescope exports.",
 )
+@click.option(
+    "--no-isolation",
+    is_flag=True,
+    help="Grade without Linux namespaces. Solutions can then read all your files.",
+)
 @as_json
 def grade(
     folder: Path,
@@ -55,6 +60,7 @@ def grade(
     hosts: int,
     as_json: bool,
     due: datetime | None = None,
+    no_isolation: bool = False,
 ) -> int:
     """Grades students' solutions, and writes feedback for each.
 
@@ -70,12 +76,16 @@ def grade(
         raise UsageError(
             f"--hosts: {name or chosen.name} is not a multicast assignment; remove --hosts"
         )
+    if hosts and no_isolation:
+        raise UsageError("--hosts: emulation needs namespaces; remove --hosts or --no-isolation")
 
     def grade_and_print() -> int:
         from testbed import progress
 
         with progress.progress_bar() as bar:
-            grades = grade_class.grade(folder, chosen, output, bar, on_hosts=hosts, due=due)
+            grades = grade_class.grade(
+                folder, chosen, output, bar, on_hosts=hosts, due=due, isolated=not no_isolation
+            )
         if as_json:
             print_json(grade_class.make_json_document(grades))
         else:
@@ -86,16 +96,12 @@ def grade(
                 click.echo(f"to import: {table}")
         return 0
 
-    try:
-        return in_lab(grade_and_print)  # solutions get no network, and leave no process behind
-    except LabRefused as error:
-        say(
-            f"private namespaces are unavailable: {error}; solutions run with resource limits only",
-            0,
-        )
-        if hosts:
-            raise
+    if no_isolation:
         return grade_and_print()
+    try:
+        return in_lab(grade_and_print)  # no solution's process outlives the command
+    except LabRefused as error:
+        raise LabRefused(f"{error}; {grade_class.NO_ISOLATION}") from error
 
 
 @click.command()
@@ -136,7 +142,7 @@ def _show_grades(grades: Sequence[Grade], most: float) -> None:
     from rich.box import SIMPLE_HEAD
     from rich.table import Table
 
-    from testbed.reports.terminal import Terminal
+    from testbed.reports.terminal.console import Terminal
 
     who = "student" if any(each.id for each in grades) else "file"
     table = Table(who, "points", "feedback", box=SIMPLE_HEAD, padding=(0, 1, 0, 0))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shutil
 import sys
-import textwrap
 from collections.abc import Sequence
 from dataclasses import asdict
 from pathlib import Path
@@ -12,12 +11,14 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from agents.options import suggest_names
 from testbed.cli.exits import print_json
 from testbed.cli.options import as_json, results_option
-from testbed.errors import UsageError, suggest_names
+from testbed.errors import UsageError
+from testbed.spelling import wrap_lines
 
 if TYPE_CHECKING:
-    from testbed.records._listing import StoredResult
+    from testbed.records.listing import StoredResult
 
 KINDS = ("protocols", "programs", "topologies", "experiments", "claims", "metrics", "plots")
 _CHOICES = (*KINDS, "results")
@@ -87,7 +88,9 @@ def _show_options(options: Sequence[dict[str, Any]]) -> None:
 
 
 def _list_results(folder: Path, as_json: bool) -> None:
-    from testbed.records._listing import list_stored_results
+    from rich import filesize
+
+    from testbed.records.listing import list_stored_results
 
     stored = list_stored_results(folder)
     if as_json:
@@ -96,7 +99,7 @@ def _list_results(folder: Path, as_json: bool) -> None:
         click.echo(f"No results in {folder}; run an experiment, or name a folder with --results.")
     else:
         _print_results(stored)
-        click.echo(f"{_format_size(sum(each.size_bytes for each in stored))} in total")
+        click.echo(f"{filesize.decimal(sum(each.size_bytes for each in stored))} in total")
 
 
 def _print_results(stored: Sequence[StoredResult]) -> None:
@@ -110,22 +113,17 @@ def _print_results(stored: Sequence[StoredResult]) -> None:
         if len(line) + 2 + widths[-1] <= room:
             click.echo(f"{line}  {settings}")
         else:
-            click.echo("\n    ".join([line, *textwrap.wrap(settings, max(room - 4, 20))]))
+            click.echo("\n    ".join([line, *wrap_lines(settings, max(room - 4, 20))]))
 
 
 def _format_row(result: StoredResult) -> tuple[str, ...]:
+    from rich import filesize
+
     about = ": ".join(filter(None, [result.given_name, result.describe_settings()])) or "-"
     return (
         result.name,
         result.date[:16].replace("T", " "),
         result.evidence.replace("emulated and simulated", "mixed") or "-",
-        _format_size(result.size_bytes),
+        filesize.decimal(result.size_bytes),
         about if result.state == "complete" else f"{about}  ({result.state})",
     )
-
-
-def _format_size(size_bytes: int) -> str:
-    for unit, factor in (("GB", 1e9), ("MB", 1e6)):
-        if size_bytes >= factor:
-            return f"{size_bytes / factor:.1f} {unit}"
-    return f"{size_bytes / 1e3:.0f} kB"

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import os
+import tempfile
 import webbrowser
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import click
@@ -25,7 +27,8 @@ def open_(port: int, results: Path) -> int:
     """Shows all results in the browser.
 
     The page lists all runs with their results, compares any two of them, and shows the progress of
-    running experiments. It is accessible only from this machine. Press Ctrl-C to stop the server.
+    running experiments. It is accessible only from this machine, and only with the token in the
+    printed address. Press Ctrl-C to stop the server.
     """
     from testbed.reports.html.results_server import ResultsServer
 
@@ -35,11 +38,18 @@ def open_(port: int, results: Path) -> int:
         home = ResultsServer(results.resolve(), port)
     except OSError as error:
         raise UsageError(f"--port {port}: {error.strerror}; choose another one") from error
-    with home:
+    with home, ExitStack() as files:
         click.echo(f"{home.address}  (press Ctrl-C to stop)")
         # Without a screen, Python would choose a browser that takes over the terminal.
         if os.environ.get("DISPLAY") or os.environ.get("WAYLAND_DISPLAY"):
-            webbrowser.open(home.address)
+            # Other users can read the browser's arguments, so a private file holds the token. It is
+            # not in /tmp, which Ubuntu's browsers cannot read.
+            with suppress(OSError):
+                page = tempfile.NamedTemporaryFile("w", suffix=".html", prefix=".", dir=home.folder)
+                files.enter_context(page)
+                page.write(f'<meta http-equiv="refresh" content="0;url={home.address}">')
+                page.flush()
+                webbrowser.open(Path(page.name).as_uri())
         try:
             home.serve_forever()
         except KeyboardInterrupt:

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any
 import click
 from click.shell_completion import CompletionItem
 
-from testbed.cli._screen import details_option
 from testbed.cli.exits import present, print_json, say
 from testbed.cli.options import (
     as_json,
@@ -23,10 +22,11 @@ from testbed.cli.options import (
     resume_option,
     seed_option,
 )
+from testbed.cli.screen import details_option
 from testbed.errors import UsageError
 
 if TYPE_CHECKING:
-    from testbed.reports.outcome import Outcome
+    from testbed.reports.terminal.outcome import Outcome
 
 
 def _complete_machine_name(
@@ -70,10 +70,7 @@ def add(machine: str, address: str | None, vagrant: bool) -> int:
     if vagrant:
         named = machines.Machine(machine, vagrant=os.getcwd())
 
-    def confirm_host_key(question: str) -> bool:
-        return sys.stdin.isatty() and click.confirm(f"{question}. Is this correct?", err=True)
-
-    with connection.connect(named, confirm_host_key) as connected:
+    with connection.connect(named, may_ask=sys.stdin.isatty()) as connected:
         ready = connected.ask("look")["code"]
     machines.save_machine(named)
     if not ready:
@@ -146,14 +143,19 @@ def run(
     Ctrl-C ends the run, and keeps its finished cells on that machine for --resume.
     """
     from testbed import experiment, progress
-    from testbed.records._named_result import check_new_name
-    from testbed.runner._seeded_loading import choose_seed
+    from testbed.records.named_result import check_new_name
+    from testbed.runner.added_sizes import load_with_needed_sizes
     from testbed.runner.remote import dispatch, machines
-    from topologies._hooks import use_seed
+    from testbed.runner.seeded_loading import choose_seed
+    from topologies.file_reader_hook import use_seed
 
     target = machines.find(machine)
+
+    def load(more: Sequence[str]) -> experiment.Experiment:
+        return experiment.load(**asked | {"settings": [*asked["settings"], *more]})
+
     with use_seed(seed := choose_seed(seed, continues=resume)):
-        loaded = experiment.load(**asked)
+        loaded = load_with_needed_sizes(load, engine="")
     if result_name is not None:
         check_new_name(result_name, results, [*experiment.names(), loaded.name])
         loaded = replace(loaded, origin={**loaded.origin, "name": result_name})

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 
 import click
 
-from testbed.cli._screen import is_standard_output
 from testbed.cli.exits import print_json, say
 from testbed.cli.options import UserPathType, as_json, metric_option, names_of, results_option, runs
+from testbed.cli.screen import is_standard_output
 from testbed.errors import UsageError
 
 if TYPE_CHECKING:
@@ -27,7 +27,7 @@ _SCALES = click.Choice(["linear", "log"], case_sensitive=False)
     "--x",
     default="",
     metavar="NAME",
-    help="The setting (named as in --set) or metric on the x axis.",
+    help="The setting (named as in --set) or metric on the x axis; time shows the core's load.",
 )
 @click.option(
     "--y",
@@ -126,14 +126,17 @@ def plot(
     accepts --hue, and the options for scales and axis labels.
     """
     from testbed.progress import progress_bar
-    from testbed.runner import background, fast_imports
+    from testbed.runner import fast_imports
+    from testbed.runner.workers import background
 
     with fast_imports.pause_gc_for_import("pandas"):
-        from testbed.records._named_result import find_result
+        from testbed.records.named_result import find_result
         from testbed.reports import plots, redraw
-        from testbed.reports.plots._view import is_file_name
+        from testbed.reports.plots.view import is_file_name
+        from testbed.runner.finish import complete_interrupted
 
     run_dir, *others = (find_result(each, results) for each in (run, *further))
+    complete_interrupted(run_dir)
     metrics = tuple(name.strip() for each in y for name in each.split(","))
     pairs = tuple((old, new) for old, _, new in (each.partition("=") for each in labels))
     conditions = tuple(map(_parse_condition, where))
@@ -186,17 +189,21 @@ def _write_one_plot(
     file: Path,
 ) -> str:
     """Writes one plot to a file, and returns its caption."""
-    from testbed.reports import _run_verdicts, _single_plot, redraw
-    from testbed.reports.plots import _style
+    from testbed.reports import redraw, single_plot
+    from testbed.reports.plots.style import theme
+    from testbed.reports.terminal import run_verdicts
 
-    if {*formats} - {_single_plot.check_output(file)}:
+    if {*formats} - {single_plot.check_output(file)}:
         raise UsageError(f"--output {file}: its suffix selects the format; leave out --format")
     if len(names) > 1:
         raise UsageError(f"--output {file}: a file holds one plot; name {' or '.join(names)}")
-    results, verdicts = [*map(redraw.tables_of, folders)], _run_verdicts.read_verdicts(folders[0])
-    figure = _single_plot.draw_plot(folders, results, verdicts, names, view, size)
-    _single_plot.save_plot(figure, file, size)
-    return _style.captions.get(figure, "")
+    results, verdicts = (
+        [*map(redraw.tables_of, folders)],
+        run_verdicts.read_built_in_verdicts(folders[0]),
+    )
+    figure = single_plot.draw_plot(folders, results, verdicts, names, view, size)
+    single_plot.save_plot(figure, file, size)
+    return theme.captions.get(figure, "")
 
 
 @click.command()
@@ -232,14 +239,15 @@ def report(
 
     RUN is named as for `testbed plot`. The default is `latest`.
     """
-    from testbed.experiment._metric_names import parse_names
+    from testbed.experiment.expect.metric_names import parse_names
     from testbed.progress import progress_bar
-    from testbed.records._named_result import find_result
-    from testbed.reports import _runs_csv, html
+    from testbed.records.named_result import find_result
+    from testbed.reports import html
+    from testbed.reports.export import runs_csv
 
     run_dir = find_result(run, results)
     if is_standard_output(output, as_json):
-        format_text = _runs_csv.format_stored_csv if per_run else html.text
+        format_text = runs_csv.format_stored_csv if per_run else html.text
         click.echo(format_text(run_dir, parse_names(metrics)).encode(), nl=False)
         return 0
     with progress_bar() as progress:

@@ -7,7 +7,6 @@ from typing import Any
 
 import click
 
-from testbed.cli._screen import Screen, details_option
 from testbed.cli.exits import in_lab
 from testbed.cli.options import (
     experiment_options,
@@ -17,6 +16,7 @@ from testbed.cli.options import (
     resume_option,
     seed_option,
 )
+from testbed.cli.screen import Screen, details_option
 
 
 @click.command()
@@ -53,7 +53,16 @@ def run(
     from testbed.runner import tasks
 
     screen = Screen(as_json=as_json, plots=not no_plots, junit=junit, details=details)
-    task = tasks.run(
+
+    def emulate() -> int:
+        from testbed import progress
+        from testbed.reports.terminal import live as live_display
+
+        return screen.present(
+            task.work, live_display.show_live_progress() if live else progress.progress_bar()
+        )
+
+    with tasks.run(
         results=results,
         seed=seed,
         resume=resume,
@@ -61,14 +70,5 @@ def run(
         plots=not no_plots,
         on_summary=screen.show_summary,
         **experiment_arguments,
-    )
-
-    def emulate() -> int:
-        from testbed import progress
-        from testbed.reports import live as live_display
-
-        return screen.present(
-            task.work, live_display.show_live_progress() if live else progress.progress_bar()
-        )
-
-    return in_lab(emulate, results / task.name)
+    ) as task:
+        return in_lab(emulate, results / task.name)

@@ -13,7 +13,7 @@ def setup() -> int:
 
     It also prints the command that installs them. In a clone, `make setup-all` does it for you.
     """
-    from testbed import commit
+    from testbed.install import commit
 
     script = commit.set_up_file("setup.sh")
     return subprocess.run(["sh", str(script), "--packages"], check=False).returncode

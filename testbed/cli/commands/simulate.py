@@ -9,7 +9,6 @@ from typing import Any
 
 import click
 
-from testbed.cli._screen import Screen, details_option
 from testbed.cli.exits import in_lab
 from testbed.cli.options import (
     experiment_options,
@@ -19,6 +18,7 @@ from testbed.cli.options import (
     resume_option,
     seed_option,
 )
+from testbed.cli.screen import Screen, details_option
 from testbed.errors import LabRefused
 
 ENGINES = ("event", "rounds", "counts")
@@ -71,15 +71,6 @@ def simulate(
     from testbed.runner import tasks
 
     screen = Screen(as_json=as_json, plots=not no_plots, junit=junit, details=details)
-    task = tasks.simulate(
-        results=results,
-        seed=seed,
-        resume=resume,
-        engine=engine,
-        plots=not no_plots,
-        on_summary=screen.show_summary,
-        **asked,
-    )
 
     def run_simulation() -> int:
         from testbed import progress
@@ -89,9 +80,18 @@ def simulate(
 
         return screen.present(task.work, progress.progress_bar())
 
-    # A simulation needs no network. It runs in a lab so that it ends with the `make` or `sudo` that
-    # started it.
-    try:
-        return in_lab(run_simulation, results / task.name)
-    except LabRefused:
-        return run_simulation()
+    with tasks.simulate(
+        results=results,
+        seed=seed,
+        resume=resume,
+        engine=engine,
+        plots=not no_plots,
+        on_summary=screen.show_summary,
+        **asked,
+    ) as task:
+        # A simulation needs no network. It runs in a lab so that it ends with the `make` or `sudo`
+        # that started it.
+        try:
+            return in_lab(run_simulation, results / task.name)
+        except LabRefused:
+            return run_simulation()

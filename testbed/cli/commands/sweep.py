@@ -7,9 +7,9 @@ from typing import Any
 
 import click
 
-from testbed.cli._screen import details_option, present_sweep
 from testbed.cli.exits import INTERRUPTED, in_lab, say
 from testbed.cli.options import cluster_options, experiment_options, plots_option, seed_option
+from testbed.cli.screen import details_option, present_sweep
 
 KEPT = "finished trials are kept; repeat the command to continue the sweep"
 
@@ -70,9 +70,8 @@ def sweep(
 
     Repeat the command to resume an interrupted sweep; finished trials are not run again.
 
-    With --expect, or with a growth rate or comparison in [expect], the command exits with 3 if a
-    claim is refuted, and with 4 if one is open. Otherwise, the thresholds in [expect] do not affect
-    the exit status.
+    With --expect or [expect], the command exits with 3 if a claim is refuted, and with 4 if one is
+    open.
     """
     from testbed.emulator import lab
     from testbed.runner import tasks
@@ -85,7 +84,7 @@ def sweep(
                 outcome = task.work(bar)
         except KeyboardInterrupt:
             return say(f"interrupted; {KEPT}", INTERRUPTED)
-        return present_sweep(outcome, as_json, details, has_expect=bool(asked.get("expect")))
+        return present_sweep(outcome, as_json, details)
 
     with tasks.sweep(
         over=over,

@@ -95,9 +95,9 @@ def validate(
     if simulate and hosts:
         raise UsageError("--simulate cannot be combined with --hosts; remove one")
     if sudo and not (simulate or cluster or remote):
-        from testbed.cli import _sudo
+        from testbed.cli import sudo_restart
 
-        _sudo.restart_if_apparmor_refuses()
+        sudo_restart.restart_if_apparmor_refuses()
 
     from testbed.records import run_directory
 
@@ -140,7 +140,8 @@ def validate(
 def _write_page(run_dir: Path, *, quiet: bool) -> None:
     """Writes the validation's HTML page. A failure is only reported, because the verdicts have been
     shown already."""
-    from testbed.reports import _summary_screen, html
+    from testbed.reports import html
+    from testbed.reports.terminal import summary_screen
 
     try:
         html.write(run_dir)
@@ -149,7 +150,7 @@ def _write_page(run_dir: Path, *, quiet: bool) -> None:
         say(f"the report could not be written (retry with `{command}`): {error}", 0)
         return
     if not quiet:
-        click.echo(_summary_screen.format_report_line(run_dir))
+        click.echo(summary_screen.format_report_line(run_dir))
 
 
 def _parse_replacement(text: str) -> tuple[str, str]:

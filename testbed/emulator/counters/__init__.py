@@ -1,7 +1,7 @@
 """The kernel's packet counters.
 
 `routers` counts the agents' packets at every router, by direction and message type, to check that
-every packet is accounted for. `_by_run` counts them per run, to measure the load. `program_ports`
+every packet is accounted for. `by_run` counts them per run, to measure the load. `program_ports`
 counts the packets of programs by port, and `pcap` captures the packets at the core router.
 `testbed.records.collector` turns the counts into tables.
 """

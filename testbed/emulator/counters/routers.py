@@ -1,11 +1,11 @@
 """Counts packets at routers with the kernel's own counters, before any rule can drop them.
 
-Every router is counted; the core's load is the count of the routers that form the core. `_by_run`
+Every router is counted; the core's load is the count of the routers that form the core. `by_run`
 counts the same datagrams for each run, and `testbed.records.collector` makes the tables.
 
 In each router's forward hook, an nftables set counts the testbed's datagrams by (device in, device
 out, message type). The type is the first byte of the UDP payload. Copies of multicasts are counted
-in the output hook, under keys of their own (`testbed.emulator.counters._copies`). The set has room
+in the output hook, under keys of their own (`testbed.emulator.counters.copies`). The set has room
 for every possible combination. A full set would drop keys silently, so a plain counter of the same
 datagrams checks the sum. ICMP and all other packets have their own counters. In the postrouting
 hook of the bridges, a second table counts the packets for each host before links can lose them.
@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from agents.address_table import PORT
-from testbed.emulator.counters import _copies
+from testbed.emulator.counters import copies
 from testbed.emulator.kernel import bridge_hooks
 from testbed.emulator.kernel.nft import Nft, NftError
 from testbed.emulator.shaping.backend import Nodes
@@ -28,7 +28,7 @@ from testbed.records.fidelity import multicast_reach
 from testbed.records.fidelity.multicast_reach import device_names
 from testbed.records.fidelity.packet_counts import Count
 from topologies.graph import Graph
-from topologies.parts.elements import router_port
+from topologies.model.elements import router_port
 
 TABLE = "testbed_counters"
 TYPES = 256
@@ -112,7 +112,7 @@ class Counters:
     def read(self, router: str) -> list[Count]:
         """Returns a router's datagram counts so far, by devices and message type. Takes 0.1 ms."""
         listed = self._list_objects(router, f"set ip {TABLE} traffic")
-        return _copies.make_counts(router, self._names[router], parse_traffic(listed))
+        return copies.make_counts(router, self._names[router], parse_traffic(listed))
 
     def totals(self, router: str) -> Totals:
         """Returns how many datagrams, ICMP packets and other packets a router has forwarded."""
@@ -150,7 +150,7 @@ class Counters:
         for router in self._nft:
             total = self.totals(router).datagrams
             keyed = sum(count.packets for count in self.read(router))
-            if not total <= keyed <= self.totals(router).datagrams:
+            if keyed != total and not total <= keyed <= self.totals(router).datagrams:
                 problems.append(
                     f"{router}: counted {total} datagrams, but the per-type counters add up to "
                     f"{keyed}; the counter set is full or was changed during the run"
@@ -180,7 +180,7 @@ def table_text(keys: int, port: int, devices: Sequence[str] = ()) -> str:
     inputs = "".join(
         f"""chain copied_{mark} {{
 jump typed
-meta mark != {TYPES} update @traffic {{ "{_copies.name_input(mark)}" . oifname . meta mark }}
+meta mark != {TYPES} update @traffic {{ "{copies.name_input(mark)}" . oifname . meta mark }}
 meta mark set {mark}
 }}
 """
@@ -252,13 +252,13 @@ def parse_traffic(
         packets, size = (int(element["counter"][name]) for name in ("packets", "bytes"))
         return str(came), str(went), int(PROTOCOLS.get(kind, kind)), packets, size
 
-    return sorted(_parse_elements(objects, name, parse_element))
+    return sorted(parse_elements(objects, name, parse_element))
 
 
 def parse_ports(objects: Sequence[Mapping[str, Any]], name: str) -> dict[str, int]:
     """Returns the packet count of each key in the set `name` of an nftables listing."""
     return dict(
-        _parse_elements(
+        parse_elements(
             objects, name, lambda each: (str(each["val"]), int(each["counter"]["packets"]))
         )
     )
@@ -273,7 +273,7 @@ def parse_counters(objects: Sequence[Mapping[str, Any]]) -> dict[str, int]:
         raise _make_format_error("counters", error) from error
 
 
-def _parse_elements(
+def parse_elements(
     objects: Sequence[Mapping[str, Any]], name: str, row: Callable[[Mapping[str, Any]], Any]
 ) -> list[Any]:
     try:

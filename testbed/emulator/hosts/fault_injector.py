@@ -2,7 +2,7 @@
 
 A killed agent gets SIGKILL and loses its socket. A paused agent is stopped, and its socket fills.
 Links go down at both ends. Partitions and the loss of a fault are rules at the routers
-(`testbed.emulator.hosts._fault_rules`).
+(`testbed.emulator.hosts.fault_rules`).
 
 Each step is done at its time, or some milliseconds later on a busy machine. `played` has the real
 times. If a step is too late, `late` has the reason to void the runs. If a step makes nodes late,
@@ -18,9 +18,9 @@ from contextlib import AbstractContextManager, nullcontext
 from math import inf
 from typing import Any
 
-from testbed.emulator.hosts import _kernel_counts
+from testbed.emulator.hosts import kernel_counts
 from testbed.emulator.hosts.session import Session
-from testbed.emulator.network.multicast import Port
+from testbed.emulator.routing.multicast import Port
 from testbed.experiment.faults import Fault
 from testbed.experiment.faults.timeline import (
     ENDS,
@@ -141,7 +141,7 @@ class FaultInjector:
     def end(self, *, restart_all: bool = False, revives: bool = True) -> None:
         """Undoes all faults, and waits until all agents run again and no link holds packets that a
         weather fault has delayed. `restart_all` also kills and starts the agents that no fault has
-        hit. Without `revives`, the dead stay down until `Session.revive_all`."""
+        hit. Without `revives`, the dead stay down until `Session.restart_all`."""
         self._switch_host_links(sorted(self.state.down), up=True)
         for name in sorted(self.state.severed):
             self._switch_router_link(name, up=True)
@@ -265,7 +265,7 @@ class FaultInjector:
                 self._session.reckoning.excused += self._count_overflows(node) - before
 
     def _count_overflows(self, node: int) -> int:
-        return _kernel_counts.count_overflows(self._session.net.hosts[node].netns)
+        return kernel_counts.count_overflows(self._session.net.hosts[node].netns)
 
     def _excuse_lateness(self, nodes: Sequence[int]) -> int:
         """Records the time windows in which resumed or restarted nodes may be late. Returns the end

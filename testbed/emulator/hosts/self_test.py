@@ -15,18 +15,18 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from testbed.emulator.counters import _by_run, routers
-from testbed.emulator.hosts._fault_rules import FaultRules
+from testbed.emulator.counters import by_run, routers
+from testbed.emulator.hosts.fault_rules import FaultRules
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.kernel import bridge_hooks, namespaces, rtnetlink
 from testbed.emulator.kernel.netlink import NetlinkSocket, Request
 from testbed.emulator.kernel.nft import Nft
 from testbed.emulator.network import Network
-from testbed.emulator.network.multicast import Multicast
+from testbed.emulator.routing.multicast import Multicast
 from testbed.errors import TestbedError
 from testbed.experiment.faults import Fault
 from testbed.experiment.faults.sampling import FaultSampler
-from testbed.experiment.orders import Order
+from testbed.experiment.plan.orders import Order
 from topologies import two_subnets
 
 GRAPH = two_subnets.build(hosts=2)
@@ -48,7 +48,7 @@ def bridge() -> None:
 def router_counters() -> None:
     """Tries to create and read the nftables counters of a router."""
     _try_rules(routers.table_text(keys=64, port=9), f"table ip {routers.TABLE}")
-    _try_rules(_by_run.format_table(keys=64), f"table ip {_by_run.TABLE}")
+    _try_rules(by_run.format_table(keys=64), f"table ip {by_run.TABLE}")
 
 
 def bridge_counters() -> None:

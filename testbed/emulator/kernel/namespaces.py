@@ -15,6 +15,7 @@ import threading
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 
 CLONE_NEWNS = 0x00020000
 CLONE_NEWUTS = 0x04000000
@@ -27,10 +28,12 @@ MS_RDONLY = 0x1
 MS_NOSUID = 0x2
 MS_NODEV = 0x4
 MS_NOEXEC = 0x8
+MS_REMOUNT = 0x20
 MS_BIND = 0x1000
 MS_REC = 0x4000
 MS_SLAVE = 0x80000
 
+_MNT_DETACH = 2
 _PR_SET_PDEATHSIG = 1
 _CLONE_PARENT = 0x00008000
 _SIGCHLD = 17  # of Linux on every machine but MIPS, SPARC and Alpha
@@ -81,6 +84,29 @@ def mount(source: str, target: str, kind: str, flags: int = 0, data: str = "") -
         source.encode(), os.fsencode(target), kind.encode(), flags, data.encode() or None
     )
     _check_result(result, f"mount {target}")
+
+
+def bind(source: int, target: Path, *, writable: bool) -> None:
+    """Mounts the file or directory with the descriptor `source` on `target`, which is created if it
+    is missing."""
+    path = f"/proc/self/fd/{source}"
+    target.parent.mkdir(parents=True, exist_ok=True)
+    if os.path.isdir(path):
+        target.mkdir(exist_ok=True)
+    elif not target.exists():
+        target.touch()
+    mount(path, str(target), "", MS_BIND | MS_REC)
+    if not writable:
+        # A user namespace may not clear these flags, which statvfs(3) numbers as mount(2) does.
+        locked = os.statvfs(target).f_flag & (MS_NOSUID | MS_NODEV | MS_NOEXEC)
+        mount("none", str(target), "", MS_REMOUNT | MS_BIND | MS_RDONLY | locked)
+
+
+def replace_root(root: Path) -> None:
+    """Makes a mount point the root directory, and detaches the old root; see pivot_root(2)."""
+    os.chdir(root)
+    _check_result(_libc.pivot_root(b".", b"."), "pivot_root")
+    _check_result(_libc.umount2(b".", _MNT_DETACH), "umount")
 
 
 def pidfd_open(pid: int) -> int:

@@ -94,6 +94,7 @@ _KIND = slice(4, 6)
 _PACKET_KIND = struct.pack("=H", _NFNL_SUBSYS_QUEUE << 8 | _NFQNL_MSG_PACKET)
 _PACKET_ID = slice(_ATTRIBUTES_AT + 4, _ATTRIBUTES_AT + 8)
 """nfqnl_build_packet_message puts the id into the first attribute, and the packet into the last."""
+_PACKET_HOOK = _PACKET_ID.stop + 2
 
 _CHAINS = {PREROUTING: "come", FORWARD: "cross", POSTROUTING: "go"}
 
@@ -454,9 +455,9 @@ class HeaderQueue:
         self._stamp_at = 0
         """Where the latest parsed message had its attribute NFQA_TIMESTAMP."""
 
-    def read(self, now_ns: int) -> Iterator[tuple[int, Held]]:
+    def read(self, now_ns: int) -> Iterator[tuple[int, int, Held]]:
         """Yields the packets that have arrived by `now_ns`, and perhaps one more, each with its
-        time of arrival. All times are wall-clock times."""
+        time of arrival and its hook. All times are wall-clock times."""
         stamp_ns = 0
         while stamp_ns <= now_ns:
             try:
@@ -468,12 +469,13 @@ class HeaderQueue:
             if message.startswith(_STAMP_HEADER, self._stamp_at):
                 seconds, micros = _STAMP.unpack_from(message, self._stamp_at + 4)
                 stamp_ns = seconds * 1_000_000_000 + micros * 1_000
-                yield stamp_ns, (self, message[_PACKET_ID], message[-IP_HEADER_BYTES:])
+                held = self, message[_PACKET_ID], message[-IP_HEADER_BYTES:]
+                yield stamp_ns, message[_PACKET_HOOK], held
             elif packet := parse(message):
                 if packet.came_ns:
                     stamp = _STAMP.pack(*divmod(packet.came_ns // 1_000, 1_000_000))
                     self._stamp_at = message.index(_STAMP_HEADER + stamp)
-                yield packet.came_ns or now_ns, (self, packet.id, packet.data)
+                yield packet.came_ns or now_ns, packet.hook, (self, packet.id, packet.data)
 
     def release(self, ids: Sequence[bytes]) -> None:
         """Releases packets by one system call."""

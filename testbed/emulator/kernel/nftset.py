@@ -19,9 +19,9 @@ from testbed.errors import TestbedError
 
 FAMILIES = {"ip": 2, "netdev": 5, "bridge": 7}
 
-_NETLINK_NETFILTER = 12
-_SUBSYSTEM = 10
-_NEW, _DELETE = (_SUBSYSTEM << 8) | 12, (_SUBSYSTEM << 8) | 14
+NETLINK_NETFILTER = 12
+SUBSYSTEM = 10
+_NEW, _DELETE = (SUBSYSTEM << 8) | 12, (SUBSYSTEM << 8) | 14
 _BEGIN, _END = 0x10, 0x11
 _REQUEST, _ACK, _CREATE = 0x1, 0x4, 0x400
 _NESTED = 0x8000
@@ -36,7 +36,7 @@ class SetSwitch:
         self.where = where
         self._sequence = 0
         with in_netns(netns):
-            self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER)
+            self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_NETFILTER)
 
     def close(self) -> None:
         self._socket.close()
@@ -59,9 +59,9 @@ class SetSwitch:
     def _send(self, kind: int, flags: int, family: str, body: bytes) -> None:
         self._sequence += 1
         self._socket.send(
-            self._pack_message(_BEGIN, _REQUEST, struct.pack("!BBH", 0, 0, _SUBSYSTEM))
+            self._pack_message(_BEGIN, _REQUEST, struct.pack("!BBH", 0, 0, SUBSYSTEM))
             + self._pack_message(kind, flags, struct.pack("!BBH", FAMILIES[family], 0, 0) + body)
-            + self._pack_message(_END, _REQUEST, struct.pack("!BBH", 0, 0, _SUBSYSTEM))
+            + self._pack_message(_END, _REQUEST, struct.pack("!BBH", 0, 0, SUBSYSTEM))
         )
 
     def answer(self) -> None:

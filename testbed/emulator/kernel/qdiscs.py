@@ -1,16 +1,17 @@
 """Reads the queueing disciplines of an interface, and the limits that they set for its packets.
 
-Source: linux/pkt_sched.h, tc-htb(8). Left out: filters, except those of HTB that `_u32` knows.
+Source: linux/pkt_sched.h, linux/pkt_cls.h, tc-htb(8), tc-u32(8). Left out: filters other than u32,
+hash tables, actions, and matches on anything but the two addresses.
 """
 
 from __future__ import annotations
 
 import socket
 import struct
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
-from testbed.emulator.kernel import _u32, rtnetlink
+from testbed.emulator.kernel import rtnetlink
 from testbed.emulator.kernel.netlink import NetlinkSocket, parse_attributes
 
 ROOT = 0xFFFFFFFF
@@ -22,6 +23,44 @@ _PARAMETERS, _HTB_INIT, _TBF_RATE64, _HTB_RATE64, _HTB_CEIL64 = 1, 2, 4, 6, 7
 _RATE = struct.Struct("=8xI")  # tc_ratespec: 8 bytes, then bytes a second
 _MAJOR = 0xFFFF0000
 _FOR_IPV4 = (0x0003, 0x0800)  # a filter's `protocol all` and `protocol ip`
+
+Flow = tuple[bytes, bytes]
+"""The packed source and destination of packets."""
+
+UNMATCHED = 0
+
+_CLASS, _TABLE, _SELECTOR, _COUNTERS, _FLAGS, _PADDING = 1, 2, 5, 9, 11, 12
+_UNDERSTOOD = {_CLASS, _TABLE, _SELECTOR, _COUNTERS, _FLAGS, _PADDING}
+_SELECTOR_BYTES = 16
+_KEY = struct.Struct("=4s4sii")  # mask, value, offset, mask of a variable offset
+_ADDRESS_OFFSETS = (12, 16)
+
+
+def find_common_class(filters: Sequence[bytes], flows: Iterable[Flow]) -> int | None:
+    """Returns the handle of the class into which u32 filters put all these flows; `UNMATCHED` if no
+    filter matches. None if the classes differ, or depend on more than addresses. `filters` has each
+    filter's netlink options, in the kernel's order."""
+    selectors = [options for options in map(parse_attributes, filters) if _SELECTOR in options]
+    classes = set()
+    for flow in flows:
+        classes.add(_classify(selectors, flow))
+        if len(classes) > 1 or None in classes:
+            return None
+    return next(iter(classes), None)
+
+
+def _classify(filters: Sequence[dict[int, bytes]], flow: Flow) -> int | None:
+    header = dict(zip(_ADDRESS_OFFSETS, map(int.from_bytes, flow), strict=True))
+    for options in filters:
+        decided = _CLASS in options and options.keys() <= _UNDERSTOOD
+        for mask, value, offset, variable in _KEY.iter_unpack(options[_SELECTOR][_SELECTOR_BYTES:]):
+            if variable or offset not in header:
+                decided &= not any(mask)
+            elif (header[offset] ^ int.from_bytes(value)) & int.from_bytes(mask):
+                break
+        else:
+            return struct.unpack("=I", options[_CLASS])[0] if decided else None
+    return UNMATCHED
 
 
 @dataclass(frozen=True)
@@ -58,9 +97,7 @@ class Qdisc:
 class Queues:
     """The queueing disciplines of one interface at one moment, without the kernel's default."""
 
-    def __init__(
-        self, channel: NetlinkSocket, device: str, flows: Iterable[_u32.Flow] = ()
-    ) -> None:
+    def __init__(self, channel: NetlinkSocket, device: str, flows: Iterable[Flow] = ()) -> None:
         """Reads the queues of `device`. `flows` are the (source, destination) addresses of the
         packets to follow through its filters. Without flows, no filter is followed."""
         index = rtnetlink.get_link(channel, device).index
@@ -87,7 +124,7 @@ class Queues:
         qdisc = self.below(ROOT)
         while qdisc:
             filters = fetch_qdiscs(_GETTFILTER, qdisc.handle)
-            chosen = self._classify(qdisc, filters, flows) if filters else _u32.UNMATCHED
+            chosen = self._classify(qdisc, filters, flows) if filters else UNMATCHED
             if chosen is None:
                 break
             self.common.append(qdisc)
@@ -100,12 +137,10 @@ class Queues:
         mask = _MAJOR if parent & _MAJOR in single else ROOT
         return next((each for each in self.qdiscs if each.parent & mask == parent & mask), None)
 
-    def _classify(
-        self, qdisc: Qdisc, filters: list[Qdisc], flows: Iterable[_u32.Flow]
-    ) -> int | None:
+    def _classify(self, qdisc: Qdisc, filters: list[Qdisc], flows: Iterable[Flow]) -> int | None:
         if qdisc.kind != "htb" or any(each.kind != "u32" for each in filters):
             return None
-        chosen = _u32.find_common_class([each.options for each in filters], flows)
+        chosen = find_common_class([each.options for each in filters], flows)
         inner = {qdisc.handle, *(each.parent for each in self.classes.values())}
         return None if chosen in inner else chosen  # an inner class may have further filters
 

@@ -60,7 +60,7 @@ _RT_SCOPE_UNIVERSE, _RT_SCOPE_LINK, _RT_SCOPE_HOST = 0, 253, 254
 _LOCAL_TABLE, _RTN_LOCAL = 255, 2
 _NDA_DST, _NDA_LLADDR = 1, 2
 _NUD_PERMANENT, _NUD_NOARP = 0x80, 0x40
-_NTF_MASTER = 0x04
+_NTF_MASTER, _NTF_EXT_LEARNED = 0x04, 0x10
 
 _LINK = struct.Struct("=BxHiII")
 _ADDR = struct.Struct("=BBBBI")
@@ -331,6 +331,14 @@ def neighbour(index: int, ip: Address, mac: str, name: str) -> Request:
     body = _NEIGH.pack(socket.AF_INET, index, _NUD_PERMANENT, 0, 0)
     body += attribute(_NDA_DST, ip.packed) + attribute(_NDA_LLADDR, _pack_mac(mac))
     return Request(_RTM_NEWNEIGH, CREATE | REPLACE, body, f"add the neighbour {ip} {mac} on {name}")
+
+
+def reserve_neighbour(index: int, ip: Address) -> Request:
+    """Returns the request for an empty ARP entry, which ARP fills in and updates as usual. As an
+    "externally learned" entry, it does not count for the table's limit (net/core/neighbour.c)."""
+    body = _NEIGH.pack(socket.AF_INET, index, 0, _NTF_EXT_LEARNED, 0)
+    body += attribute(_NDA_DST, ip.packed)
+    return Request(_RTM_NEWNEIGH, CREATE, body, f"reserve an ARP entry for {ip}")
 
 
 def add_fdb_entry(index: int, mac: str, name: str) -> Request:

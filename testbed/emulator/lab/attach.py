@@ -23,9 +23,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NoReturn
 
+from agents.options import suggest_names
 from testbed.emulator.kernel import namespaces as ns
 from testbed.emulator.lab import init_process
-from testbed.errors import LabError, TestbedError, UsageError, suggest_names
+from testbed.errors import LabError, TestbedError, UsageError
 from testbed.records import lab_boundary
 
 _HOSTS = Path("/run/testbed/hosts.json")

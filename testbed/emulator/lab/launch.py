@@ -12,8 +12,8 @@ from collections.abc import Callable
 from contextlib import closing
 from typing import TypeVar, cast
 
-from testbed import _spelling
-from testbed.emulator.lab._relay import Method, Relay
+from testbed import spelling
+from testbed.emulator.lab.relay import Method, Relay
 from testbed.emulator.lab.supervisor import Supervisor
 from testbed.errors import LabError, LabRefused
 
@@ -43,7 +43,7 @@ def _make_supervisor(shell: bool = False, grace_s: float = GRACE_S) -> Superviso
     if sys.platform != "linux":
         raise LabRefused(
             f"emulated hosts need Linux, not {sys.platform}; "
-            f"use {_spelling.spell_subcommand('simulate')}, or a virtual machine: vagrant up"
+            f"use {spelling.spell_subcommand('simulate')}, or a virtual machine: vagrant up"
         )
     return Supervisor(shell, grace_s)
 

@@ -22,9 +22,9 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from testbed import _sudo_command
+from testbed import sudo_command
 from testbed.emulator.kernel import namespaces
-from testbed.emulator.kernel._process_exit import POLL_S, ExitTimeout
+from testbed.emulator.kernel.process_exit import POLL_S, ExitTimeout
 from testbed.emulator.lab import init_process, parent_watch, refusals
 from testbed.emulator.lab.init_process import FORWARDED, Message
 from testbed.errors import LabError, LabRefused
@@ -154,7 +154,7 @@ class Supervisor:
                 _write_maps(self._child)
             except OSError as error:
                 text = refusals.explain("maps", error.errno or 0, str(error))
-                self._failure = LabRefused(_sudo_command.append_to_remedy(text))
+                self._failure = LabRefused(sudo_command.append_to_remedy(text))
                 self._channel.shutdown(socket.SHUT_WR)
             else:
                 self._send_go()
@@ -163,7 +163,7 @@ class Supervisor:
         elif kind == Message.FAILED:
             step, number, text = value
             self._failure = LabRefused(
-                _sudo_command.append_to_remedy(refusals.explain(step, number, text))
+                sudo_command.append_to_remedy(refusals.explain(step, number, text))
             )
         elif kind == Message.STATUS:
             self._status = value

@@ -1,11 +1,11 @@
 """Mininet's classes, implemented with netlink. `net` defines `Network`.
 
 A graph is built in bulk (`bulk_build`). Any other network is built one piece at a time (`nodes`,
-`links`, `switches`). `tclinks` and `impaired_links` are links with loss and delay, `multicast`
-routes IP multicast, and `teardown` and `cleanup` remove a network.
+`links`, `switches`). `tclinks` and `impaired_links` are links with loss and delay, and
+`teardown` and `cleanup` remove a network.
 """
 
-from testbed.emulator.network import _quick_import  # noqa: F401
+from testbed.emulator.network import quick_import  # noqa: F401
 
 # isort: split
 from testbed.emulator.network.links import Intf, Link

@@ -9,7 +9,7 @@ sends everything to the gateway. Both ends know each other's hardware address, s
 and no table of the kernel grows like N squared. The bridge ports are not in hairpin mode. The
 router's IP layer sends packets back through the bridge, which works without it, and hairpin mode
 would return every multicast frame to its sender. With `lan="switched"` hosts share a prefix and use
-ARP, until `_neighbours` makes it static.
+ARP, until `neighbour_tables` makes it static.
 
 A Linux bridge has 1,023 ports. A larger subnet has several bridges. All of them are joined to the
 first one, which has the gateway's address.
@@ -25,13 +25,13 @@ from dataclasses import dataclass, field
 from ipaddress import IPv4Address, IPv4Network
 from typing import Literal, NamedTuple
 
-from testbed.emulator.kernel import _routing, namespaces, rtnetlink, sysctls
+from testbed.emulator.kernel import namespaces, routing, rtnetlink, sysctls
 from testbed.emulator.kernel.netlink import NetlinkSocket, Request
-from testbed.emulator.network import _policy_routing
+from testbed.emulator.routing import policy_routing
 from testbed.errors import TestbedError
 from topologies import graph as graphs
 from topologies.graph import Graph
-from topologies.parts.checks import BRIDGE_PORTS
+from topologies.model.checks import BRIDGE_PORTS
 
 # Fallback tunnels of the kernel (tunl0, sit0, ...) take the first indices of a new namespace. The
 # two ends of a pair never have the same index. The kernel would take the end for its own peer, and
@@ -96,8 +96,8 @@ def make(graph: Graph, ipv6: bool = True) -> BuiltNetwork:
             _build_subnet(world, graph, subnet, routers[subnet.router])
         for made in routers.values():
             made.add_routes(graph)
-        for name, rules in _policy_routing.compute_rules(graph).items():
-            routers[name].channel.ask(_routing.add(rules))
+        for name, rules in policy_routing.compute_rules(graph).items():
+            routers[name].channel.ask(routing.add(rules))
         _wait_until_running(list(routers.values()))
     except BaseException:
         namespaces.setns(home)
@@ -132,7 +132,7 @@ class _Router:
         """Adds the static routes, and notes for each link the routes that use it."""
         requests = [rtnetlink.refuse(prefix) for prefix in graph.unreachable(self.name)]
         main = [(rtnetlink.MAIN_TABLE, route) for route in graph.routes(self.name)]
-        for table, (prefix, via, device) in (*main, *_policy_routing.list_tables(graph, self.name)):
+        for table, (prefix, via, device) in (*main, *policy_routing.list_tables(graph, self.name)):
             request = rtnetlink.route(prefix, via, self.devices[device], device, table)
             requests.append(request)
             self.uplinks[device].setup += (request,)

@@ -19,17 +19,17 @@ from typing import Any, ClassVar, NamedTuple
 from testbed.emulator.kernel import namespaces, rtnetlink, sysctls
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
 from testbed.emulator.network import cleanup
-from testbed.emulator.network._carrier import CarrierWatcher
+from testbed.emulator.network.carrier import CarrierWatcher
 from testbed.emulator.network.links import wait_until_up
 from testbed.emulator.network.nodes import netns_of
 from testbed.emulator.shaping import Port, Shaper, ShapingCounts
-from testbed.emulator.shaping._reshaping import reshape
 from testbed.emulator.shaping.backend import nondefault_fields
 from testbed.emulator.shaping.backend_choice import FOR_CABLES, choose_for
 from testbed.emulator.shaping.frame_relay import BRIDGE
+from testbed.emulator.shaping.reshaping import reshape
 from testbed.errors import ShapingError
-from topologies.parts import _effects
-from topologies.parts.elements import PERFECT, Impairment
+from topologies.links import impairment_effects
+from topologies.links.impairments import PERFECT, Impairment
 
 _ENDS = ("1", "2")
 
@@ -189,7 +189,9 @@ class Cable:
 
     def _get_limited_impairment(self, side: int) -> Impairment:
         what = self._impairments[side]
-        if what.queue_packets is None and _effects.has_effect(what, "delays", "throttles"):
+        if what.queue_packets is None and impairment_effects.has_effect(
+            what, "delays", "throttles"
+        ):
             return replace(what, queue_packets=self._limits[side])
         return what
 

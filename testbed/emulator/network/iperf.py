@@ -72,7 +72,8 @@ def iperf(
         if not has_reported():
             cause = _LOST_END if udp_rate else _STALLED
             raise TestbedError(f"{client}: iperf to {server}: {cause}")
-        return _RATE.findall("".join(heard))[-1], client_rates[-1]
+        # A UDP client also prints the server's report after its own, if that arrives.
+        return _RATE.findall("".join(heard))[-1], client_rates[0]
     finally:
         with listener:  # closes its pipes and waits
             listener.kill()

@@ -14,15 +14,15 @@ from contextlib import contextmanager
 from typing import Any
 
 import mininet.link
-from mininet.log import warn
 
 from testbed.emulator.kernel import namespaces, rtnetlink
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket, Request
-from testbed.emulator.network import _dropped_entries, _refused_values, cleanup
+from testbed.emulator.network import cleanup, refused_values
 from testbed.emulator.network.nodes import Node, netns_of
+from testbed.emulator.routing import dropped_entries
 from testbed.errors import TestbedError, UsageError
-from topologies.formats import _spellings
-from topologies.parts.checks import NAME_LENGTH
+from topologies.formats import spellings
+from topologies.model.checks import NAME_LENGTH
 
 _SETTLED_S = 10.0
 
@@ -65,7 +65,11 @@ class Intf(mininet.link.Intf):
     """A network interface. `setup` stores the settings that the kernel discards when the interface
     goes down. `up` restores them."""
 
+    ip: str
+    mac: str
     setup: Sequence[Request] = ()
+    has_fixed_addresses = False
+    """Whether the static routes and ARP entries of a graph depend on its addresses."""
     _TC_OPTIONS = frozenset({"bw", "delay", "jitter", "loss", "max_queue_size"})
     _impair: Callable[[Intf, dict[str, Any]], None] | None = None
     """Applies or refuses the options of a TCLink. A live network sets it."""
@@ -88,7 +92,8 @@ class Intf(mininet.link.Intf):
         if options and self._impair:
             self._impair(self, params)
         elif options and getattr(self.link, "made", False):
-            warn(f"{self}: {', '.join(options)} ignored; create the link with cls=TCLink\n")
+            names = ", ".join(options)
+            raise UsageError(f"{self}: does not support {names}; create its link with cls=TCLink")
         return super().config(*args, **params)
 
     def ifconfig(self, *args: str) -> str:
@@ -103,11 +108,11 @@ class Intf(mininet.link.Intf):
         with channel_of(self.node) as channel:
             index = rtnetlink.get_link(channel, self.name).index
             if not up:
-                _dropped_entries.save(channel, self)
+                dropped_entries.save(channel, self)
             channel.ask(
                 [rtnetlink.set_link_state(index, up, self.name), *(self.setup if up else ())]
             )
-            _dropped_entries.restore(channel, self)
+            dropped_entries.restore(channel, self)
         if up and isinstance(self.link, Link) and self.link.made:
             self.link.settle()
 
@@ -120,36 +125,45 @@ class Intf(mininet.link.Intf):
         if "/" not in ipstr and prefixLen is None:
             raise ValueError(f"{self.name}: {ipstr} has no prefix length; write {ipstr}/24")
         text = ipstr if "/" in ipstr else f"{ipstr}/{prefixLen}"
-        parsed = _spellings.parse_interface(text, self.node)
+        parsed = spellings.parse_interface(text, self.node)
         own, length = parsed.ip, parsed.network.prefixlen
+        self._check_change(str(own), self.ip)
         self.ip, self.prefixLen = str(own), str(length)
         with channel_of(self.node) as channel:
             device = rtnetlink.get_link(channel, self.name)
             old = rtnetlink.addresses(channel).get(device.index)
             same = old and str(old[0]) == f"{own}/{length}"
             if old and not same:
-                _dropped_entries.save(channel, self, f"lost the address {old[0]}")
+                dropped_entries.save(channel, self, f"lost the address {old[0]}")
                 rtnetlink.forget_addresses(channel, device.index, self.name)
             if not (same and device.up):
                 up = rtnetlink.set_link_state(device.index, True, self.name)
                 address = rtnetlink.address(device.index, own, length, self.name)
                 channel.ask([up, address, *self.setup])
-                _dropped_entries.restore(channel, self)
+                dropped_entries.restore(channel, self)
         if isinstance(self.node, Node):
             self.node.add_waiting_route()
         return ""
 
     def setMAC(self, macstr: str) -> str:
         """Gives the interface another hardware address."""
-        mac = _spellings.parse_mac(macstr, self.node)
-        if not _spellings.is_unicast(mac):
-            _refused_values.report(self.node, f"mac = {macstr!r}", "it is not a unicast address")
+        mac = spellings.parse_mac(macstr, self.node)
+        if not spellings.is_unicast(mac):
+            refused_values.report(self.node, f"mac = {macstr!r}", "it is not a unicast address")
             return ""
+        self._check_change(mac, self.mac)
         self.mac = macstr
         with channel_of(self.node) as channel:
             index = rtnetlink.get_link(channel, self.name).index
             channel.ask([rtnetlink.set_mac(index, mac, self.name)])
         return ""
+
+    def _check_change(self, new: str, old: str) -> None:
+        if self.has_fixed_addresses and new != old:
+            raise UsageError(
+                f"{self}: cannot change {old} to {new}, because the routes and ARP entries of a "
+                "testbed topology are static; choose addresses in a Topo, with addHost(ip=, mac=)"
+            )
 
     def isUp(self, setUp: bool = False) -> bool:
         """True if the interface is up. With `setUp`, it is set up first."""
@@ -253,7 +267,7 @@ class Link(mininet.link.Link):
         if node1 is None or node2 is None:
             super().makeIntfPair(intfname1, intfname2, addr1, addr2, node1, node2, deleteIntfs)
             return
-        addr1, addr2 = map(_spellings.parse_link_mac, (addr1, addr2), (node1, node2))
+        addr1, addr2 = map(spellings.parse_link_mac, (addr1, addr2), (node1, node2))
         far = netns_of(node2)
         try:
             with channel_of(node1) as channel:

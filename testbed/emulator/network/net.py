@@ -22,19 +22,13 @@ from mininet.node import NullController
 
 from testbed.emulator import shaping
 from testbed.emulator.lab import attach
-from testbed.emulator.network import (
-    _pings,
-    _stopping,
-    addressing,
-    bulk_build,
-    class_overrides,
-    teardown,
-)
+from testbed.emulator.network import bulk_build, class_overrides, pings, stopping, teardown
 from testbed.emulator.network.iperf import iperf
 from testbed.emulator.network.links import Intf, Link, cut_to_mtu
 from testbed.emulator.network.nodes import Host, Node, Router
 from testbed.emulator.network.ospf import OSPFRouter
 from testbed.emulator.network.switches import Bridge
+from testbed.emulator.routing import addressing, neighbour_tables
 from testbed.errors import UsageError
 from topologies.graph import Graph
 
@@ -144,7 +138,7 @@ class Network(mininet.net.Mininet):
         """Adds a router, of the class `Router` by default, and returns it.
 
         With a router, the network gives its nodes addresses and routes when it is built, see
-        `testbed.emulator.network.addressing`.
+        `testbed.emulator.routing.addressing`.
         """
         params.pop("isRouter", None)
         router = (cls or Router)(name, **params)
@@ -214,6 +208,8 @@ class Network(mininet.net.Mininet):
                     f"{node}: cannot add the default route {node.waiting_route}: the gateway is "
                     f"unreachable; give {node} an address in the gateway's network\n"
                 )
+        if self._shaped:  # an experiment adds static entries instead
+            neighbour_tables.reserve_entries(self)
         for router in self.routers:
             if isinstance(router, OSPFRouter):
                 router.wait_for_routes()
@@ -226,7 +222,7 @@ class Network(mininet.net.Mininet):
         if self.shaping is not None:
             self.shaping.close()
         nodes = [*self.hosts, *self.switches, *self.routers]
-        with teardown.wait_for_teardown(nodes), _stopping.ending_together():
+        with teardown.wait_for_teardown(nodes), stopping.ending_together():
             super().stop()
             for router in self.routers:
                 router.terminate()
@@ -253,15 +249,21 @@ class Network(mininet.net.Mininet):
     def ping(self, hosts: Sequence[Any] | None = None, timeout: Any = None) -> float:
         """Pings between all pairs of hosts, and returns the percentage of lost pings. On a graph,
         the hosts ping in parallel, and the default `timeout` depends on the links' delays."""
-        with _pings.start(self, hosts, timeout) as senders:
+        with pings.start(self, hosts, timeout) as senders:
             lost_percent: float = super().ping(senders, timeout)
         return lost_percent
 
     def pingFull(self, hosts: Sequence[Any] | None = None, timeout: Any = None) -> list[Any]:
         """Pings like `ping`, and returns the sender, the target and the figures of each ping."""
-        with _pings.start(self, hosts, timeout, measures_rtt=True) as senders:
+        with pings.start(self, hosts, timeout, measures_rtt=True) as senders:
             results = super().pingFull(senders, timeout)
-        return [(_pings.get_node(one), _pings.get_node(other), rtt) for one, other, rtt in results]
+        return [(pings.get_node(one), pings.get_node(other), rtt) for one, other, rtt in results]
+
+    @staticmethod
+    def _parsePing(text: str) -> tuple[float, ...]:
+        return pings.parse_output(text)[:2]
+
+    _parsePingFull = staticmethod(pings.parse_output)
 
     def iperf(
         self,
@@ -303,6 +305,7 @@ def _skip_mininet_init() -> Iterator[None]:
 def _copy_address(intf: Any, end: bulk_build.End) -> None:
     if end.address is not None:
         intf.ip, intf.prefixLen = str(end.address), end.length
+        intf.has_fixed_addresses = True
 
 
 def _raise_descriptor_limit(nodes: int) -> None:

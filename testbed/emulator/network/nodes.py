@@ -24,20 +24,14 @@ from weakref import WeakSet
 
 import mininet.link
 import mininet.node
-from mininet.log import warn
 
 from testbed.emulator.kernel import namespaces, rtnetlink, sysctls
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
-from testbed.emulator.network import (
-    _crash,
-    _dropped_entries,
-    _refused_values,
-    _shell_start,
-    _stopping,
-)
+from testbed.emulator.network import crash, refused_values, shell_start, stopping
 from testbed.emulator.network.bulk_build import namespace_problem
+from testbed.emulator.routing import dropped_entries
 from testbed.errors import TestbedError, UsageError
-from topologies.formats import _spellings
+from topologies.formats import spellings
 
 _MOST_SHARED_SHELLS = 300
 """A node with a shell holds three descriptors, and the usual limit is 1,024."""
@@ -108,10 +102,12 @@ class Node(mininet.node.Node):
     # Processes
 
     def startShell(self, mnopts: str | None = None) -> None:
-        """Starts the bash. If Mininet's __init__ calls this, it only makes the namespace."""
+        """Starts the bash. If Mininet's __init__ calls this, it only makes the namespace, and
+        saves the directory and environment that Mininet's bash would get."""
         if self._netns is None:
             self._processes, self._lock = [], threading.RLock()
             self._netns = self._open_namespace()
+            self._folder, self._environment = os.readlink("/proc/self/cwd"), os.environb.copy()
             _running.add(self)
             return
         self._starting, self._as_built = True, False
@@ -146,15 +142,18 @@ class Node(mininet.node.Node):
     def _popen(self, cmd: list[str], **params: Any) -> subprocess.Popen[bytes]:
         try:
             if self._starting:
-                return _shell_start.start_shell(self, super()._popen, cmd, params)
-            _dropped_entries.save_before_command(self, cmd)
+                folder = self._folder if os.path.isdir(self._folder) else None
+                environment = None if self._environment == os.environb else self._environment
+                popen = functools.partial(super()._popen, cwd=folder, env=environment)
+                return shell_start.start_shell(self, popen, cmd, params)
+            dropped_entries.save_before_command(self, cmd)
             process: subprocess.Popen[bytes] = super()._popen(cmd, **params)
         except FileNotFoundError as error:
             if error.filename != "mnexec":
                 raise
             remedy = "install Debian's package mininet, or in a clone: make setup"
             raise TestbedError(f"{self.name}: no mnexec; {remedy}") from error
-        _dropped_entries.restore_after_process(self, process)
+        dropped_entries.restore_after_process(self, process)
         with self._lock:
             self._processes = [old for old in self._processes if old.poll() is None]
             self._processes.append(process)
@@ -164,14 +163,14 @@ class Node(mininet.node.Node):
         """Sends a command to the node's shell, which is started if necessary, without waiting for
         it."""
         self._ensure_shell()
-        _dropped_entries.save_before_command(self, args)
+        dropped_entries.save_before_command(self, args)
         super().sendCmd(*args, **params)
 
     def monitor(self, *args: Any, **params: Any) -> str:
         """Returns the next output of the running command, as Mininet does."""
         output: str = super().monitor(*args, **params)
         if not self.waiting:
-            _dropped_entries.restore_after_command(self)
+            dropped_entries.restore_after_command(self)
         return output
 
     @property
@@ -228,10 +227,10 @@ class Node(mininet.node.Node):
             return
         self.ended = True
         _running.discard(self)
-        if any(intf.link for intf in self.intfList()) and not _stopping.is_ending_together():
-            _crash.end_silently(self, self._processes)
+        if any(intf.link for intf in self.intfList()) and not stopping.is_ending_together():
+            crash.end_silently(self, self._processes)
         else:
-            _stopping.end_processes(self._processes)
+            stopping.end_processes(self._processes)
         self._processes.clear()
         if self._shell is not None:
             if self._shell.poll() is None:
@@ -272,7 +271,7 @@ class Node(mininet.node.Node):
         if not ip:
             return f"{self}: no ARP entry for {mac}, which has no IP address\n"
         self._as_built = False
-        address, mac = _spellings.parse_address(ip, self), _spellings.parse_mac(mac, self)
+        address, mac = spellings.parse_address(ip, self), spellings.parse_mac(mac, self)
         with self.channel() as channel:
             try:
                 index = rtnetlink.device_to(channel, address)
@@ -296,9 +295,9 @@ class Node(mininet.node.Node):
             super().setDefaultRoute(intf)
             return
         try:
-            via = _spellings.parse_gateway(fields["via"], self) if "via" in fields else None
+            via = spellings.parse_gateway(fields["via"], self) if "via" in fields else None
         except ValueError:
-            _refused_values.report(self, f"defaultRoute = {intf!r}", "write it as 'via 10.0.0.1'")
+            refused_values.report(self, f"defaultRoute = {intf!r}", "write it as 'via 10.0.0.1'")
             return
         with self.channel() as channel:
             try:
@@ -328,7 +327,7 @@ class Node(mininet.node.Node):
         """Adds a route to one host straight out of an interface."""
         self._as_built = False
         address, _, length = str(ip).partition("/")
-        target = ipaddress.IPv4Network((_spellings.parse_address(address, self), length or 32))
+        target = ipaddress.IPv4Network((spellings.parse_address(address, self), length or 32))
         with self.channel() as channel:
             index = rtnetlink.get_link(channel, str(intf)).index
             channel.ask([rtnetlink.route(target, None, index, str(intf))])
@@ -337,14 +336,6 @@ class Node(mininet.node.Node):
 
 class Host(Node, mininet.node.Host):
     """A host."""
-
-
-@functools.cache
-def _warn_cpu_share_ignored() -> None:
-    warn(
-        "cpu: ignored, because limiting a host's CPU time needs cgroups v1; use `cores` to pin a "
-        "host to specific CPUs\n"
-    )
 
 
 class CPULimitedHost(Host):
@@ -365,9 +356,12 @@ class CPULimitedHost(Host):
         return results
 
     def setCPUFrac(self, f: float, sched: str | None = None) -> None:
-        """Ignores the CPU share `f`, and warns once if it is above 0."""
+        """Raises UsageError if the fraction `f` is above 0, which would be a limit."""
         if f > 0:
-            _warn_cpu_share_ignored()
+            raise UsageError(
+                f"{self}: cpu = {f:g}: limiting a host's CPU time needs cgroups v1; remove cpu, or "
+                "use cores to pin the host to specific CPUs"
+            )
 
     def setCPUs(self, cores: int | Sequence[int] | str, mems: int = 0) -> None:
         """Keeps the processes that are started from now on to these cores."""

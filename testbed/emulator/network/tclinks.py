@@ -20,9 +20,10 @@ from testbed.emulator.network.impaired_links import Cable, Plug
 from testbed.emulator.network.links import Intf, Link, check_name
 from testbed.emulator.network.nodes import netns_of
 from testbed.errors import ShapingError, UsageError
-from topologies.formats._spellings import parse_link_mac
-from topologies.parts.elements import GraphError
-from topologies.parts.impairments import PERFECT, Impairment, convert_tclink_options
+from topologies.formats.spellings import parse_link_mac
+from topologies.links.impairments import PERFECT
+from topologies.links.netem_options import convert_tclink_options, format_tclink_options
+from topologies.model.errors import GraphError
 
 OPTIONS = Intf._TC_OPTIONS
 """The options that make a plain link a TCLink."""
@@ -88,9 +89,8 @@ class TCIntf(Intf, mininet.link.TCIntf):
         parent = self._limit_bandwidth(bw, queue, how)
         if cable:
             cable.impair(self._side, impairment)
-            cable.as_netem[self._side] = _format_netem_arguments(
-                parent, impairment, delay is not None, queue
-            )
+            words = format_tclink_options({**options, "max_queue_size": queue or None})
+            cable.as_netem[self._side] = words and [*f"{parent} handle 10: netem".split(), *words]
         elif not impairment.perfect:
             raise ShapingError(
                 f"{self}: this link does not support loss or delay; create it with "
@@ -131,20 +131,6 @@ class TCIntf(Intf, mininet.link.TCIntf):
             raise ShapingError(f"{self}: ethtool: {error.stderr.strip()}") from error
         finally:
             os.close(netns)
-
-
-def _format_netem_arguments(
-    parent: str, what: Impairment, delayed: bool, queue: int | None
-) -> list[str]:
-    """Returns the `tc` arguments of the netem queue that Mininet's `delayCmds` would make; empty if
-    it would make none."""
-    words = [f"delay {what.delay_ms:.12g}ms"] if delayed or what.jitter_ms else []
-    words += [f"{what.jitter_ms:.12g}ms"] if what.jitter_ms else []
-    if what.jitter_distribution != PERFECT.jitter_distribution:
-        words.append(f"distribution {what.jitter_distribution}")
-    words += [f"loss {what.loss_ratio * 100:.12g}%"] if what.loss_ratio else []
-    words += [f"limit {queue}"] if queue else []
-    return " ".join([parent, "handle 10: netem", *words]).split() if words else []
 
 
 class CabledLink(Link):

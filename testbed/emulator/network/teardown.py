@@ -14,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
 
-from testbed.emulator.kernel import _process_exit, namespaces, rtnetlink
+from testbed.emulator.kernel import namespaces, process_exit, rtnetlink
 from testbed.emulator.kernel.netlink import NetlinkSocket
 from testbed.emulator.network.nodes import Node
 from testbed.records import lab_boundary
@@ -87,7 +87,7 @@ def _wait_for_kernel_cleanup() -> None:
 
 def _warn_of_leftover_processes(inodes: dict[int, str]) -> None:
     leftovers = _find_leftover_processes(inodes)
-    timeout = _process_exit.ExitTimeout(leftovers, _DYING_S)
+    timeout = process_exit.ExitTimeout(leftovers, _DYING_S)
     while leftovers and not timeout.has_expired():
         time.sleep(0.01)
         leftovers = _find_leftover_processes(inodes)

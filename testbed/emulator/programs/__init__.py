@@ -1,7 +1,7 @@
 """Programs as nodes: runs any implementation in place of the agents.
 
 `driver` is the process that runs a program on every host. It receives the same commands as agents,
-and writes the same trace. `_host_sandbox` gives each program an isolated environment,
-`_output_parser` reads its output, `_commands` runs further commands on its host, and `_polling`
+and writes the same trace. `host_sandbox` gives each program an isolated environment,
+`output_parser` reads its output, `commands` runs further commands on its host, and `polling`
 asks it for its state. `testbed.experiment.programs` reads the TOML file that describes a program.
 """

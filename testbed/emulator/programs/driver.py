@@ -38,21 +38,20 @@ from agents.address_table import AddressTable
 from agents.parts.membership_notes import FAILED, JOINED
 from agents.runtime.shared_process import ask_for_short_turns
 from agents.runtime.shared_trace import SUFFIX, SharedTrace
-from testbed.emulator.kernel import _closed_connections, _process_exit
+from testbed.emulator.kernel import closed_connections, process_exit
 from testbed.emulator.kernel import namespaces as ns
-from testbed.emulator.programs import _host_sandbox, _usage
-from testbed.emulator.programs._commands import Commands, Result
-from testbed.emulator.programs._deliveries import MaelstromRuns, Multicast, Runs
-from testbed.emulator.programs._diagnosis import Diagnosis
-from testbed.emulator.programs._event_loop import EventLoop
-from testbed.emulator.programs._maelstrom import Cluster, MaelstromNode
-from testbed.emulator.programs._node import CLOSED, FULL, Group, HostProgram
-from testbed.emulator.programs._node_state import Change, Phase
-from testbed.emulator.programs._output_parser import ProgramEvent
-from testbed.emulator.programs._polling import Get
-from testbed.emulator.programs._start_order import StartOrder
+from testbed.emulator.programs import host_sandbox, resource_usage
+from testbed.emulator.programs.commands import Commands, Result
+from testbed.emulator.programs.deliveries import MaelstromRuns, Multicast, Runs
+from testbed.emulator.programs.diagnosis import Diagnosis
+from testbed.emulator.programs.event_loop import EventLoop
+from testbed.emulator.programs.maelstrom import Cluster, MaelstromNode
+from testbed.emulator.programs.node import CLOSED, FULL, Group, HostProgram
+from testbed.emulator.programs.node_state import Change, Phase
+from testbed.emulator.programs.output_parser import ProgramEvent
+from testbed.emulator.programs.polling import Get
+from testbed.emulator.programs.start_order import StartOrder
 from testbed.experiment.programs import description
-from testbed.experiment.programs._wait_notes import WAITS
 from testbed.experiment.programs.note_names import (
     EXCHANGED,
     MEMORY,
@@ -60,6 +59,7 @@ from testbed.experiment.programs.note_names import (
     SENT_BYTES,
     UNKNOWN_HOST,
 )
+from testbed.experiment.programs.wait_notes import WAITS
 
 COMMAND_BYTES = 1 << 18
 MAX_DESCRIPTORS = 253  # SCM_MAX_FD
@@ -185,7 +185,7 @@ class Driver:
             with self._enter_and_close(node.state.namespace):
                 # A host without a namespace of its own shares its connections with others.
                 if not os.path.sameopenfile(node.state.namespace, self._home):
-                    _closed_connections.free_ports(node.name, node.needed_ports())
+                    closed_connections.free_ports(node.name, node.needed_ports())
                 self._diagnosis.add(node)
                 node.start(monotonic_ns(), first)
             for source, hear in node.sources().items():
@@ -427,7 +427,7 @@ class Driver:
             node.state.usage = None
             return
         before = node.state.usage
-        usage = node.state.usage = _usage.measure(node.life.pid)
+        usage = node.state.usage = resource_usage.measure(node.life.pid)
         if not usage.pids:
             return
         if usage.resident_mb > self.program.memory_mb:
@@ -595,7 +595,7 @@ class Driver:
             for node in addressed:
                 if node.life is not None:
                     node.state.apply(Change.LEAVE)
-                    os.kill(node.life.pid, _host_sandbox.END)
+                    os.kill(node.life.pid, host_sandbox.END)
         elif do == "exit":
             self._shut_down()
 
@@ -614,7 +614,7 @@ class Driver:
         pause = number == signal.SIGSTOP
         node.state.set_paused(pause)
         if node.life is not None:
-            os.kill(node.life.pid, _host_sandbox.PAUSE if pause else _host_sandbox.GO_ON)
+            os.kill(node.life.pid, host_sandbox.PAUSE if pause else host_sandbox.GO_ON)
 
     def _kill(self, node: HostProgram) -> None:
         """Kills a program for a fault. The runner waits for a report, also if nothing runs."""
@@ -635,15 +635,15 @@ class Driver:
         living = [node for node in self.nodes if node.life is not None]
         for node in self.nodes:
             if node.life is not None:
-                os.kill(node.life.pid, _host_sandbox.END)
-                timeout = _process_exit.ExitTimeout([node.life.pid], STOP_NS / SECOND_NS)
+                os.kill(node.life.pid, host_sandbox.END)
+                timeout = process_exit.ExitTimeout([node.life.pid], STOP_NS / SECOND_NS)
                 self._kill_if_hung(node, timeout)
             else:
                 self._report({"is": "exited", "node": node.number})
         self.over = not living
 
     def _kill_if_hung(
-        self, node: HostProgram, timeout: _process_exit.ExitTimeout, _due_ns: int = 0
+        self, node: HostProgram, timeout: process_exit.ExitTimeout, _due_ns: int = 0
     ) -> None:
         """Kills a host that was asked to exit once its timeout has expired."""
         if timeout.has_expired():
@@ -663,7 +663,7 @@ class Driver:
 def _provide_payload(nodes: Sequence[HostProgram], size: int, control: Path) -> None:
     """Gives all hosts one file with the payload. Its letters are random, because programs may
     compress their messages."""
-    file = control / _host_sandbox.PAYLOAD.name
+    file = control / host_sandbox.PAYLOAD.name
     file.unlink(missing_ok=True)
     file.write_bytes(Random(0).randbytes(size).translate((string.ascii_letters * 5).encode()[:256]))
     file.chmod(0o444)
@@ -690,7 +690,7 @@ def main(arguments: list[str]) -> int:
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     program = description.parse(options.program)
-    payload = {"payload_bytes": options.payload_bytes, "payload_file": str(_host_sandbox.PAYLOAD)}
+    payload = {"payload_bytes": options.payload_bytes, "payload_file": str(host_sandbox.PAYLOAD)}
     program = replace(program, options={**payload, **program.options, **options.options})
     if options.pipe:
         program = replace(program, terminal=False)

@@ -18,7 +18,8 @@ from typing import ClassVar, Protocol
 
 from testbed.errors import ShapingError
 from topologies.graph import Graph
-from topologies.parts.elements import Impairment, link_device, router_port
+from topologies.links.impairments import Impairment
+from topologies.model.elements import link_device, router_port
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,7 +3,7 @@
 It chooses the first backend that supports all impairments of the graph. nftables comes first: it
 can only lose packets, but it counts them by kind, and many kernels (microVMs, WSL2, minimal cloud
 images) lack netem. netem comes before nfqueue, because it needs no process. nfqueue works on every
-kernel with netfilter's queue. It is preferred where netem differs from the simulator.
+kernel with netfilter's queue. It is required where netem differs from the simulator.
 """
 
 from __future__ import annotations
@@ -11,13 +11,14 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Sequence
 
+from agents.options import suggest_names
 from testbed.emulator.kernel import namespaces
 from testbed.emulator.shaping.backend import Backend, Later, Port, nondefault_fields, ports
 from testbed.emulator.shaping.frame_relay import Relay
 from testbed.emulator.shaping.netem import Netem
 from testbed.emulator.shaping.nfqueue import Nfqueue
 from testbed.emulator.shaping.nftables import Nftables
-from testbed.errors import ShapingError, UsageError, suggest_names
+from testbed.errors import ShapingError, UsageError
 from topologies.graph import Graph, Impairment
 
 BACKENDS: tuple[Backend, ...] = (Nftables(), Netem(), Nfqueue())
@@ -43,11 +44,13 @@ def choose(graph: Graph, only: str | None = None, later: Later | None = None) ->
 
 
 def choose_for(wanted: list[Port], candidates: Sequence[Backend]) -> Backend:
-    """Returns the first candidate that supports the impairments of all ports. Raises
-    ShapingError."""
+    """Returns the first candidate that supports the impairments of all ports. An only
+    candidate may apply them inexactly. Raises ShapingError."""
     reasons = []
-    for backend in sorted(candidates, key=lambda each: bool(_inexact_fields(each, wanted))):
+    for backend in candidates:
         reason = unsupported_field(backend, wanted) or probe_backend(backend)
+        if not reason and candidates[1:] and (inexact := find_inexact_fields(backend, wanted)):
+            reason = f"it would apply {' and '.join(sorted(inexact))} incorrectly on these links"
         if reason is None:
             return backend
         reasons.append(f"{backend.name}: {reason}")
@@ -76,7 +79,7 @@ def unsupported_field(backend: Backend, wanted: list[Port]) -> str | None:
     return None
 
 
-def _inexact_fields(backend: Backend, wanted: list[Port]) -> set[str]:
+def find_inexact_fields(backend: Backend, wanted: list[Port]) -> set[str]:
     return {
         name
         for port, impairment in _list_impairments(wanted)

@@ -17,7 +17,7 @@ from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
 from testbed.emulator.shaping.backend import Nodes, Port
 from testbed.emulator.shaping.nfqueue import Nfqueue, QueueProcess, impairment_to_dict
 from testbed.errors import ShapingError
-from topologies.parts.elements import Impairment
+from topologies.links.impairments import Impairment
 
 BRIDGE = "cable"
 

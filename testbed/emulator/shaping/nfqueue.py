@@ -1,7 +1,7 @@
 """Supports every impairment, by netfilter's queues: the kernel asks a process about each packet.
 
 This is for kernels without sch_netem. It needs no root, since queues and rules belong to the lab's
-namespaces. `topologies.parts.link_model` draws the random numbers, with the same seeds and names as
+namespaces. `topologies.links.link_model` draws the random numbers, with the same seeds and names as
 in the simulator. So the same thing happens to the n-th packet of a link in both.
 
 A host's link is impaired in the host's own namespace: incoming packets before the host's IP layer
@@ -31,14 +31,14 @@ from pathlib import Path
 from threading import Lock
 from typing import Any
 
-from agents.runtime import _launcher
+from agents.runtime import launcher
 from testbed.emulator.kernel import bridge_hooks, nfqueue, rtnetlink
 from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
 from testbed.emulator.shaping.backend import Backend, Nodes, Port, ShapingCounts
 from testbed.errors import ShapingError
-from topologies.parts import _effects
-from topologies.parts.elements import Impairment
+from topologies.links import impairment_effects
+from topologies.links.impairments import Impairment
 
 MOST_HELD = 1_000_000
 """The most packets in one namespace's queue. Each takes some 2 kB of the kernel's memory."""
@@ -195,7 +195,7 @@ class Nfqueue(Backend):
     def change(self, netns: int, port: Port) -> None:
         node = self._names[netns]
         what = port.impairment
-        if node not in self._whole and _effects.has_effect(what, "copies", "corrupts"):
+        if node not in self._whole and impairment_effects.has_effect(what, "copies", "corrupts"):
             raise ShapingError(
                 f"{port.words}: duplication and corruption cannot be enabled while traffic is "
                 "flowing; specify them when shaping is first applied"
@@ -279,7 +279,7 @@ class QueueProcess:
 
     def __init__(self, script: str = "queue_process.py") -> None:
         self._socket, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-        command = _launcher.command(f"{__package__}.{Path(script).stem}")
+        command = launcher.command(f"{__package__}.{Path(script).stem}")
         with theirs:
             self._process = subprocess.Popen(command, stdin=theirs.fileno())
         self.pid = self._process.pid
@@ -324,7 +324,7 @@ def _needs_whole_packets(port: Port) -> bool:
     it."""
     may_be = (port.impairment, *port.later)
     of_host = port.inward or bool(port.far)
-    return of_host or _effects.any_has_effect(may_be, "copies", "corrupts")
+    return of_host or impairment_effects.any_has_effect(may_be, "copies", "corrupts")
 
 
 def impairment_to_dict(impairment: Impairment) -> dict[str, Any]:
@@ -332,7 +332,7 @@ def impairment_to_dict(impairment: Impairment) -> dict[str, Any]:
     return {name: getattr(impairment, name) for name in Impairment.__slots__}
 
 
-def _name_link(port: Port) -> str:
+def name_link(port: Port) -> str:
     """Returns the simulator's name for a port's link, from which its random seed is derived."""
     if not port.far:
         return f"{port.router}>{port.to}"
@@ -345,7 +345,7 @@ def _describe_port(port: Port, link: rtnetlink.LinkInfo) -> dict[str, Any]:
         "way": port.way,
         "hook": _choose_hook(port),
         "device": link.index,
-        "name": _name_link(port),
+        "name": name_link(port),
         "impairment": impairment_to_dict(port.impairment),
         "mac": link.mac.replace(":", "") if port.inward else None,
         "from_host": bool(port.far) and not port.inward,

@@ -17,13 +17,13 @@ from contextlib import closing
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from agents.runtime import _ticket_field
+from agents.runtime import ticket_field
 from testbed.emulator.kernel import bridge_hooks
 from testbed.emulator.kernel.nft import Nft, NftError
 from testbed.emulator.shaping.backend import Backend, Nodes, Port, ShapingCounts
 from testbed.errors import ShapingError
-from topologies.parts import _tickets
-from topologies.parts.elements import Impairment
+from topologies.links import ticket_draws
+from topologies.links.impairments import Impairment
 
 TABLE = "testbed_loss"
 TABLE_IN = "testbed_loss_in"
@@ -35,7 +35,7 @@ MODULUS = 2**31
 _PORTS_PER_UPDATE = 100
 """The elements of so many ports fit into one transaction; see `nft.LONG`."""
 
-_TICKET = f"@th,{8 * (8 + _ticket_field.OFFSET)},{8 * _ticket_field.FIELD.size}"
+_TICKET = f"@th,{8 * (8 + ticket_field.OFFSET)},{8 * ticket_field.FIELD.size}"
 """Its first bit, counted from the UDP header of 8 bytes, and its length."""
 
 
@@ -184,11 +184,11 @@ class _Draw(NamedTuple):
         name = f"{port.router}>{port.to}"
         if port.bridged:
             name = (
-                _tickets.FROM_HOST
+                ticket_draws.FROM_HOST
                 if port.inward
-                else _tickets.name_link_to_host(_get_node_number(port))
+                else ticket_draws.name_link_to_host(_get_node_number(port))
             )
-        return cls(below, _tickets.derive_loss_seed(name))
+        return cls(below, ticket_draws.derive_loss_seed(name))
 
     @property
     def chain(self) -> str:
@@ -196,7 +196,7 @@ class _Draw(NamedTuple):
 
 
 def _get_node_number(port: Port) -> int:
-    """Returns the node behind a bridge's port, see `topologies.parts.elements.router_port`."""
+    """Returns the node behind a bridge's port, see `topologies.model.elements.router_port`."""
     return int(port.device[1:]) if port.device != "lo" else 0  # "lo" is the probe's
 
 

@@ -3,7 +3,7 @@
     python -m testbed.emulator.shaping.queue_process 0<>SOCKET
 
 It is a separate process, so that work of the runner does not make packets late. It uses only the
-standard library. `topologies.parts.link_model` decides what happens to a packet. The runner opens
+standard library. `topologies.links.link_model` decides what happens to a packet. The runner opens
 the sockets in the right namespaces, and sends them with JSON messages to the standard input
 (SOCK_SEQPACKET):
 
@@ -36,12 +36,12 @@ from heapq import heappop, heappush
 from itertools import count
 from typing import Any
 
-from agents.runtime._timer import Timer
+from agents.runtime.timer import Timer
 from agents.seeds import derive
 from testbed.emulator.kernel import nfqueue, raw_sockets
 from testbed.emulator.kernel.packets import UDP, flip_random_bit, is_fragment, split_into_fragments
-from topologies.parts.impairments import Impairment
-from topologies.parts.link_model import FRAME_BYTES, FULL, NS_A_MS, Copy, LinkModel
+from topologies.links.impairments import Impairment
+from topologies.links.link_model import FRAME_BYTES, FULL, NS_A_MS, Copy, LinkModel
 
 AT_ONCE = 64
 """The most packets to read from one queue before packets that are due are sent, and the most

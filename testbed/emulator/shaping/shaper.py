@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import dataclasses
 import math
-import warnings
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -13,7 +12,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from typing import Any
 
-from testbed.emulator.shaping import _path_queues
+from testbed.emulator.shaping import path_queues
 from testbed.emulator.shaping.backend import (
     Backend,
     Later,
@@ -24,14 +23,14 @@ from testbed.emulator.shaping.backend import (
     nondefault_fields,
     ports,
 )
-from testbed.emulator.shaping.backend_choice import _inexact_fields, choose
+from testbed.emulator.shaping.backend_choice import choose, find_inexact_fields
 from testbed.emulator.shaping.netem import Netem
 from testbed.emulator.shaping.nfqueue import AT_ONCE, Nfqueue
-from testbed.errors import Notice, ShapingError
+from testbed.errors import ShapingError
 from topologies.graph import Graph
-from topologies.parts import _effects
-from topologies.parts.elements import Impairment
-from topologies.parts.link_model import CUT
+from topologies.links import impairment_effects
+from topologies.links.impairments import Impairment
+from topologies.links.link_model import CUT
 
 NEARLY = 1e-5
 """The relative difference that is allowed between a wanted value and the kernel's, unless it is a
@@ -143,14 +142,16 @@ class Shaper:
         stateful = [
             (self._netns[port.router], port)
             for port in self._placed.values()
-            if _effects.has_effect(port.impairment, "correlates")
+            if impairment_effects.has_effect(port.impairment, "correlates")
         ]
         if stateful and self._backend is not None and not self._backend.dead():
             self._backend.redraw_states(stateful)
 
     def inexact_fields(self) -> set[str]:
         """Returns the wanted fields whose effect differs from the simulator's."""
-        return _inexact_fields(self._backend, [*self._wanted.values()]) if self._backend else set()
+        return (
+            find_inexact_fields(self._backend, [*self._wanted.values()]) if self._backend else set()
+        )
 
     @contextmanager
     def going_down(self, ports: Iterable[tuple[str, str]]) -> Iterator[None]:
@@ -185,11 +186,8 @@ class Shaper:
                 )
         return counted
 
-    def _find_altered(
-        self, keys: Collection[tuple[str, str]], only_loss: bool = False
-    ) -> set[tuple[str, str]]:
-        """Returns those of the ports whose netem queue `tc` has changed or removed. With
-        `only_loss`, a queue that still has its loss ratio does not count."""
+    def _find_altered(self, keys: Collection[tuple[str, str]]) -> set[tuple[str, str]]:
+        """Returns the ports whose netem queue `tc` has changed or removed."""
         if not isinstance(self._backend, Netem):
             return set()
         placed = {key: port for key, port in self._placed.items() if key in keys}
@@ -200,11 +198,7 @@ class Shaper:
                 if port.router not in held:
                     held[port.router] = self._backend.read_back(self._netns[port.router])
                 found = held[port.router][port.way]
-                has_its_loss = math.isclose(  # the kernel and tc round a ratio to 32 bits
-                    found.loss_ratio, port.impairment.loss_ratio, abs_tol=1e-6
-                )
-                if not (only_loss and has_its_loss):
-                    compare(self._backend, [port], {port.way: found})
+                compare(self._backend, [port], {port.way: found})
             except (KeyError, ShapingError):
                 altered.add(key)
         return altered
@@ -284,7 +278,7 @@ class Shaper:
         """Returns the backend's name and its counts of lost packets, for the manifest."""
         return {
             "backend": self.backend,
-            **({"whole_paths": True} if isinstance(self._backend, _path_queues.PathQueues) else {}),
+            **({"whole_paths": True} if isinstance(self._backend, path_queues.PathQueues) else {}),
             "loss": {
                 str(asked): {"dropped": dropped, "offered": offered}
                 for asked, (dropped, offered) in self.by_ratio().items()
@@ -334,7 +328,7 @@ def apply(
     ShapingError.
 
     `whole_paths` promises that only unicasts between hosts matter, that no link goes down, and that
-    routers may see packets early. nfqueue is then several times as fast, see `_path_queues`.
+    routers may see packets early. nfqueue is then several times as fast, see `path_queues`.
     """
     own: Shaper | None = getattr(net, "shaping", None)
     if own is not None:
@@ -343,18 +337,11 @@ def apply(
     if (
         whole_paths
         and isinstance(backend, Nfqueue)
-        and _path_queues.supports(graph, wanted)
-        and _path_queues.kernel_supports(wanted)
+        and path_queues.supports(graph, wanted)
+        and path_queues.kernel_supports(wanted)
     ):
-        backend = _path_queues.PathQueues(graph)
+        backend = path_queues.PathQueues(graph)
     shaping = Shaper(net, backend, wanted, seed)
-    if only is None and (inexact := shaping.inexact_fields()):
-        warnings.warn(
-            f"warning: {shaping.backend} applies {' and '.join(sorted(inexact))} differently from "
-            "the simulator on these links; `testbed doctor` says why nfqueue cannot be used",
-            Notice,
-            stacklevel=2,
-        )
     try:
         shaping.apply()
     except BaseException:
@@ -389,13 +376,18 @@ def compare(backend: Backend, wanted: Sequence[Port], held: Mapping[str, Impairm
 
 
 def _compute_max_delay_ms(impairments: Iterable[Impairment]) -> float:
-    longest = (_effects.compute_delay_ms(each) + (CUT - 1) * each.jitter_ms for each in impairments)
+    longest = (
+        impairment_effects.compute_delay_ms(each) + (CUT - 1) * each.jitter_ms
+        for each in impairments
+    )
     return max(longest, default=0.0)
 
 
 def _has_independent_loss(what: Impairment) -> bool:
     """Returns whether packets are lost independently, and only losses are counted as such."""
-    return what.burst_packets is None and not _effects.has_effect(what, "copies", "overflows")
+    return what.burst_packets is None and not impairment_effects.has_effect(
+        what, "copies", "overflows"
+    )
 
 
 def _is_close(

@@ -4,9 +4,9 @@
 change, a `TCLink` gets the netem queue that Mininet would have given it. Then the real `tc` runs.
 Without netem, a placeholder takes netem's place among the queues, so the kernel still decides what
 `add`, `change` and `del` mean, and the link's cable loses and delays the packets. A command that
-shows queues changes nothing: `_tc_listing` adds the cable's options and counters to its output.
+shows queues changes nothing: `tc_listing` adds the cable's options and counters to its output.
 
-Left out without netem: netem for only some packets, and what `_netem_options` does not know.
+Left out without netem: netem for only some packets, and what `netem_options` does not know.
 """
 
 from __future__ import annotations
@@ -33,10 +33,11 @@ from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
 from testbed.emulator.network import bandwidth, impaired_links
 from testbed.emulator.shaping.backend_choice import probe_backend
 from testbed.emulator.shaping.netem import LIMIT_PACKETS, Netem
-from testbed.emulator.shell import _netem_options, _tc_listing
+from testbed.emulator.shell import tc_listing
 from testbed.errors import ShapingError, TestbedError
-from topologies.parts.errors import GraphError
-from topologies.parts.impairments import PERFECT, Impairment, combine_in_series
+from topologies.links import netem_options
+from topologies.links.impairments import PERFECT, Impairment, combine_in_series
+from topologies.model.errors import GraphError
 
 _FOLDER = Path("/run/testbed/tc")
 
@@ -87,7 +88,7 @@ def install(
     _FOLDER.mkdir(parents=True)
     ours, bandwidth.program = _FOLDER / "tc", str(_FOLDER / "real")
     seen = f"/proc/{os.getpid()}/root{_FOLDER}"  # a node's privateDirs may hide /run
-    client = [sys.executable, "-I", "-S", str(Path(__file__).with_name("_tc_client.py"))]
+    client = [sys.executable, "-I", "-S", str(Path(__file__).with_name("tc_client.py"))]
     ours.write_text(f'#!/bin/sh\nexec {shlex.join(client)} {seen}/socket {seen}/real "$@"\n')
     ours.chmod(0o755)
     if program := shutil.which("tc"):
@@ -233,7 +234,7 @@ class Device:
         known = self._made.get(old) if old else None
         try:
             kept = known.impairment if known else PERFECT
-            new = NetemQueue(options, _netem_options.parse(options, kept))
+            new = NetemQueue(options, netem_options.parse(options, kept))
         except GraphError as error:
             new = NetemQueue(options, PERFECT, str(error))
         if is_netem_missing():
@@ -280,9 +281,9 @@ class Device:
     def without_placeholders(self, listing: str) -> str:
         """Returns the output of `tc qdisc show`, with netem in place of its placeholders."""
         interface = self._find_emulated_interface()
-        return _tc_listing.insert_netems(listing, interface) if interface else listing
+        return tc_listing.insert_netems(listing, interface) if interface else listing
 
-    def _find_emulated_interface(self) -> _tc_listing.Interface | None:
+    def _find_emulated_interface(self) -> tc_listing.Interface | None:
         """Returns the netem queues that this interface's cable emulates, with their counts; None if
         there are none."""
         if not self._cable:
@@ -295,12 +296,12 @@ class Device:
                 self._cable.impairment(self._side),
             )
             # Without a bandwidth, nothing limits the packets of a TCLink.
-            unnamed = _netem_options.DEFAULT_LIMIT if parent else LIMIT_PACKETS
+            unnamed = netem_options.DEFAULT_LIMIT if parent else LIMIT_PACKETS
             limit = int(_get_word_after("limit", words) or unnamed)
-            shown = [_tc_listing.Netem(_get_word_after("handle", words), parent, what, limit)]
+            shown = [tc_listing.Netem(_get_word_after("handle", words), parent, what, limit)]
         elif is_netem_missing() and (netems := self.netems(queues)):
             shown = [
-                _tc_listing.Netem(
+                tc_listing.Netem(
                     _format_handle(qdisc.handle),
                     None if qdisc.parent == qdiscs.ROOT else _format_handle(qdisc.parent),
                     netem.impairment,
@@ -312,11 +313,11 @@ class Device:
         else:
             return None
         handles = {_format_handle(qdisc.handle) for qdisc in above}
-        return _tc_listing.Interface(self.name, shown, handles, self._cable.counts(self._side))
+        return tc_listing.Interface(self.name, shown, handles, self._cable.counts(self._side))
 
 
 def _get_limit_packets(netem: NetemQueue) -> int:
-    return netem.impairment.queue_packets or _netem_options.DEFAULT_LIMIT
+    return netem.impairment.queue_packets or netem_options.DEFAULT_LIMIT
 
 
 def _format_handle(number: int) -> str:

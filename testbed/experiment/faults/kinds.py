@@ -103,6 +103,12 @@ class Fault:
         return has_drawn_nodes or bool(self.between_rounds or self.each_round or self.away_rounds)
 
     @property
+    def is_timed(self) -> bool:
+        """Whether it begins, ends or changes during a run."""
+        is_late = any(getattr(self, name) for name in (*WHEN, *LENGTH))
+        return is_late or self.record.course is not generate_lasting_steps
+
+    @property
     def follows_source(self) -> bool:
         """Whether the fault's nodes are chosen relative to the source, which differs from run to
         run."""
@@ -295,7 +301,7 @@ class Kind:
     needs_time: bool = True
     """Whether the table must say when; otherwise it begins with the run."""
     words: str = "a fault hits {hosts}, {during}"
-    """Its sentence in the line `faults:` of a result. `testbed.analysis.summaries._fault_line`
+    """Its sentence in the line `faults:` of a result. `testbed.summary.rows.fault_line`
     fills in the blanks; a numeric field of the fault is one, too."""
 
     @property

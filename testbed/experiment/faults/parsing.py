@@ -11,8 +11,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from agents.options import OptionInfo
-from testbed.errors import UsageError, suggest_names
+from agents.options import OptionInfo, suggest_names
+from testbed.errors import UsageError
 from testbed.experiment.faults import weather
 from testbed.experiment.faults.kinds import (
     DOMAINS,

@@ -18,8 +18,9 @@ from itertools import chain, islice, pairwise
 from math import ceil, inf, log1p
 from random import Random
 
+from agents.options import suggest_names
 from agents.seeds import derive, derive_seed
-from testbed.errors import Notice, UsageError, suggest_names
+from testbed.errors import Notice, UsageError
 from testbed.experiment.faults import Fault, Selector, after_source, weather
 from testbed.experiment.faults.kinds import Occurrence
 from testbed.experiment.faults.timeline import ALL, Step, Timeline

@@ -178,6 +178,11 @@ class State:
         return _filter_int_keys(self._held["lossy"])
 
     @property
+    def faults_in_force(self) -> set[int]:
+        """The indexes of all faults that have an effect now."""
+        return {fault for held in self._held.values() for its in held.values() for fault in its}
+
+    @property
     def quiet(self) -> bool:
         """Whether no partition, no broken link and no loss is in force."""
         return not (self._held["cut"] or self._held["down"] or self._held["lossy"])

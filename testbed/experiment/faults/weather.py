@@ -6,7 +6,7 @@
     4,access_up,,0.2                         delay_ms = 20
 
 A row names a time since the fault began, some links, and new values for their impairments (see
-`topologies.parts.impairments`). An empty field does not change the value, and `none` removes a
+`topologies.links.impairments`). An empty field does not change the value, and `none` removes a
 rate, a queue's limit or bursts. `access` stands for the links between hosts and their routers,
 `core` for the links between routers, both in both directions. `_up` means only the direction from
 the hosts to the core, `_down` only the other one. A single port is "h3" (into the host), "h3>" (out
@@ -15,7 +15,6 @@ of it) or "r1>r0". Packets that are on a link when it changes are not affected.
 
 from __future__ import annotations
 
-import csv
 import math
 import re
 import warnings
@@ -25,12 +24,13 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any, TypeVar
 
-from testbed.errors import Notice, UsageError, suggest_names
+from agents.options import suggest_names
+from testbed.errors import Notice, UsageError
 from testbed.experiment.files import spreadsheet, text, toml
 from topologies.graph import Graph, router_port
-from topologies.parts._precedence import Layer, combine, make_layer
-from topologies.parts.errors import GraphError
-from topologies.parts.impairments import FIELDS, Impairment, parse_field_value
+from topologies.links.impairments import FIELDS, Impairment, parse_field_value
+from topologies.links.precedence import Layer, combine, make_layer
+from topologies.model.errors import GraphError
 
 T = TypeVar("T")
 
@@ -74,8 +74,8 @@ def load(where: str, path: Path) -> tuple[Row, ...]:
         _check_row_count(len(re.findall(_ROW[kind], source.lstrip())))  # parsing takes far longer
         tables = _READERS[kind](source)
         _check_row_count(len(tables))
-    except (OSError, csv.Error) as error:
-        reason = error.strerror if isinstance(error, OSError) else error
+    except OSError as error:
+        reason = error.strerror
         raise UsageError(f"{where}: profile {path}: {reason}; is this the right file?") from error
     except ValueError as error:
         raise UsageError(f"{where}: profile {path}: {error}") from error

@@ -1,5 +1,6 @@
-"""Reads files that users bring from Excel, Notepad and other programs.
+"""Reads users' files.
 
-`text` detects the encoding, `toml` reads documents and names the line of an error, and
-`spreadsheet` reads CSV in all common forms.
+`text` decodes them, `toml` reads documents and names the line of an error, `spreadsheet` reads CSV
+in all common forms, and `networks` reads network files. `user_modules` tracks the modules that a
+user's code imports, and `private_files` decides which files may be copied.
 """

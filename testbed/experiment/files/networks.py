@@ -1,11 +1,11 @@
 """Topologies from data: GraphML, GML, JSON, a CSV of links or round trips, or a networkx graph.
 
-They have the parameters of all topologies. Each assumption about the data is a `Notice`.
+They have the parameters of all topologies. Each assumption about the data is a `Notice`, and is
+stored with the network.
 """
 
 from __future__ import annotations
 
-import csv
 import os
 import re
 import warnings
@@ -14,12 +14,14 @@ from dataclasses import replace
 from fnmatch import fnmatchcase
 from functools import lru_cache, wraps
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated, Any, Literal
 
-from testbed.errors import Notice, suggest_names
+from agents.options import suggest_names
+from testbed.errors import Notice
 from testbed.experiment.files import spreadsheet, text
 from topologies import catalog
-from topologies.formats import _limits, _node_link, _pair_lists, networkx_graph, round_trips
+from topologies.formats import limits, networkx_graph, node_link, pair_lists, round_trips
+from topologies.formats.attributes import join_few
 from topologies.graph import (
     Domain,
     Graph,
@@ -29,13 +31,19 @@ from topologies.graph import (
     Site,
     topology,
 )
-from topologies.parts.parameters import Parameter, describe
+from topologies.parameters.signature import OptionalDomain, Parameter, describe
 
 _Weights = Annotated[
     str,
     Domain(
         help="relative number of hosts at each router (default 1), such as Paris=3,Rome=2 or "
         "*=0,eu*=1"
+    ),
+]
+_Component = Annotated[
+    Literal["all", "largest"],
+    OptionalDomain(
+        help="if the network is not connected, all rejects it, and largest keeps its largest part"
     ),
 ]
 
@@ -56,34 +64,35 @@ def _read_cached(path: Path, _changed_ns: int, _reading: int) -> Callable[..., G
         match plain.suffix.lower():
             case ".csv" | ".tsv":
                 table = text.read(path)
-                _pair_lists.check_size(spreadsheet._make_reader(table))
-                mesh = round_trips.read(spreadsheet._iterate_rows(table), notes)
+                pair_lists.check_size(cells for _, cells in spreadsheet.split_rows(table)[1])
+                graph = round_trips.read(spreadsheet.iterate_rows(table), notes)
             case ".gml":
-                mesh = networkx_graph.read(networkx_graph.parse_gml(text.read(path)), notes)
+                graph = networkx_graph.parse_gml(text.read(path))
             case ".graphml" | ".xml":
-                mesh = networkx_graph.read(networkx_graph.parse_graphml(text.read(path)), notes)
+                graph = networkx_graph.parse_graphml(text.read(path))
             case ".json":
-                mesh = networkx_graph.read(_node_link.parse_node_link(text.read(path)), notes)
+                graph = node_link.parse_node_link(text.read(path))
             case _:
-                raise GraphError(_limits.UNKNOWN_FORMAT)
+                raise GraphError(limits.UNKNOWN_FORMAT)
+        mesh = replace(networkx_graph.read(graph, notes), name=plain.stem)
     except OSError as error:
         raise GraphError(f"{path.name}: {error.strerror}; make the file readable") from None
-    except (ValueError, csv.Error) as error:
+    except ValueError as error:
         raise GraphError(f"{path.name}: {error}") from None
-    return _make_builder(replace(mesh, name=plain.stem), notes, path.name)
+    return _make_builder(mesh, notes, networkx_graph.list_detached_nodes(graph), path.name)
 
 
 def make_networkx_builder(graph: Any) -> Callable[..., Graph]:
     """Returns the `build` function of a networkx graph. Raises GraphError."""
     notes: list[str] = []
-    return _make_builder(
-        replace(networkx_graph.read(graph, notes), name=make_graph_name(graph)), notes
-    )
+    name = make_graph_name(graph)
+    mesh = replace(networkx_graph.read(graph, notes), name=name)
+    return _make_builder(mesh, notes, networkx_graph.list_detached_nodes(graph), name)
 
 
 def parameters() -> tuple[Parameter, ...]:
     """Returns the parameters of every network from a file or from networkx."""
-    return describe(_make_builder(Mesh((), ()), ()))
+    return describe(_make_builder(Mesh((), ()), (), (), ""))
 
 
 def make_graph_name(graph: Any) -> str:
@@ -91,14 +100,27 @@ def make_graph_name(graph: Any) -> str:
     return "_".join(re.findall(r"\w+", str(graph.name)))[:60] or "graph"
 
 
-def _make_builder(mesh: Mesh, notes: Sequence[str], file: str = "") -> Callable[..., Graph]:
-    """Issues each of `notes` as a notice about `file`, and returns a `build` function for the
-    mesh."""
+def _make_builder(
+    mesh: Mesh, notes: Sequence[str], detached: Sequence[str], source: str
+) -> Callable[..., Graph]:
+    """Issues each of `notes` as a notice about `source`, and returns a `build` function for the
+    mesh, which lacks the `detached` nodes of that source."""
     for note in notes:
-        warnings.warn(f"{file or mesh.name}: {note}", Notice, stacklevel=1)
+        warnings.warn(f"{source}: {note}", Notice, stacklevel=1)
+    if detached:
+        notes = [*notes, f"only the largest part is used, without {join_few(detached)}"]
 
     @topology
-    def build(weights: _Weights = "", routing: Routing = mesh.routing) -> Mesh:
+    def build(
+        weights: _Weights = "",
+        routing: Routing = mesh.routing,
+        component: _Component = "all",
+    ) -> Mesh:
+        if detached and component != "largest":
+            raise GraphError(
+                f"{source}: {join_few(detached)} have no path to the other {len(mesh.routers)} "
+                "routers; add a link, or set component=largest to omit them"
+            )
         if mesh.routing == "direct" and routing == "delay":
             raise GraphError(
                 f"routing = 'delay': {mesh.name} already specifies end-to-end delays between "
@@ -110,7 +132,7 @@ def _make_builder(mesh: Mesh, notes: Sequence[str], file: str = "") -> Callable[
     def check_and_build(**values: Any) -> Graph:
         if values.get("weights") and values.get("hosts_per_subnet"):
             raise GraphError("weights and hosts_per_subnet both place the hosts; remove one")
-        return build(**values)
+        return replace(build(**values), assumptions=tuple(notes))
 
     return check_and_build
 

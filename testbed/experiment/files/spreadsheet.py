@@ -1,6 +1,6 @@
 """Reads CSV files as spreadsheets and statistics programs save them, and writes texts for them.
 
-Commas, semicolons, tabs or bars separate the values; the header shows which. In some languages,
+Commas, semicolons, tabs or bars separate the values; most lines show which. In some languages,
 spreadsheets write 20,5 for 20.5. Empty rows and columns, spaces around a value, and capitals and
 signs in the header do not matter. A value without a column is refused, and so is a number that
 could be read in two ways, because a wrong reading would silently change a result.
@@ -11,6 +11,7 @@ from __future__ import annotations
 import csv
 import io
 import re
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, islice, pairwise
 from pathlib import Path
@@ -22,7 +23,8 @@ if TYPE_CHECKING:
 SEPARATORS = ",;\t|"
 _SEPARATOR_LINE = re.compile(r'"?sep=(.)"?\r?\n', re.IGNORECASE)
 """A first line by which Excel names the separator."""
-_NUMBER = re.compile(r"[-+]?[\d.,]+(?:e[-+]?\d+)?", re.IGNORECASE)
+_NO_SEPARATORS = re.compile(r'"[^"]*"|(?<=[,;])\t+|\t+(?=[,;\r\n])')
+"""Quoted text, and tabs that only align the values."""
 _UNIT = r"(?: ?%| ?[mun\u00b5\u03bc]?s| ?km| ?[kmg]b[a-z/]+)?"
 _GROUPED = r"[1-9]\d{0,2}(?:[.,]\d{3}){1,2}"
 _THOUSANDS = re.compile(rf"[-+]?{_GROUPED}{_UNIT}", re.IGNORECASE)
@@ -44,22 +46,17 @@ def parse(text: str, needed: Sequence[str]) -> list[tuple[int, dict[str, str]]]:
 
     The header must have at least one of the `needed` columns. Column names become lower case with
     underscores, numbers get a decimal point, and empty values are left out. Raises `ValueError` if
-    the text is not such a table, and `csv.Error` for a quotation mark that is not closed.
+    the text is not such a table.
     """
-    declared = _SEPARATOR_LINE.match(text)
-    text = text[declared.end() :] if declared else text
-    lines = io.StringIO(text, newline="")
-    first = next((line for line in lines if line.strip(SEPARATORS + ' "\r\n')), "")
-    separators = declared[1] if declared else SEPARATORS
-    separator = max(separators, key=lambda each: _count_needed_columns(first, each, needed))
-    if first and not _count_needed_columns(first, separator, needed):
+    separator, lines = split_rows(text)
+    read = (_strip_cells(cells) for _, cells in lines)
+    first = next(filter(any, read), [])
+    header = [*map(_normalize_column_name, first)]
+    if header and set(header).isdisjoint(needed):
         raise ValueError(
-            f"its first line, {first.strip()[:40]!r}, has no column named {' or '.join(needed)}; "
-            "start the file with a header row"
+            f"its first line, {separator.join(first)[:40]!r}, has no column named "
+            f"{' or '.join(needed)}; start the file with a header row"
         )
-    lines.seek(0)
-    read = map(_strip_cells, csv.reader(lines, delimiter=separator, strict=True))
-    header = [_normalize_column_name(cell) for cell in next(filter(any, read), [])]
     rows = [(number, cells) for number, cells in enumerate(read, 1) if any(cells)]
     _check_columns(header, rows)
     return [
@@ -69,38 +66,49 @@ def parse(text: str, needed: Sequence[str]) -> list[tuple[int, dict[str, str]]]:
     ]
 
 
-def cells(text: str) -> list[Row]:
-    """Returns the non-empty rows of a table of numbers whose header is not known, with the numbers
-    of their lines. The separator is the one that yields the most numbers. Raises like `parse`."""
-    return [*_iterate_rows(text)]
-
-
-def _make_reader(text: str) -> Any:
-    """Returns a `csv.reader` with the separator that the text declares, or that yields the most
-    numbers."""
+def split_rows(text: str) -> tuple[str, Iterator[Row]]:
+    """Returns the separator of a table, and its rows as they are written, with the numbers of their
+    lines. Reading them raises `ValueError` for a misplaced quotation mark."""
     declared = _SEPARATOR_LINE.match(text)
-    lines = io.StringIO("\n" + text[declared.end() :] if declared else text, newline="")
-    sample = [line[:_SAMPLE_LETTERS] for line in islice(lines, _SAMPLE_ROWS)]
-    lines.seek(0)
+    file = io.StringIO("\n" + text[declared.end() :] if declared else text, newline="")
+    separator = declared[1] if declared else _guess_separator(islice(file, _SAMPLE_ROWS))
+    file.seek(0)
+    lines = (line.replace('"', "") if line.startswith("#") else line for line in file)
+    # A strict reader would reject the spaces in `"a" , "b"`.
+    padding = re.compile(rf'(?<=") +(?={re.escape(separator)}|\r?$)')
+    lines = (padding.sub("", line) for line in lines)
+    reader = csv.reader(lines, delimiter=separator, skipinitialspace=True, strict=True)
 
-    def score_separator(separator: str) -> tuple[int, int]:
-        split = [line.split(separator) for line in sample if separator in line]
-        numbers = (_NUMBER.fullmatch(part.strip(' "\r\nms%')) for part in chain(*split))
-        return sum(map(bool, numbers)), len(split)
+    def number_rows() -> Iterator[Row]:
+        line = 0
+        try:
+            for cells in reader:
+                line = reader.line_num
+                yield line, cells
+        except csv.Error as error:
+            raise ValueError(
+                f"line {line + 1}: {error}; put quotation marks only around a whole value"
+            ) from None
 
-    # The comma is tried last, because it also cuts a number out of `a;b;20,5`.
-    separator = declared[1] if declared else max(reversed(SEPARATORS), key=score_separator)
-    return csv.reader(lines, delimiter=separator, skipinitialspace=True)
+    return separator, number_rows()
 
 
-def _iterate_rows(text: str) -> Iterator[Row]:
+def _guess_separator(lines: Iterable[str]) -> str:
+    """Returns the separator that occurs in most lines. The comma loses a tie, because it also
+    occurs in `0,5;20,5`, and there even more often than the separator."""
+    votes: Counter[str] = Counter()
+    for line in lines:
+        if not line.startswith("#"):
+            votes.update(set(_NO_SEPARATORS.sub("", line[:_SAMPLE_LETTERS])))
+    return max(reversed(SEPARATORS), key=lambda each: votes[each])
+
+
+def iterate_rows(text: str) -> Iterator[Row]:
     """Yields the non-empty rows of a table of numbers with their line numbers, so that a caller can
     stop at its limit."""
-    read = _make_reader(text)
-    separator = read.dialect.delimiter
-    rows = _replace_decimal_commas(
-        ((read.line_num, row) for row in map(_strip_cells, read) if any(row)), separator
-    )
+    separator, lines = split_rows(text)
+    stripped = ((line, _strip_cells(cells)) for line, cells in lines)
+    rows = _replace_decimal_commas((row for row in stripped if any(row[1])), separator)
     head = [*islice(rows, _SAMPLE_ROWS)]
     margin = min((next(at for at, cell in enumerate(row) if cell) for _, row in head), default=0)
     for line, row in chain(head, rows):
@@ -124,7 +132,8 @@ def write(table: pd.DataFrame, file: Path) -> None:
     copy = table.copy()
     for name in texts:
         copy[name] = table[name].astype(object).map(escape_value)
-    copy.rename(columns=escape_value).to_csv(file, index=False)
+    # pandas would expand a leading ~ in the path, and take `file:` for a URL.
+    file.write_bytes(copy.rename(columns=escape_value).to_csv(index=False).encode())
 
 
 def _strip_cells(cells: Sequence[str]) -> list[str]:
@@ -136,12 +145,6 @@ def _strip_cells(cells: Sequence[str]) -> list[str]:
 def _normalize_column_name(cell: str) -> str:
     """Returns the name of a column as programs write it: `Delay (ms)` is delay_ms."""
     return "_".join(re.findall(r"\w+", cell.casefold()))
-
-
-def _count_needed_columns(line: str, separator: str, needed: Sequence[str]) -> int:
-    """Returns how many `needed` columns a header line has when it is split at `separator`."""
-    cells = next(csv.reader([line], delimiter=separator), [])
-    return len(set(map(_normalize_column_name, cells)).intersection(needed))
 
 
 def _check_columns(header: Sequence[str], rows: Sequence[Row]) -> None:

@@ -1,25 +1,17 @@
-"""Reads text files in UTF-8, or in the encoding that a byte-order mark at their beginning names.
+"""Reads text files in UTF-8, UTF-16 or UTF-32, as Notepad and spreadsheets save them.
 
-Notepad and spreadsheets write such a mark, and some Windows programs write UTF-16. A file in the
-code page of one language has no mark. It is refused, because a guess could be wrong.
+A file in the code page of one language is rejected, because a guess could be wrong.
 Files may be packed by gzip or xz.
 """
 
 from __future__ import annotations
 
-import codecs
 import gzip
 import io
+import json
 import zlib
 from pathlib import Path
 
-_MARKS = {
-    # The mark of UTF-32 begins with that of UTF-16, so it is tested first.
-    codecs.BOM_UTF32_LE: "UTF-32",
-    codecs.BOM_UTF32_BE: "UTF-32",
-    codecs.BOM_UTF16_LE: "UTF-16",
-    codecs.BOM_UTF16_BE: "UTF-16",
-}
 _GZIP, _XZ = b"\x1f\x8b", b"\xfd7zXZ\0"
 
 MOST_BYTES = 20_000_000
@@ -28,7 +20,9 @@ MOST_BYTES = 20_000_000
 
 def user_path(name: str | Path) -> Path:
     """Returns the path that a user typed. `~` is the home folder, even if no shell has replaced
-    it."""
+    it, but `./~` is not."""
+    if str(name).startswith("./~"):  # `Path` drops the dot
+        return Path(name).absolute()
     try:
         return Path(name).expanduser()
     except RuntimeError:  # there is no such user, and so no such file
@@ -69,16 +63,15 @@ def _unpack(data: bytes) -> bytes:
 
 
 def decode(data: bytes) -> str:
-    """Decodes bytes as UTF-8, or as their byte-order mark says. Raises a `ValueError` that names
-    the wrong line and the remedy."""
-    name = next((name for mark, name in _MARKS.items() if data.startswith(mark)), "UTF-8")
+    """Decodes Unicode text. Raises a `ValueError` that names the wrong line and the remedy."""
     try:
-        text = data.decode("utf-8-sig" if name == "UTF-8" else name)
+        text = data.decode(json.detect_encoding(data))
     except UnicodeDecodeError as error:
-        line = data.count(b"\n", 0, error.start) + 1
+        line = error.object.count(b"\n", 0, error.start) + 1
         raise ValueError(
-            f"byte {data[error.start]:#04x} in line {line} is not {name}; save the file as UTF-8"
+            f"byte {error.object[error.start]:#04x} in line {line} is not "
+            f"{error.encoding.upper()}; save the file as UTF-8"
         ) from None
-    if "\0" in text:  # UTF-16 without a mark has a zero byte beside each letter
-        raise ValueError("is not text, or is UTF-16 without a byte-order mark; save it as UTF-8")
+    if "\0" in text:
+        raise ValueError("is not text; save it as UTF-8")
     return text

@@ -1,14 +1,17 @@
-"""Reads TOML with whole numbers of at most 64 bits, as its standard says (toml.io, v1.0.0).
+"""Reads TOML documents, and writes TOML values (toml.io, v1.0.0).
 
-tomllib accepts longer ones, in base 16 of any length. But Python refuses to print more than 4,300
-digits, so an error message with the value would raise another error.
+Whole numbers have at most 64 bits, as the standard says. tomllib accepts longer ones, but Python
+refuses to print more than 4,300 digits, so an error message with the value would raise another
+error.
 """
 
 from __future__ import annotations
 
+import json
 import re
 import tomllib
 import unicodedata
+from collections.abc import Mapping
 from typing import Any
 
 _LOW, _HIGH = -(2**63), 2**63 - 1
@@ -36,6 +39,18 @@ def loads(text: str) -> dict[str, Any]:
         elif isinstance(value, int) and not _LOW <= value <= _HIGH:
             raise ValueError(_TOO_LONG)
     return tables
+
+
+def format_value(value: Any) -> str:
+    """Returns the TOML of a string, Boolean or number, or of a list or table of these."""
+    if isinstance(value, list):
+        return f"[{', '.join(map(format_value, value))}]"
+    if isinstance(value, Mapping):
+        pairs = (f"{format_value(key)} = {format_value(each)}" for key, each in value.items())
+        return f"{{{', '.join(pairs)}}}"
+    if isinstance(value, float):
+        return str(value)  # JSON spells inf and nan differently
+    return json.dumps(value, ensure_ascii=False)
 
 
 def _explain_pasted_text(text: str, error: str) -> str:

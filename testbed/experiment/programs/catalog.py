@@ -19,8 +19,8 @@ from agents import registry
 from agents.api import Protocol
 from agents.options import OptionError, option, suggest_names
 from agents.registry import Plugin
-from testbed.experiment.files import text
-from testbed.experiment.programs import _mistaken, _user_modules, description
+from testbed.experiment.files import text, user_modules
+from testbed.experiment.programs import description, mistaken
 from testbed.experiment.programs.description import MAELSTROM, Program
 
 FOLDER = Path(__file__).parent / "shipped"
@@ -82,19 +82,19 @@ def load(name: str) -> Plugin:
         stub = _make_stub_class((*program.options.items(),), program.speaks)
         return Plugin(program.name, program.path, stub, {})
     is_path = name.endswith(".py") or "/" in name
-    if is_path and _mistaken.is_program(name):
+    if is_path and mistaken.is_program(name):
         raise OptionError(
             f"protocol {name}: this is a program, with no subclass of agents.api.Protocol; "
-            f"{_mistaken.suggest_description(name)}"
+            f"{mistaken.suggest_description(name)}"
         )
     if is_path:
-        _user_modules.watch_protocol(text.user_path(name))
+        user_modules.watch_protocol(text.user_path(name))
     try:
         return registry.load(name)
     except OptionError as error:
-        if is_path and _mistaken.is_program(name, surely=False):
+        if is_path and mistaken.is_program(name, surely=False):
             raise OptionError(
-                f"{error}. If it is a program, {_mistaken.suggest_description(name)}"
+                f"{error}. If it is a program, {mistaken.suggest_description(name)}"
             ) from error
         if is_path or name in registry.names():
             raise
@@ -109,10 +109,10 @@ def load(name: str) -> Plugin:
 
 def forget_edited() -> None:
     """Makes `find` and `load` read the files of users again."""
-    _user_modules.forget_edited()
+    user_modules.forget_edited()
     registry.forget_edited()
     _read_cached.cache_clear()
-    _mistaken.is_program.cache_clear()
+    mistaken.is_program.cache_clear()
 
 
 def list_code_files(name: str) -> list[str]:
@@ -123,7 +123,7 @@ def list_code_files(name: str) -> list[str]:
         shipped = name in registry.names()
         return [
             name,
-            *(() if shipped else _user_modules.list_module_files(Path(name).expanduser())),
+            *(() if shipped else user_modules.list_module_files(Path(name).expanduser())),
         ]
     return [str(program.path), *program.code_files()]
 

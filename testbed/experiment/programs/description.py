@@ -29,10 +29,10 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from agents.options import OptionInfo
-from testbed.errors import UsageError, suggest_names
+from agents.options import OptionInfo, suggest_names
+from testbed.errors import UsageError
 from testbed.experiment.files import text, toml
-from testbed.experiment.programs import _plain_text
+from testbed.experiment.programs import plain_text
 
 PLACEHOLDERS = {
     "name": "the host's name, h3",
@@ -292,7 +292,7 @@ class Program:
         totals = dict.fromkeys(self.counts, 0)
         for log in logs:
             for name, pattern in self.counts.items():
-                matches = _plain_text.find_matches(pattern, log)
+                matches = plain_text.find_matches(pattern, log)
                 if "count" in re.compile(pattern).groupindex:
                     parts = [match["count"] for match in matches[-1:]]
                 else:

@@ -1,6 +1,6 @@
 """Packet conservation: every datagram that an agent sent was received or was lost at a known place.
 
-This is arithmetic over the counts in `packet_counts`, which `testbed.emulator.hosts._kernel_counts`
+This is arithmetic over the counts in `packet_counts`, which `testbed.emulator.hosts.kernel_counts`
 reads after traffic has stopped. A balance compares the datagrams that arrived at a place with those
 that left it. The balances of agents, subnets, links and hosts show where a difference is. The
 balance of the whole network shows that no place was forgotten.
@@ -20,7 +20,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
 from testbed.records.fidelity import multicast_reach
-from testbed.records.fidelity._balance import (
+from testbed.records.fidelity.balance import (
     DROPPED,
     REFUSED,
     Balance,
@@ -37,7 +37,7 @@ from testbed.records.fidelity.packet_counts import (
     RouterCounts,
 )
 from topologies.graph import Graph
-from topologies.parts.elements import Host, Link, Subnet
+from topologies.model.elements import Host, Link, Subnet
 
 
 def imbalances(

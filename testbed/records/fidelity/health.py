@@ -27,10 +27,10 @@ import numpy as np
 import pandas as pd
 
 from agents.wire import Reason
-from testbed.experiment import void_reasons
-from testbed.experiment.void_reasons import VoidReason
-from testbed.records.fidelity._balance import NOT_CHECKED
-from testbed.records.fidelity._remedies import Problem
+from testbed.experiment.plan import void_reasons
+from testbed.experiment.plan.void_reasons import VoidReason
+from testbed.records.fidelity.balance import NOT_CHECKED
+from testbed.records.fidelity.remedies import Problem
 from testbed.records.tables import CELL
 
 MAX_LATE_SHARE = 0.10

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from testbed.experiment.void_reasons import summarize_errors
+from testbed.experiment.plan.void_reasons import summarize_errors
 from testbed.records.fidelity import conservation
 from testbed.records.fidelity.packet_counts import KernelCounts
 from topologies.graph import Graph

@@ -6,7 +6,7 @@ import numpy as np
 import pandas as pd
 from numpy.typing import NDArray
 
-from testbed.experiment.void_reasons import FAILED, VoidReason
+from testbed.experiment.plan.void_reasons import FAILED, VoidReason
 
 _NAME = ["run", "origin", "sequence"]
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from testbed.analysis.stats.estimates import Interval
-    from testbed.analysis.verdicts.verdict import Verdict
+    from testbed.verdicts.verdict import Verdict
 
 WIDE = 3.0
 """How far an interval may extend beyond everything else, in multiples of its width. The rest is cut

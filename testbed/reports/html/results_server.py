@@ -1,4 +1,4 @@
-"""`testbed open`: the results folder as a page, served on this machine alone.
+"""`testbed open`: the results folder as a page, served on loopback to those who know its token.
 
 The page lists all runs with their headlines. A click on a run opens its report, and two ticked runs
 can be compared. The page asks the server now and then how far the runs have got that go on.
@@ -9,11 +9,12 @@ from __future__ import annotations
 import fcntl
 import json
 import os
+import secrets
 import threading
 import time
 from collections.abc import Iterator
 from contextlib import suppress
-from datetime import datetime
+from functools import lru_cache
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -21,7 +22,8 @@ from typing import Any, NamedTuple
 from urllib.parse import parse_qs, quote, unquote, urlsplit
 
 from testbed.errors import TestbedError, UsageError
-from testbed.records import _listing, atomic_files, run_directory, unfinished
+from testbed.records import atomic_files, listing, run_directory, unfinished
+from testbed.reports import sweep_trials
 from testbed.reports.html import rendering
 
 LOOPBACK = "127.0.0.1"
@@ -29,6 +31,8 @@ ANSWER_S = 1.0
 """How long the server looks for missing headlines before it answers."""
 BEGUN = (atomic_files.PARTIAL, unfinished.PREFIX)
 """How the names of folders begin whose runs go on, or were interrupted."""
+KEPT_REPORTS = 8
+"""So many reports stay in memory. That of a validation takes seconds to make, and a few MB."""
 
 
 class Entry(NamedTuple):
@@ -37,7 +41,7 @@ class Entry(NamedTuple):
     path: str
     """Below the results folder: `latency/20261223T090404.383331Z-1`."""
     made: str
-    """Date and time."""
+    """Date and time in UTC, in ISO format."""
     headline: str
     """Empty if it is not known yet."""
     evidence: str = ""
@@ -46,10 +50,16 @@ class Entry(NamedTuple):
     """The name given with `--name`, if any."""
     settings: str = ""
     """The protocols, the sizes and the varied settings."""
+    is_comparable: bool = False
+    """False for a sweep or a validation."""
+    trials: tuple[int, int] | None = None
+    """The numbers of finished and of all trials of an unfinished sweep."""
+    changed_ns: int = 0
+    """The modification time that its folder had before it was read."""
 
     @property
     def order(self) -> tuple[str, str]:
-        """The key that sorts runs by age. Within a minute, the name of the run directory
+        """The key that sorts runs by age. Within a second, the name of the run directory
         decides."""
         return self.made, self.path.rpartition("/")[2]
 
@@ -66,16 +76,19 @@ class ResultsServer(ThreadingHTTPServer):
     def __init__(self, folder: Path, port: int = 0) -> None:
         super().__init__((LOOPBACK, port), Request)
         self.folder = folder
-        self.address = f"http://{LOOPBACK}:{self.server_port}/"
+        self.token = secrets.token_urlsafe()
+        """Each request needs it. It is not a cookie, because browsers send those to all ports."""
+        self.address = f"http://{LOOPBACK}:{self.server_port}/?token={self.token}"
         # Another website may give its own name this machine's address. Its requests name it.
         self.hosts = {f"{name}:{self.server_port}" for name in (LOOPBACK, "localhost")}
         self.listed: dict[str, Entry] = {}
-        """Whole runs never change, so each is looked at once."""
+        """A complete result is read again only after its folder has changed."""
         self.reading = threading.Lock()
         """Tables are read, and plots drawn, for one page at a time."""
+        self._render_kept = lru_cache(KEPT_REPORTS)(_render_version)
 
     def runs(self) -> list[Entry]:
-        """Returns all complete runs and sweeps, the newest first."""
+        """Returns all complete runs and all sweeps, the newest first."""
         paths = [
             f"{place.name}/{run.name}"
             for place in os.scandir(self.folder)
@@ -83,43 +96,64 @@ class ResultsServer(ThreadingHTTPServer):
             for run in os.scandir(place)
             if run.name != run_directory.LATEST and not run.name.startswith(BEGUN)
         ]
-        known = {path: self.listed.get(path) or self._make_entry(path) for path in paths}
+        known = {path: self._make_entry(path) for path in paths}
         self.listed = {path: entry for path, entry in known.items() if entry is not None}
         return sorted(self.listed.values(), key=lambda entry: entry.order, reverse=True)
 
     def _make_entry(self, path: str) -> Entry | None:
         """Returns the list entry of a run or a sweep; None for any other path."""
-        run_dir, name = self.folder / path, path.rpartition("/")[2]
-        if run_directory.is_complete_run(run_dir):
-            made = f"{name[:4]}-{name[4:6]}-{name[6:8]} {name[9:11]}:{name[11:13]}"
-        elif (run_dir / run_directory.SWEEP).is_file():
-            time_s = (run_dir / run_directory.SWEEP).stat().st_mtime
-            made = f"{datetime.fromtimestamp(time_s):%Y-%m-%d %H:%M}"
-        else:
+        run_dir = self.folder / path
+        is_sweep = (run_dir / run_directory.SWEEP).is_file()
+        if not (is_sweep or run_directory.is_complete_run(run_dir)):
             return None
-        result = _listing.describe_result(run_dir)
-        # Programs may rely on the released value "on hosts". The page displays it as "emulated".
-        evidence = result.evidence.replace("emulated", "on hosts") if result.protocols else ""
-        headline = run_directory.read_current_headline(run_dir)
-        return Entry(path, made, headline, evidence, result.given_name, result.describe_settings())
+        changed_ns, known = run_dir.stat().st_mtime_ns, self.listed.get(path)
+        if known and known.changed_ns == changed_ns and not known.trials:
+            return known
+        result = listing.describe_result(run_dir)
+        trials = sweep_trials.count_trials(run_dir) if result.state == "unfinished" else None
+        return Entry(
+            path,
+            result.date,
+            sweep_trials.describe_unfinished(*trials)
+            if trials
+            else run_directory.read_current_headline(run_dir),
+            result.evidence if result.protocols or is_sweep else "",
+            result.given_name,
+            result.describe_settings(),
+            is_comparable=bool(result.protocols) and not is_sweep,
+            trials=trials,
+            changed_ns=changed_ns,
+        )
 
-    def run(self, path: str) -> Path:
-        """Returns the directory of the listed run with that path. Raises `UsageError` for any other
-        path."""
-        if path not in {entry.path for entry in self.runs()}:
-            raise UsageError(f"{path}: there is no such run here; reload the list")
-        return self.folder / path
+    def run(self, path: str) -> Entry:
+        """Returns the listed run with that path. Raises `UsageError` for any other path."""
+        for entry in self.runs():
+            if entry.path == path:
+                return entry
+        raise UsageError(f"{path}: there is no such run here; reload the list")
 
     def news(self) -> dict[str, Any]:
         """Returns the update that the page polls for: the number of complete runs, some headlines
         that were missing, and the runs in progress."""
         listed, headlines = self.runs(), {}
+        under_way = [*self.under_way()]
         until = time.monotonic() + ANSWER_S
         for entry in listed:
             if not entry.headline and time.monotonic() < until:
                 headlines[entry.path] = self._compute_headline(self.folder / entry.path)
                 self.listed[entry.path] = entry._replace(headline=headlines[entry.path])
-        return {"runs": len(listed), "headlines": headlines, "under_way": list(self.under_way())}
+            if entry.trials:
+                done, planned = entry.trials
+                name = entry.given_name or entry.path
+                under_way.append({"name": name, "done": done, "cells": planned, "of": "trials"})
+        # The headline of a sweep changes as it proceeds.
+        changing = {each.path: each.headline for each in listed if not each.is_comparable}
+        return {
+            "runs": len(listed),
+            "headlines": headlines,
+            "changing": changing,
+            "under_way": under_way,
+        }
 
     def _compute_headline(self, run_dir: Path) -> str:
         """Computes and stores the headline of a run that an older version made."""
@@ -154,35 +188,60 @@ class ResultsServer(ThreadingHTTPServer):
         match unquote(asked.path).strip("/").partition("/"):
             case ["", _, _]:
                 return "text/html", rendering.render(
-                    "home.html", runs=self.runs(), place=self.folder
+                    "home.html", runs=self.runs(), place=self.folder, token=self.token
                 )
             case ["news", _, ""]:
                 return "application/json", json.dumps(self.news())
             case ["run", _, path]:
-                return "text/html", self._render_report(self.run(path))
+                return "text/html", self._render_report(self.folder / self.run(path).path)
             case ["compare", _, ""]:
-                paths = [self.run(path) for path in parse_qs(asked.query).get("run", ())]
-                if len(paths) != 2:
+                chosen = [self.run(path) for path in parse_qs(asked.query).get("run", ())]
+                if len(chosen) != 2:
                     raise UsageError("compare: select two runs in the list")
-                return "text/html", self._render_comparison(*paths)
+                return "text/html", self._render_comparison(chosen)
         raise UsageError(f"{asked.path}: there is no such page; start at {self.address}")
 
     def _render_report(self, run_dir: Path) -> str:
-        from testbed.reports import html
-
         with self.reading:
-            return html.text(run_dir)
+            return self._render_kept(run_dir, self.address, _describe_files(run_dir))
 
-    def _render_comparison(self, first: Path, second: Path) -> str:
-        from testbed.analysis.summaries.differences import Group
-        from testbed.reports import html, text_tables
+    def _render_comparison(self, chosen: list[Entry]) -> str:
+        """Returns the page that compares the newer of two results with the older."""
+        from testbed.reports import compared_results, html
+        from testbed.reports.terminal import text_tables
 
+        chosen = sorted(chosen, key=lambda each: each.order)
+        paths = [run_directory.find(str(self.folder / each.path), self.folder) for each in chosen]
         with self.reading:
-            one, other = (
-                Group(f"{path.parent.name}/{path.name}", run_directory.load(path))
-                for path in (first, second)
-            )
-            return html.comparison(text_tables.compare_groups(one, other))
+            groups = compared_results.read_groups(paths)
+            return html.comparison(text_tables.compare_groups(*groups), self.address)
+
+
+def _render_version(run_dir: Path, home: str, _files: object) -> str:
+    """Returns the report of a result. `_files` tells the versions of the result apart.
+
+    A stored `report.html` is never served: it may be outdated, or have a stranger's scripts.
+    """
+    from testbed.reports import html
+
+    return html.text(run_dir, home=home)
+
+
+def _describe_files(run_dir: Path) -> frozenset[tuple[Path, int, int]]:
+    """Returns the path, size and time of change of each file that a result's report may show. Those
+    of a validation's experiments are outside its own directory."""
+    from testbed.reports import redraw
+
+    folders = {run_dir}
+    if not (run_dir / run_directory.SWEEP).is_file():
+        folders.update(redraw.list_judged_directories(run_dir))
+    files = set()
+    for folder in folders:
+        for path in folder.rglob("*"):
+            with suppress(OSError):  # a broken link, or a file that was just removed
+                status = path.stat()
+                files.add((path, status.st_size, status.st_ctime_ns))
+    return frozenset(files)
 
 
 class Request(BaseHTTPRequestHandler):
@@ -191,8 +250,11 @@ class Request(BaseHTTPRequestHandler):
     server: ResultsServer
 
     def do_GET(self) -> None:
-        if self.headers.get("Host") not in self.server.hosts:
-            self._send(HTTPStatus.FORBIDDEN, "text/plain", f"open {self.server.address}")
+        token = parse_qs(urlsplit(self.path).query).get("token", [""])[0]
+        has_token = secrets.compare_digest(token.encode(), self.server.token.encode())
+        if not has_token or self.headers.get("Host") not in self.server.hosts:
+            remedy = "open the whole address that `testbed open` printed, with its token"
+            self._send(HTTPStatus.FORBIDDEN, "text/plain", remedy)
             return
         try:
             kind, text = self.server.answer(self.path)

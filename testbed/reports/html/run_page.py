@@ -12,11 +12,12 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from testbed import _spelling
+from testbed import spelling
 from testbed.errors import UsageError
 
 if TYPE_CHECKING:
-    from testbed.analysis.summaries.differences import Comparison
+    from testbed.records.tables import RunTables
+    from testbed.summary.answer.differences import Comparison
 
 NAME = "report.html"
 _OTHER_FORMAT = re.compile(
@@ -27,33 +28,41 @@ _OTHER_FORMAT = re.compile(
 
 
 def write(
-    run_dir: Path, file: Path | None = None, metrics: Sequence[str] = (), *, runs: bool = False
+    run_dir: Path,
+    file: Path | None = None,
+    metrics: Sequence[str] = (),
+    *,
+    runs: bool = False,
+    loaded: Sequence[RunTables] = (),
 ) -> Path:
     """Writes the report of a run directory to a file, by default into that directory. Returns its
     path. A file that ends in .gif gets the first epidemics as a moving picture, and one that ends
     in .csv, .md, .tex or .txt the table. `metrics` replace the stored choice of columns. With
-    `runs`, the file gets a row of CSV for each run.
+    `runs`, the file gets a row of CSV for each run. `loaded` are the result's tables with claims
+    that were stated after the runs.
 
     Raises `UsageError` for another format or an unknown metric, `RunError` for a run that cannot be
     read, and `ResultsError` if the disk is full.
     """
-    from testbed.experiment import _metric_names
+    from testbed.experiment.expect import metric_names
 
-    file, metrics = file or run_dir / NAME, _metric_names.parse_names(metrics)
+    file, metrics = file or run_dir / NAME, metric_names.parse_names(metrics)
     if runs:
-        from testbed.reports import _runs_csv
+        from testbed.reports.export import runs_csv
 
         if file.suffix.lower() != ".csv":
             raise UsageError("--runs writes a CSV file; name it with --output FILE.csv")
-        return _write_file(file, _runs_csv.format_stored_csv(run_dir, metrics))
+        return _write_file(file, runs_csv.format_stored_csv(run_dir, metrics))
     if file.suffix.lower() == ".csv":
-        from testbed.reports import _table_csv
+        from testbed.reports.export import table_csv
 
-        return _write_file(file, _table_csv.format_stored_csv(run_dir, metrics))
+        return _write_file(file, table_csv.format_stored_csv(run_dir, metrics, loaded))
     if file.suffix.lower() in (".md", ".tex", ".txt"):
-        from testbed.reports import _table_files
+        from testbed.reports.export import table_files
 
-        return _write_file(file, _table_files.format_stored(run_dir, file.suffix.lower(), metrics))
+        return _write_file(
+            file, table_files.format_stored(run_dir, file.suffix.lower(), metrics, loaded)
+        )
     if file.suffix.lower() == ".gif":
         from testbed.reports.html import content, gif
 
@@ -63,7 +72,7 @@ def write(
     _refuse_other_format(
         file, ".html for the page, .gif for an animation, or .csv, .md, .tex or .txt for the table"
     )
-    return _write_file(file, text(run_dir, metrics))
+    return _write_file(file, text(run_dir, metrics, loaded=loaded))
 
 
 def _refuse_other_format(file: Path, suffixes: str) -> None:
@@ -71,21 +80,29 @@ def _refuse_other_format(file: Path, suffixes: str) -> None:
         raise UsageError(f"{file}: cannot write {file.suffix} files; end the name with {suffixes}")
 
 
-def text(run_dir: Path, metrics: Sequence[str] = ()) -> str:
+def text(
+    run_dir: Path, metrics: Sequence[str] = (), loaded: Sequence[RunTables] = (), home: str = ""
+) -> str:
     """Returns the HTML page of a run directory or a sweep, with these `metrics` in place of the
-    stored choice. Raises `RunError` for one that cannot be read."""
-    from testbed.analysis import claims
-    from testbed.analysis.summaries import network_line, wording
-    from testbed.analysis.verdicts import _standing, _unit_labels
-    from testbed.reports import _effects_table, plots, redraw
-    from testbed.reports.html import _claim_charts, charts, content, network_layout, rendering
+    stored choice. `home` is the address of a list to link to. Raises `RunError` for a result that
+    cannot be read."""
+    from testbed import claims
+    from testbed.records.result_names import read_name
+    from testbed.reports import plots, redraw, stored_claims
+    from testbed.reports.html import charts, claim_charts, content, network_layout, rendering
+    from testbed.reports.terminal import effects_table
+    from testbed.summary.answer import network_line
+    from testbed.summary.rows import wording
+    from testbed.verdicts import claim_standing
 
-    page, tables = content.load_content(run_dir, metrics)
+    page, tables = content.load_content(run_dir, metrics, loaded)
+    if loaded:
+        page.notes[:0] = stored_claims.describe_later_claims(loaded[0])
     with tempfile.TemporaryDirectory() as folder:
         drawn = {path.stem: path for path in sorted((run_dir / "plots").glob("*.png"))}
         view = plots.View(random=redraw.find_random_settings([run_dir]))
-        if not drawn and tables:
-            several = len(page.experiments) > 1
+        if loaded or (tables and not drawn):  # stored plots show the stored claims
+            several = page.validated and len(tables) > 1
             of = claims.experiments(tables) if several else None
             drawn = plots.draw(tables, Path(folder), of=of, view=view)
         elif metrics and "overview" in drawn:
@@ -104,7 +121,9 @@ def text(run_dir: Path, metrics: Sequence[str] = ()) -> str:
     return rendering.render(
         "report.html",
         run=page,
-        **_effects_table.make_template_values(page._answer),
+        name=read_name(run_dir),
+        home=home,
+        **effects_table.make_template_values(page._answer),
         networks=network_line.describe_run_networks(tables) if len(page.experiments) == 1 else [],
         pictures=pictures,
         titles=titles,
@@ -112,9 +131,8 @@ def text(run_dir: Path, metrics: Sequence[str] = ()) -> str:
         measured=wording.format_measurement,
         word=wording.word,
         rule=wording.describe_margin,
-        unit=_unit_labels.label_unit,
-        standing_labels=_standing.LABELS,
-        origin=_claim_charts.describe_evidence,
+        standing_labels=claim_standing.LABELS,
+        origin=claim_charts.describe_evidence,
         curve=charts.make_step_path,
         ticks=charts.choose_ticks,
         width=network_layout.WIDTH,
@@ -128,14 +146,13 @@ def write_comparison(found: Comparison, file: Path) -> Path:
     return _write_file(file, comparison(found))
 
 
-def comparison(found: Comparison) -> str:
-    """Returns the HTML page of a comparison."""
+def comparison(found: Comparison, home: str = "") -> str:
+    """Returns the HTML page of a comparison. `home` is the address of a list to link to."""
     from testbed.analysis.stats.estimates import Interval
-    from testbed.analysis.summaries.differences import format_condition_value
-    from testbed.analysis.summaries.headline import ALIKE
-    from testbed.reports import _effects_table, text_tables
-    from testbed.reports._expect import verdict_blocks
     from testbed.reports.html import charts, rendering
+    from testbed.reports.terminal import effects_table, text_tables, verdict_blocks
+    from testbed.summary.answer.differences import format_condition_value
+    from testbed.summary.effects.comparability import ALIKE
 
     strips = [
         charts.make_strip(
@@ -149,7 +166,8 @@ def comparison(found: Comparison) -> str:
     return rendering.render(
         "compare.html",
         found=found,
-        **_effects_table.make_template_values(found._answer),
+        home=home,
+        **effects_table.make_template_values(found._answer),
         claims=verdict_blocks.make_blocks(found._claims),
         strips=strips,
         words=format_condition_value,
@@ -167,6 +185,6 @@ def _write_file(file: Path, page: str | bytes) -> Path:
             atomic_files.make_folder(file.parent)
         atomic_files.write_atomically_by(file, lambda partial: partial.write_bytes(data))
     except atomic_files.ResultsError as error:
-        option = _spelling.choose_spelling("--output FILE", "file=...")
+        option = spelling.choose_spelling("--output FILE", "file=...")
         raise error.keeping(f"choose another file with {option}") from error
     return file

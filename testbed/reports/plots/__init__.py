@@ -1,9 +1,13 @@
-"""Plots of stored results. Each public module defines the plot of the same name.
+"""Plots of stored results.
+
+Each module of `standard/`, `lecture/` and `studies/` defines the plot of the same name, which
+`registry` finds and draws. `general/` plots any metric against any setting, and `style/` defines
+how all plots look.
 
 A plot module defines `TITLE`, `CLAIMS` (the IDs of the claims that it illustrates), `NEEDS` (a
 description of the runs that it needs) and `draw(tables)`. `draw` returns a figure, or None if there
 is no data. It can also return a dict of figures, whose keys are appended to the plot's name. To
-plot metrics against a setting, call `_general.draw`.
+plot metrics against a setting, call `general.draw`.
 
 Each figure's data is saved next to it as CSV. The file contains the result of `table(tables)` if
 the module defines that function, and otherwise the plotted points. `FURTHER` maps file name
@@ -16,8 +20,8 @@ requested by name or for a validation.
 Importing matplotlib takes half a second, so plot modules are imported only when they are needed.
 """
 
-from testbed.reports.plots._registry import PendingPlot, draw, every, load, sketches, write
-from testbed.reports.plots._view import PROTOCOL_ORDER, View, names
+from testbed.reports.plots.registry import PendingPlot, draw, every, load, sketches, write
+from testbed.reports.plots.view import PROTOCOL_ORDER, View, names
 
 __all__ = [
     "PROTOCOL_ORDER",

@@ -5,9 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 from math import inf, log, log1p
 
-from testbed.experiment import Cell, Experiment, _saturation
-from testbed.experiment.link_state import find_fixed_concurrency
-from testbed.experiment.replicates import compute_concurrency, compute_spacing_s, warm_up_s
+from testbed.experiment import Cell, Experiment
+from testbed.experiment.plan import saturation
+from testbed.experiment.plan.link_state import find_fixed_concurrency
+from testbed.experiment.plan.replicates import compute_concurrency, compute_spacing_s, warm_up_s
 
 EXPECTED_ROUNDS = 7
 """The typical number of rounds that a multicast takes to reach all nodes."""
@@ -34,7 +35,7 @@ def playing_s(cell: Cell) -> float:
         return _estimate_datagrams(cell) / _SKIPPING_DATAGRAMS_PER_S
     concurrent_runs = compute_concurrency(cell, round_s)
     if run.kind == "saturated":
-        runs, periods = _saturation.plan_runs(cell, concurrent_runs, in_real_time=True)
+        runs, periods = saturation.plan_runs(cell, concurrent_runs, in_real_time=True)
         return -(-runs // concurrent_runs) * (periods + run.warmup_rounds) * round_s
     if run.kind == "stream":
         rounds: float = EXPECTED_ROUNDS + run.linger_rounds
@@ -59,7 +60,7 @@ def _estimate_datagrams(cell: Cell) -> float:
     """Estimates the number of datagrams that the runs of a cell send."""
     run, datagrams_per_round = cell.run, cell.nodes * int(cell.options.get("fan_out", 1))
     if run.kind == "saturated":
-        runs, periods = _saturation.plan_runs(cell, compute_concurrency(cell, run.planned_round_s))
+        runs, periods = saturation.plan_runs(cell, compute_concurrency(cell, run.planned_round_s))
         return runs * periods * datagrams_per_round
     if run.kind == "stream":
         seconds = warm_up_s(cell) + run.sending_s()

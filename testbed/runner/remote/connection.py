@@ -5,7 +5,8 @@ If ssh is not installed, paramiko reads ~/.ssh/config alone. The user's keys com
 and from files, never from an argument.
 
 The machine must present the host key that `known_hosts` lists for it. For an unknown machine,
-`add` may ask the user whether its key is right. A key that has changed is always rejected.
+`add` lets ssh ask the user whether its key is right, and save it. A key that has changed is
+always rejected.
 
 If the user's ssh keeps a connection to the machine open, that one is used, as ssh does. Otherwise
 paramiko logs in. If it cannot, OpenSSH is tried, and its error is reported if it also fails. If
@@ -24,7 +25,7 @@ import shutil
 import socket
 import subprocess
 import tempfile
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from types import TracebackType
@@ -32,12 +33,11 @@ from typing import Any
 
 import paramiko
 
-from testbed.records import atomic_files
-from testbed.runner.remote import _login_errors, _login_memory, ssh_endpoint
-from testbed.runner.remote._private_master import LoginError, PrivateMaster
+from testbed.runner.remote import login_errors, login_memory, ssh_endpoint
 from testbed.runner.remote.control_master import Master
 from testbed.runner.remote.errors import LostError, RemoteError, UnreachableError
 from testbed.runner.remote.machines import Machine
+from testbed.runner.remote.private_master import LoginError, PrivateMaster
 
 CONNECT_S = 8.0
 """Seconds for each step of a connection. A machine far away needs less than one."""
@@ -56,11 +56,18 @@ _BLOCK = 65536
 _ACCEPTS_NEW = ("accept-new", "no", "off", "false")
 """With these values of `StrictHostKeyChecking`, the user trusts unknown machines."""
 
+_ASKING = (
+    "StrictHostKeyChecking=ask",
+    "BatchMode=no",
+    "NumberOfPasswordPrompts=0",
+    "ClearAllForwardings=yes",
+    "ControlPath=none",
+    "RemoteCommand=none",
+)
+"""The settings of a login that asks only about the host key, and leaves nothing running."""
+
 # paramiko raises its errors, and would also print them.
 logging.getLogger("paramiko").addHandler(logging.NullHandler())
-
-Trust = Callable[[str], bool]
-"""Decides whether a new host key is right, given a question with its fingerprint."""
 
 
 class Connection:
@@ -191,8 +198,6 @@ class _UnknownKeyError(_ParamikoError):
             f"{name} presented an unknown host key, {shown}; verify and accept it with: testbed "
             f"remote add {machine.name} {machine}"
         )
-        self.question = f"{name} presented the host key {shown}"
-        self.line = f"{name} {key.get_name()} {key.get_base64()}\n"
 
 
 class _Policy(paramiko.MissingHostKeyPolicy):  # type: ignore[misc]
@@ -205,14 +210,14 @@ class _Policy(paramiko.MissingHostKeyPolicy):  # type: ignore[misc]
 
     def missing_host_key(self, client: Any, name: str, key: Any) -> None:
         if key.get_base64() in self._revoked:
-            raise _ChangedKeyError(_login_errors.REVOKED)
+            raise _ChangedKeyError(login_errors.REVOKED)
         if not self._unchecked:
             raise _UnknownKeyError(self._machine, name, key)
 
 
-def connect(machine: Machine, trust: Trust | None = None) -> Connection:
-    """Connects to a machine. `trust` is asked whether to accept an unknown host key. Raises
-    `UnreachableError`, whose text names the remedy."""
+def connect(machine: Machine, *, may_ask: bool = False) -> Connection:
+    """Connects to a machine. With `may_ask`, ssh asks the user whether to accept an unknown host
+    key. Raises `UnreachableError`, whose text names the remedy."""
     options = _read_ssh_options(machine)
     if (path := options.get("controlpath", "none")) != "none":
         master = Master(path)
@@ -221,16 +226,25 @@ def connect(machine: Machine, trust: Trust | None = None) -> Connection:
     try:
         try:
             return Connection(machine, _log_in(machine, options))
-        except _UnknownKeyError as unknown:
-            if not (_accepts_new_keys(options) or (trust and trust(unknown.question))):
+        except _UnknownKeyError:
+            if not may_ask:
                 raise
-            _add_known_host(_list_known_hosts_files(options)[0], unknown.line)
+            _ask_about_host_key(machine, options)
             return Connection(machine, _log_in(machine, options))
     except _ParamikoError as error:
         raise UnreachableError(f"{machine.name}: {error}") from error
     except LoginError as error:
-        problem = _login_errors.explain_ssh_error(machine, str(error))
+        problem = login_errors.explain_ssh_error(machine, str(error))
         raise UnreachableError(f"{machine.name}: {problem}") from error
+
+
+def _ask_about_host_key(machine: Machine, options: dict[str, Any]) -> None:
+    """Lets ssh show the machine's key, and save it in `known_hosts` if the user accepts it."""
+    if not shutil.which("ssh"):
+        raise _ParamikoError("its host key is unknown; install openssh-client, which can save it")
+    settings = [f"-o{each}" for each in _ASKING]
+    command = ["ssh", "-T", *settings, *_make_target_arguments(machine, options), "true"]
+    subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, check=False)
 
 
 def _log_in(machine: Machine, options: dict[str, Any]) -> Any:
@@ -238,11 +252,9 @@ def _log_in(machine: Machine, options: dict[str, Any]) -> Any:
     counts as unknown only if ssh agrees, because ssh understands more of `known_hosts`."""
     host, port = options.get("hostname", machine.host), options.get("port", PORT)
     account = f"{options.get('user', '')}@{host}:{port}"
-    target = (
-        _make_option_arguments(options) if machine.vagrant else _make_address_arguments(machine)
-    )
+    target = _make_target_arguments(machine, options)
     ssh_failure = None
-    if _login_memory.needs_ssh(account) and shutil.which("ssh"):
+    if login_memory.needs_ssh(account) and shutil.which("ssh"):
         try:
             return PrivateMaster(target, options, accept_new=_checks_no_keys(options))
         except LoginError as error:
@@ -252,10 +264,10 @@ def _log_in(machine: Machine, options: dict[str, Any]) -> Any:
     except _ParamikoError as failure:
         if not shutil.which("ssh"):
             raise
-        if ssh_failure and not _login_errors.UNKNOWN_KEY.search(str(ssh_failure)):
+        if ssh_failure and not login_errors.UNKNOWN_KEY.search(str(ssh_failure)):
             raise ssh_failure from failure
         client = _log_in_by_ssh(target, options, failure)
-    _login_memory.remember_client(account, by_ssh=isinstance(client, Master))
+    login_memory.remember_client(account, by_ssh=isinstance(client, Master))
     return client
 
 
@@ -265,7 +277,7 @@ def _log_in_by_ssh(target: list[str], options: dict[str, Any], failure: _Paramik
     try:
         return PrivateMaster(target, options, accept_new)
     except LoginError as error:
-        if isinstance(failure, _UnknownKeyError) and _login_errors.UNKNOWN_KEY.search(str(error)):
+        if isinstance(failure, _UnknownKeyError) and login_errors.UNKNOWN_KEY.search(str(error)):
             raise failure from error
         raise
 
@@ -316,18 +328,18 @@ def _log_in_by_paramiko(machine: Machine, options: dict[str, Any]) -> Any:
     except paramiko.BadHostKeyException as error:
         name = alias or (host if port == PORT else f"[{host}]:{port}")
         raise _ChangedKeyError(
-            _login_errors.describe_changed_key(name, error.key.fingerprint)
+            login_errors.describe_changed_key(name, error.key.fingerprint)
         ) from error
     except socket.gaierror:
-        problem = _login_errors.describe_unknown_host(machine, host)
+        problem = login_errors.describe_unknown_host(machine, host)
     except paramiko.AuthenticationException:
-        problem = _login_errors.describe_refused_keys(where, user)
+        problem = login_errors.describe_refused_keys(where, user)
     except paramiko.ssh_exception.NoValidConnectionsError as error:
-        problem = _login_errors.describe_unreachable(
+        problem = login_errors.describe_unreachable(
             where, next(iter(error.errors.values())).strerror
         )
     except TimeoutError:
-        problem = _login_errors.describe_unreachable(where, "no answer")
+        problem = login_errors.describe_unreachable(where, "no answer")
     except Exception as error:  # paramiko fails in many ways on files that only ssh understands
         problem = (
             f"cannot log in to {where} ({error}); install openssh-client, which supports more "
@@ -356,24 +368,9 @@ def _checks_no_keys(options: dict[str, Any]) -> bool:
 
 
 def _list_known_hosts_files(options: dict[str, Any]) -> list[Path]:
-    """Returns the user's files of known hosts. New keys are added to the first one."""
+    """Returns the user's files of known hosts."""
     names = _split_option(options, "userknownhostsfile") or ["~/.ssh/known_hosts"]
     return [Path(name).expanduser() for name in names]
-
-
-def _add_known_host(file: Path, line: str) -> None:
-    try:
-        new = [path for path in (file, *file.parents) if not path.exists()]
-        file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        with open(file, "ab") as lines:
-            cut = lines.tell() and not file.read_bytes().endswith(b"\n")
-            lines.write((f"\n{line}" if cut else line).encode())
-        for path in new:
-            atomic_files.chown_to_sudo_user(path)
-    except OSError as error:
-        raise _ParamikoError(
-            f"{file}: {error.strerror}; make it writable so that the host key can be saved"
-        ) from error
 
 
 def _load_known_hosts(client: Any, files: Sequence[Path]) -> set[str]:
@@ -430,6 +427,10 @@ def _read_ssh_options(machine: Machine) -> dict[str, Any]:
     # ssh has found the canonical name already, and paramiko refuses an option without a value.
     lines = re.findall(r"^(?!host |canonical)\w+ +\S.*", result.stdout, re.MULTILINE)
     return _parse_ssh_config(machine, "\n".join(["Host *", *lines]), machine.host)
+
+
+def _make_target_arguments(machine: Machine, options: dict[str, Any]) -> list[str]:
+    return _make_option_arguments(options) if machine.vagrant else _make_address_arguments(machine)
 
 
 def _make_address_arguments(machine: Machine) -> list[str]:

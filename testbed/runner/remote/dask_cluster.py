@@ -10,6 +10,7 @@ asked for.
 
 from __future__ import annotations
 
+import json
 import logging
 import shlex
 import sys
@@ -22,12 +23,12 @@ from pathlib import Path
 from time import monotonic, sleep
 from typing import Any
 
-from testbed import _spelling
+from testbed import spelling
 from testbed.errors import TestbedError, UsageError
 from testbed.records import provenance
-from testbed.runner._process_pool import Answer, Pool, Task
 from testbed.runner.remote import dask_worker, job_archive
 from testbed.runner.remote.job import Job
+from testbed.runner.workers.process_pool import Answer, Pool, Task
 
 CONNECT_S = 10
 EXAMINE_S = 60
@@ -38,6 +39,9 @@ _LOOK_S = 2.0
 
 LOST_S = 20.0
 """A scheduler that does not answer for this long is taken for dead."""
+
+_NO_PAGES: dict[str, list[str]] = {"distributed.scheduler.http.routes": []}
+"""Dask always starts a web server, which has no authentication."""
 
 
 class ClusterError(TestbedError):
@@ -114,11 +118,11 @@ def connect_workers(
     it yields None.
     """
     if cluster and remote:
-        both = _spelling.choose_spelling("--cluster --remote", "cluster and remote")
+        both = spelling.choose_spelling("--cluster --remote", "cluster and remote")
         raise UsageError(f"{both}: use only one of them")
     if cluster:
         with _connect_to_scheduler(
-            cluster, _spelling.spell_option("cluster", cluster), simulated
+            cluster, spelling.spell_option("cluster", cluster), simulated
         ) as workers:
             yield workers
     elif remote:
@@ -131,18 +135,22 @@ def connect_workers(
 @contextmanager
 def _start_workers(names: Sequence[str], simulated: bool) -> Iterator[ClusterWorkers]:
     """Starts a scheduler on this machine, and a worker on each remote one. They end with the
-    context."""
+    context. They listen only on loopback, and accept only connections with a temporary key, because
+    other users of these machines could otherwise run code on them."""
     from testbed.runner.remote import machines, tunnel
     from testbed.runner.remote.connection import connect
 
-    option = _spelling.spell_option("remote", ",".join(names))
+    option = spelling.spell_option("remote", ",".join(names))
     dask = _import_dask(option)
     remotes = [machines.find(name) for name in names]
+    security = dask.Security.temporary()
     with ExitStack() as stack:
+        stack.enter_context(import_module("dask.config").set(_NO_PAGES))
         scheduler = dask.LocalCluster(
             n_workers=0,
             processes=False,
-            protocol="tcp",
+            protocol="tls",
+            security=security,
             host=tunnel.HERE,
             dashboard_address=None,
         )
@@ -151,10 +159,11 @@ def _start_workers(names: Sequence[str], simulated: bool) -> Iterator[ClusterWor
         for machine in remotes:
             connection = stack.enter_context(connect(machine))
             place = connection.ask("worker_setup", provenance.code_hash())
-            lead = f"tcp://{tunnel.HERE}"
+            lead = f"tls://{tunnel.HERE}"
             options = {
                 "listen-address": f"{lead}:{place['port']}",
                 "contact-address": f"{lead}:{tunnel.forward_local(connection, place['port'])}",
+                "dashboard-address": f"{tunnel.HERE}:0",
                 "name": machine.name,
                 "nthreads": "1",
                 "death-timeout": "60",
@@ -165,28 +174,45 @@ def _start_workers(names: Sequence[str], simulated: bool) -> Iterator[ClusterWor
                 *(f"--{name}={value}" for name, value in options.items()),
                 *("--no-nanny", "--no-dashboard"),
             ]
-            script = f"cd {shlex.quote(place['folder'])} && exec {shlex.join(command)} 2>&1"
-            connection.channel(shlex.join(["sh", "-c", script]))
+            # This keeps the key out of files and arguments. Without cat, stdin may be a socket.
+            worker = f"cat | DASK_CONFIG=/dev/stdin {shlex.join(command)} 2>&1"
+            script = f"cd {shlex.quote(place['folder'])} && {worker}"
+            channel = connection.channel(shlex.join(["sh", "-c", script]))
+            channel.sendall(_format_worker_config(security))
+            channel.shutdown_write()
         with _connect_to_scheduler(
-            scheduler.scheduler_address, option, simulated, len(remotes)
+            scheduler.scheduler_address, option, simulated, len(remotes), security
         ) as workers:
             yield workers
             workers.client.retire_workers(close_workers=True)
 
 
+def _format_worker_config(security: Any) -> bytes:
+    """Returns a Dask configuration file with the certificate and key of `security`."""
+    own = {"cert": security.tls_worker_cert, "key": security.tls_worker_key}
+    comm = {"require-encryption": True, "tls": {"ca-file": security.tls_ca_file, "worker": own}}
+    return json.dumps({"distributed": {"comm": comm, "worker": {"http": {"routes": []}}}}).encode()
+
+
 @contextmanager
 def _connect_to_scheduler(
-    address: str, option: str, simulated: bool, starting: int = 0
+    address: str, option: str, simulated: bool, starting: int = 0, security: Any = None
 ) -> Iterator[ClusterWorkers]:
     """Connects to a scheduler, and checks its workers. Raises `ClusterError`.
 
-    `starting` is the number of workers to wait for.
+    `starting` is the number of workers to wait for. Without `security`, Dask's configuration
+    files name the certificate and the key.
     """
     dask = _import_dask(option)
     try:
-        client = dask.Client(address.rstrip("/"), timeout=CONNECT_S, set_as_default=False)
-    except (OSError, ValueError) as error:
-        remedy = "start one there (dask scheduler), or correct the address (tcp://HOST:8786)"
+        client = dask.Client(
+            address.rstrip("/"), timeout=CONNECT_S, set_as_default=False, security=security
+        )
+    except (OSError, ValueError, TypeError) as error:  # TypeError: tls:// without a certificate
+        remedy = (
+            "start one there (dask scheduler), or correct the address (tls://HOST:8786) or the "
+            "certificate in ~/.config/dask"
+        )
         raise ClusterError(f"{option}: the scheduler is not responding; {remedy}") from error
     try:
         if starting:
@@ -341,7 +367,7 @@ class Cluster(Pool[Task]):
         except Exception as error:  # Dask gives up a job after several workers have died
             reason = str(error).partition("\n")[0]
             raise ClusterError(
-                f"{task}: {reason}; run the {_spelling.command_or_call()} again"
+                f"{task}: {reason}; run the {spelling.command_or_call()} again"
             ) from error
         if ended is None:
             return None
@@ -375,7 +401,7 @@ class Cluster(Pool[Task]):
                 self._submit_job(task, began)
 
     def _make_lost_error(self) -> ClusterError:
-        again = f"start them again, and repeat the {_spelling.command_or_call()} to continue"
+        again = f"start them again, and repeat the {spelling.command_or_call()} to continue"
         return ClusterError(
             f"{self._cluster.option}: the scheduler or all its workers have stopped; {again}"
         )

@@ -23,14 +23,14 @@ from typing import Any, TypeVar
 from testbed.errors import TestbedError, UsageError
 from testbed.experiment import Experiment
 from testbed.progress import Progress, relay_progress
-from testbed.records import provenance
+from testbed.records import provenance, run_directory
 from testbed.records.atomic_files import ResultsError
-from testbed.runner._seeded_loading import has_random_network
 from testbed.runner.remote import job_archive, source_archive, ssh_endpoint
 from testbed.runner.remote.connection import Connection, connect
 from testbed.runner.remote.errors import LostError, RemoteError, UnreachableError
 from testbed.runner.remote.job import Job
 from testbed.runner.remote.machines import Machine
+from testbed.runner.seeded_loading import has_random_network
 
 PATIENCE_S = 300.0
 """For this long, the command tries to connect again each time the connection breaks. The remote
@@ -47,6 +47,7 @@ _SAME = {"settings": "setting", "code": "code", "seed": "--seed", "name": "--nam
 _Answer = TypeVar("_Answer")
 
 
+@run_directory.expect_verdicts()
 def run(
     machine: Machine,
     experiment: Experiment,
@@ -117,6 +118,7 @@ def _end_job(line: _Reconnector, name: str, cause: BaseException) -> None:
         cause.add_note(f"{kept}; to continue, repeat `testbed remote run` with --resume")
 
 
+@run_directory.expect_verdicts()
 def fetch(machine: Machine, folder: Path, progress: Progress) -> list[Path]:
     """Waits for the remote run in progress, if there is one, and fetches all finished runs.
 

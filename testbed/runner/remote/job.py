@@ -24,7 +24,7 @@ from pathlib import Path
 from testbed.emulator import lab
 from testbed.errors import TestbedError
 from testbed.experiment import Experiment
-from testbed.experiment._sources import FOLDER
+from testbed.experiment.sources import FOLDER
 from testbed.progress import RemoteProgress
 from testbed.records import unfinished
 

@@ -20,11 +20,13 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from agents import _opened_files
+from agents import opened_files
 from testbed.errors import Notice
-from testbed.experiment._sources import FOLDER, Sources
-from testbed.experiment.programs import _program_files, catalog
+from testbed.experiment import fresh_imports
+from testbed.experiment.files.private_files import SECRET
+from testbed.experiment.programs import catalog, program_files
 from testbed.experiment.programs.description import MAELSTROM
+from testbed.experiment.sources import FOLDER, Sources
 from testbed.records import atomic_files, provenance, run_directory
 from testbed.runner.remote import source_archive
 from testbed.runner.remote.errors import RemoteError
@@ -92,19 +94,23 @@ def _choose_protocol_files(protocol: Path, sources: Sources, said: set[str]) -> 
     """Maps a protocol's file, and the data files that it has opened so far, to their paths in the
     job's folder."""
     catalog.load(str(protocol))  # loading a sweep's later trials has forgotten this one's files
+    fresh_imports.check_variables(str(protocol))
     readers = catalog.list_code_files(str(protocol))
     if modules := ", ".join(readers[1:]):
         remedy = "make them importable on the other machine"
         _warn_once(f"{protocol.name} is sent without {modules}; {remedy}", said)
     opened = {
-        Path(path).resolve() for file in readers for path in _opened_files.list_opened_files(file)
+        Path(path).resolve() for file in readers for path in opened_files.list_opened_files(file)
     }
     data = {path: name for path, name in sources.list_opened().items() if path in opened}
     for path, name in [*data.items()]:
         if reason := sources.reasons.get(name):
             problem = f"{protocol.name} reads {name}, which is not sent ({reason})"
             if not os.path.isabs(name):
-                raise RemoteError(f"{problem}; use a world-readable, non-hidden file in its folder")
+                remedy = "use a world-readable, non-hidden file in its folder"
+                if reason == SECRET:
+                    remedy = "keep it outside your folder, at the same path on both machines"
+                raise RemoteError(f"{problem}; {remedy}")
             _warn_once(f"{problem}; put it at that path on the other machine", said)
             del data[path]
     names = data | {protocol: sources.names.get(protocol, protocol.name)}
@@ -119,7 +125,7 @@ def _warn_once(notice: str, said: set[str]) -> None:
 
 def _choose_program_files(protocol: Path, said: set[str]) -> dict[Path, str]:
     """Maps the files that are sent with a program to their paths in the job's folder."""
-    files, notice = _program_files.choose_files_to_send(protocol)
+    files, notice = program_files.choose_files_to_send(protocol)
     _warn_once(notice, said)
     # Files beside two protocols may have the same name, so each has its own folder.
     folder = f"protocols/{hashlib.sha256(bytes(protocol)).hexdigest()[:8]}"

@@ -13,7 +13,8 @@ from pathlib import Path
 
 import click
 
-from testbed.errors import UsageError, suggest_names
+from agents.options import suggest_names
+from testbed.errors import UsageError
 from testbed.records import atomic_files, schema_checks
 
 FILE = "machines.json"

@@ -9,7 +9,7 @@ import io
 import tarfile
 from collections.abc import Iterator
 
-from testbed import commit
+from testbed.install import commit
 from testbed.records import provenance
 
 SUFFIXES = (".py", ".toml", ".csv", ".txt", ".html", ".css", ".js")

@@ -11,24 +11,25 @@ import secrets
 from contextlib import redirect_stdout
 from pathlib import Path
 
+from agents.options import suggest_names
 from agents.runtime.watchdog import Hung
-from testbed import _spelling, machine
-from testbed.errors import UsageError, suggest_names
-from testbed.experiment import Experiment, _engines, without
+from testbed import machine, spelling
+from testbed.errors import UsageError
+from testbed.experiment import Experiment, engine_support, without
 from testbed.experiment.programs import catalog as programs
 from testbed.progress import Progress
-from testbed.records import unfinished
-from testbed.reports.outcome import Outcome
-from testbed.runner import _finish, _manifest, _saving
+from testbed.records import run_directory, unfinished
+from testbed.reports.terminal.outcome import Outcome
+from testbed.runner import added_runs, finish, manifest_entries, saving
 from testbed.runner.preflight import allow_encoding, preflight_check
-from testbed.runner.simulation import _rounds
-from testbed.runner.simulation._costs import check_size, expected_s
-from testbed.runner.simulation._events import EventSimulation
+from testbed.runner.simulation import rounds
+from testbed.runner.simulation.costs import EVENT_S, check_size, expected_s
+from testbed.runner.simulation.events import EventSimulation
 from testbed.simulator.sandbox import captured_output
 from testbed.simulator.sandbox.watchdog import call_time_limit, describe_hang
 
 EVENT = "event"
-ENGINES = (EVENT, *_rounds.ENGINES)
+ENGINES = (EVENT, *rounds.ENGINES)
 
 
 def simulate(
@@ -48,15 +49,20 @@ def simulate(
     any number of `processes`.
     """
     experiment = without_programs(experiment)
-    _engines.check_engine(experiment.cells, EVENT)
+    engine_support.check_engine(experiment.cells, EVENT)
     _check_congestion_control(experiment)
     check_size(experiment.cells, thin=thin)
-    plan = _manifest.plan_manifest(experiment, seed, "simulated", EVENT, thin=thin)
-    with _saving.begin_run(experiment, plan, folder, resume=resume) as parts:
-        _run_with_watchdog(
-            EventSimulation(experiment, seed, progress, thin=thin, parts=parts, processes=processes)
-        )
-        return _saving.write_run_directory(parts, folder, experiment)
+    plan = manifest_entries.plan_manifest(experiment, seed, "simulated", EVENT, thin=thin)
+    with saving.begin_run(experiment, plan, folder, resume=resume) as parts:
+
+        def run_cells(part: Experiment) -> None:
+            _run_with_watchdog(
+                EventSimulation(part, seed, progress, thin=thin, parts=parts, processes=processes)
+            )
+
+        engine = added_runs.Engine(run_cells, expected_s, EVENT_S)
+        added_runs.run_until_decided(experiment, engine, parts, progress)
+        return saving.write_run_directory(parts, folder, experiment)
 
 
 def _run_with_watchdog(simulation: EventSimulation) -> None:
@@ -84,7 +90,7 @@ def without_programs(experiment: Experiment) -> Experiment:
         return experiment
     why = (
         f"program {', '.join(sorted(names))}: it uses the real clock, so it cannot be simulated; "
-        f"use {_spelling.spell_subcommand('run')}"
+        f"use {spelling.spell_subcommand('run')}"
     )
     return without(experiment, names, why)
 
@@ -104,6 +110,7 @@ def check_engine(name: str) -> None:
         raise UsageError(f"unknown engine {name!r}; {suggest_names(name, ENGINES)}")
 
 
+@run_directory.expect_verdicts()
 def run(
     experiment: Experiment,
     *,
@@ -113,7 +120,7 @@ def run(
     engine: str = EVENT,
     resume: bool = False,
     plots: bool = True,
-    on_summary: _finish.SummaryCallback | None = None,
+    on_summary: finish.SummaryCallback | None = None,
 ) -> Outcome:
     """Simulates an experiment, judges the claims that it names, and draws its `plots`.
 
@@ -124,12 +131,12 @@ def run(
     check_engine(engine)
     experiment = allow_encoding(without_programs(experiment))
     if resume:
-        plan = _manifest.plan_manifest(experiment, 0, "simulated", engine)
+        plan = manifest_entries.plan_manifest(experiment, 0, "simulated", engine)
         seed = unfinished.find_seed(folder, plan, seed)
     seed = secrets.randbits(32) if seed is None else seed
-    if engine in _rounds.ENGINES:
-        progress.expect(sum(map(_rounds.expected_s, experiment.cells)))
-        final = _rounds.simulate(
+    if engine in rounds.ENGINES:
+        progress.expect(sum(map(rounds.expected_s, experiment.cells)))
+        final = rounds.simulate(
             experiment, engine, seed=seed, folder=folder, progress=progress, resume=resume
         )
     else:
@@ -144,4 +151,4 @@ def run(
             processes=machine.count_processors(),
         )
     progress.note("evaluating claims and drawing plots" if plots else "evaluating claims")
-    return _finish.conclude(final, engine, draw_plots=plots, on_summary=on_summary)
+    return finish.conclude(final, engine, draw_plots=plots, on_summary=on_summary)

@@ -23,18 +23,19 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from agents import _opened_files
-from testbed import _spelling
+from agents import opened_files
+from agents.seeds import derive_seed
+from testbed import spelling
 from testbed.errors import Notice, UsageError
 from testbed.experiment import Experiment
 from testbed.experiment.programs import catalog
-from testbed.experiment.replicates import derive_seed
-from testbed.records import atomic_files, provenance, run_directory, schema_checks
-from testbed.records._result_names import add_sweep_name
+from testbed.records import atomic_files, provenance, run_directory, schema_checks, upgrade
+from testbed.records.result_names import add_sweep_name
 from testbed.records.schema_checks import RunError
-from testbed.runner._repetition import store_sources_and_command
-from testbed.runner._stored_files import Originals
+from testbed.records.upgrade import FORMAT
 from testbed.runner.remote import dask_worker
+from testbed.runner.stored.repetition import store_sources_and_command
+from testbed.runner.stored.stored_files import Originals
 from testbed.runner.sweep.space import Point, serialize_point
 
 EMULATED, SIMULATED = "emulated", "simulated"
@@ -106,7 +107,7 @@ class Plan:
         """Returns the contents of `sweep.json`."""
         described = provenance.describe_environment()
         return {
-            "format": run_directory.FORMAT,
+            "format": FORMAT,
             "code": self.code,
             "experiment": self.name,
             "seed": self.seed,
@@ -162,10 +163,10 @@ def make_plan(loaded: Sequence[tuple[Point, Experiment]], *, seed: int, evidence
 
 def _list_late_reads(modules: Iterable[str]) -> set[str]:
     """Returns the real paths of the files that these modules have read only after their import."""
-    accesses = chain.from_iterable(map(_opened_files.list_accesses, modules))
+    accesses = chain.from_iterable(map(opened_files.list_accesses, modules))
     reads = {(each.kind, os.path.realpath(each.path)) for each in accesses}
-    late = (path for kind, path in reads if kind == _opened_files.READ)
-    return {path for path in late if (_opened_files.READ_AT_IMPORT, path) not in reads}
+    late = (path for kind, path in reads if kind == opened_files.READ)
+    return {path for path in late if (opened_files.READ_AT_IMPORT, path) not in reads}
 
 
 @contextmanager
@@ -219,7 +220,7 @@ def _choose_folder(plan: Plan, results_folder: Path, resume: bool) -> Path:
     if refusal:
         raise refusal
     if resume and not first.is_dir():
-        flag = _spelling.spell_option("resume", True)
+        flag = spelling.spell_option("resume", True)
         raise UsageError(f"{flag}: {first} does not exist; start without {flag}")
     if earlier:
         other = "different code, different data or another machine"
@@ -243,18 +244,13 @@ def _write_plan(folder: Path, document: Mapping[str, Any]) -> None:
 
 
 def check_code_and_format(document: Mapping[str, Any], code: str, place: Path) -> None:
-    """Raises `UsageError` if `document` was written by other code or in another format."""
-    if document.get("format") != run_directory.FORMAT:
-        raise UsageError(
-            f"{place}: format {repr(document.get('format'))[:20]}, but this version writes "
-            f"{run_directory.FORMAT}; remove it, or choose another "
-            f"{_spelling.spell_results_option()}"
-        )
+    """Raises `UsageError` if `document` was written by other code or in an unknown format."""
+    upgrade.check_format(document.get("format"), place)
     if document.get("code") != code:
         commit = str(document.get("commit"))[:12]
         raise UsageError(
             f"{place}: started with different code (commit {commit}, or changed since); use that "
-            f"code, remove the folder, or choose another {_spelling.spell_results_option()}"
+            f"code, remove the folder, or choose another {spelling.spell_results_option()}"
         )
 
 
@@ -277,7 +273,7 @@ def _check_data(document: Mapping[str, Any], place: Path) -> None:
         if change := next(chain(originals.list_data_changes(), originals.list_edits(modules)), ""):
             raise UsageError(
                 f"{place}: started with different data: {change}; undo that change, remove the "
-                f"folder, or choose another {_spelling.spell_results_option()}"
+                f"folder, or choose another {spelling.spell_results_option()}"
             )
 
 
@@ -290,7 +286,7 @@ def _check_machine(document: Mapping[str, Any], machine: Mapping[str, Any], plac
     if other:
         raise UsageError(
             f"{place} was started with different values for: {', '.join(other)}; use the original "
-            f"values, remove the folder, or choose another {_spelling.spell_results_option()}"
+            f"values, remove the folder, or choose another {spelling.spell_results_option()}"
         )
 
 

@@ -19,10 +19,11 @@ from typing import Any
 import numpy as np
 import scipy
 
-from testbed import _spelling
+from testbed import spelling
 from testbed.errors import UsageError
 from testbed.experiment import experiment_file
 from testbed.experiment.experiment_file import Document
+from testbed.experiment.files import toml
 
 Point = dict[str, Any]
 """A value for each key."""
@@ -61,7 +62,7 @@ class Axis:
         if self.values:
             return list(self.values)
         if not self.steps:
-            random = _spelling.choose_spelling("--random N", "random=...")
+            random = spelling.choose_spelling("--random N", "random=...")
             raise UsageError(
                 f"{_format_axis_name(self.key)}: give the number of points in the range, such as "
                 f"{self.low:g}..{self.high:g}/5, or add {random}"
@@ -92,7 +93,7 @@ def parse_axes(texts: Sequence[str], tables: Document) -> list[Axis]:
     for text in texts:
         key, equals, values = (part.strip() for part in text.partition("="))
         if not (key and equals and values):
-            raise UsageError(f"{_spelling.spell_option('over', text)}: write {_format_example()}")
+            raise UsageError(f"{spelling.spell_option('over', text)}: write {_format_example()}")
         if key in given:
             raise UsageError(f"{_format_axis_name(key)}: given twice; give all its values at once")
         given[key] = values
@@ -120,16 +121,16 @@ def _parse_axis(key: str, text: str, tables: Document) -> Axis:
     elif steps and axis.steps < 2:
         wrong = "give 2 points or more"
     if wrong:
-        raise UsageError(f"{_spelling.spell_entry('over', key, text)}: {wrong}")
+        raise UsageError(f"{spelling.spell_entry('over', key, text)}: {wrong}")
     return axis
 
 
 def _format_axis_name(key: str) -> str:
-    return _spelling.choose_spelling(f"--over {key}", f'over["{key}"]')
+    return spelling.choose_spelling(f"--over {key}", f'over["{key}"]')
 
 
 def _format_example() -> str:
-    return _spelling.choose_spelling(
+    return spelling.choose_spelling(
         "--over KEY=1,2,4 or KEY=0..0.5/6", 'over={"fan_out": [1, 2, 4]}'
     )
 
@@ -137,7 +138,7 @@ def _format_example() -> str:
 def _parse_value_list(text: str) -> tuple[Any, ...]:
     values = tuple(experiment_file.as_list(experiment_file.parse_value(text)))
     if not values:
-        raise UsageError(f"{_spelling.spell_entry('over', '...', text)}: name at least one value")
+        raise UsageError(f"{spelling.spell_entry('over', '...', text)}: name at least one value")
     return tuple(json.loads(each) for each in dict.fromkeys(map(json.dumps, values)))
 
 
@@ -174,9 +175,8 @@ def serialize_point(point: Point) -> str:
 
 def format_settings(point: Point) -> list[str]:
     """Returns a point as `KEY=VALUE` texts for `--set`."""
-    # The JSON of a number, a truth value, a text or a list is also valid TOML.
-    return [f"{key}={_format_toml_value(value)}" for key, value in point.items()]
-
-
-def _format_toml_value(value: Any) -> str:
-    return json.dumps(value) if not isinstance(value, str) or "," in value else value
+    settings = []
+    for key, value in point.items():
+        is_bare = isinstance(value, str) and "," not in value
+        settings.append(f"{key}={value if is_bare else toml.format_value(value)}")
+    return settings

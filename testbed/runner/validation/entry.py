@@ -12,36 +12,40 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from testbed import _spelling, machine
-from testbed.analysis import claims as claim_registry
-from testbed.analysis.queries._same_records import TWINS_SKIP
-from testbed.analysis.summaries import _settings, cell_summary
-from testbed.analysis.verdicts import _three_levels, user_protocols
-from testbed.analysis.verdicts._limits import remedies
+from agents.seeds import derive_seed
+from testbed import claims as claim_registry
+from testbed import machine, spelling
+from testbed.analysis.queries.same_records import TWINS_SKIP
+from testbed.claims.limits import remedies
+from testbed.claims.rules import three_levels
 from testbed.errors import warn_plugin_failed
-from testbed.experiment import _skipping, replicates
+from testbed.experiment.plan import virtual_time
 from testbed.progress import Progress
-from testbed.records import _inner_runs, provenance, run_directory
+from testbed.records import analysis_cache, inner_runs, provenance, run_directory
 from testbed.records.atomic_files import ResultsError
 from testbed.records.fidelity import health
 from testbed.records.tables import RunTables
-from testbed.reports.outcome import Outcome
-from testbed.runner import _work_queue, emulation, simulation
-from testbed.runner._process_pool import Workers
-from testbed.runner._repetition import describe_copies, store_sources_and_command
-from testbed.runner._seeded_loading import choose_seed, has_random_network
-from testbed.runner._work_queue import Task, WorkQueue
+from testbed.records.upgrade import FORMAT
+from testbed.reports.terminal.outcome import Outcome
+from testbed.runner import emulation, fast_imports, simulation
 from testbed.runner.emulation.load_control import LoadController
 from testbed.runner.preflight import preflight_check
 from testbed.runner.remote.dask_cluster import Cluster, ClusterWorkers
 from testbed.runner.remote.job import Job
-from testbed.runner.validation import _clocks, _early_verdicts, _judging, _plans, _resumption
-from testbed.runner.validation._early_verdicts import EarlyVerdicts
-from testbed.runner.validation._idle_work import IdleWork
-from testbed.runner.validation._judging import Family, Sampled
-from testbed.runner.validation._plans import Plan, Step
-from testbed.runner.validation._resumption import NAME, ResumeLog
-from topologies._hooks import use_seed
+from testbed.runner.seeded_loading import choose_seed, has_random_network
+from testbed.runner.stored.repetition import describe_copies, store_sources_and_command
+from testbed.runner.validation import clocks, early_verdicts, judging, plans, resumption
+from testbed.runner.validation.early_verdicts import EarlyVerdicts
+from testbed.runner.validation.idle_work import IdleWork
+from testbed.runner.validation.judging import Family, Sampled
+from testbed.runner.validation.plans import Plan, Step
+from testbed.runner.validation.resumption import NAME, ResumeLog
+from testbed.runner.workers import work_queue
+from testbed.runner.workers.process_pool import Workers
+from testbed.runner.workers.work_queue import Task, WorkQueue
+from testbed.summary.rows import cell_summary, row_settings
+from testbed.verdicts import user_protocols
+from topologies.file_reader_hook import use_seed
 
 LIGHT_PER_CORE = 2
 """Light experiments that run at once for each processor. More would leave it idle as well, but
@@ -83,10 +87,10 @@ def validate(
 
     def make_plan(network_seed: int | None) -> Plan:
         with use_seed(network_seed):
-            return _plans.make(claims, variant, settings, stand_ins or {}, hosts, named)
+            return plans.make(claims, variant, settings, stand_ins or {}, hosts, named)
 
     seed = choose_seed(seed, continues=resume)
-    likely_seed = _resumption.find_newest_seed(folder) if seed is None else seed
+    likely_seed = resumption.find_newest_seed(folder) if seed is None else seed
     plan = make_plan(likely_seed)
     preflight_check(cell for step in plan.steps for cell in step.experiment.cells)
     if crew is not None:
@@ -95,11 +99,11 @@ def validate(
         plan = replace(plan, request={**plan.request, **facts})
     with ExitStack() as stack:
         if resume or seed is None:
-            ledger = _resumption.resume(folder, plan.request, seed)
+            ledger = resumption.resume(folder, plan.request, seed)
         else:
-            ledger = _resumption.begin(folder, plan.request, seed)
+            ledger = resumption.begin(folder, plan.request, seed)
         stack.enter_context(ledger)
-        stack.enter_context(_inner_runs.mark_runs_as_inner())
+        stack.enter_context(inner_runs.mark_runs_as_inner())
         is_random = any(has_random_network(step.experiment) for step in plan.steps)
         if is_random and ledger.seed != likely_seed:
             plan = replace(make_plan(ledger.seed), request=plan.request)
@@ -108,7 +112,7 @@ def validate(
         except ResultsError as error:
             if not ledger.whole:
                 raise
-            option = _spelling.spell_option("resume", True)
+            option = spelling.spell_option("resume", True)
             raise error.keeping(f"finished experiments are kept: {option}") from error
         except KeyboardInterrupt as error:
             error.args = (*ledger.whole,)
@@ -127,14 +131,14 @@ def _execute_plan(
     hosts = [step for step in plan.steps if not (step.look or step.simulated)]
     progress.expect(sum(step.expected_s for step in work.left(hosts)))
     early = [name for family in plan.looks for name in plan.claims_of(family)]
-    first = _judging.make_sampling_tasks(plan, ledger.seed, early)
-    rest = _judging.make_sampling_tasks(
+    first = judging.make_sampling_tasks(plan, ledger.seed, early)
+    rest = judging.make_sampling_tasks(
         plan, ledger.seed, [name for name in plan.claims if name not in early]
     )
     with work._open_queue() as queue, IdleWork() as ahead:
         if plan.clock == "skip" and any(map(work._can_share_processors, hosts)):
             # Real time comes first, because it would have to wait for the end of the queue.
-            ahead.begin({"caches on disk": _early_verdicts.load_libraries, **first})
+            ahead.begin({"caches on disk": fast_imports.import_matplotlib, **first})
             work.carry_out([step for step in hosts if not work._can_share_processors(step)])
             done = ahead.stop_and_collect()
             work._queue_all({name: t for name, t in (first | rest).items() if name not in done})
@@ -172,15 +176,15 @@ def _conclude_validation(
     runs = work._load_all_tables()
     with run_directory.new_run(folder, NAME, ledger.seed) as directory:
         plots = directory.partial / "plots"
-        verdicts, drawn_samples, drawn = _judging.conclude(
+        verdicts, drawn_samples, drawn = judging.conclude(
             plan, runs, families, samples, done, plots, progress, look_again, ledger.seed, queue
         )
         runs = work._load_all_tables()
         tables = [*runs.values()]
-        verdicts = _clocks.reopen_if_clocks_disagree(verdicts, tables)
-        clock_notes = _clocks.list_clock_notes(tables, plan.needs_real_time)
+        verdicts = clocks.reopen_if_clocks_disagree(verdicts, tables)
+        clock_notes = clocks.list_clock_notes(tables, plan.needs_real_time)
         state = health.merge_documents(
-            [each.health for each in filter(_clocks.counts_for_health, tables)]
+            [each.health for each in filter(clocks.counts_for_health, tables)]
         )
         experiments = (step.experiment for step in plan.steps)
         repetition = store_sources_and_command(
@@ -189,7 +193,7 @@ def _conclude_validation(
         remarks = (
             *work._early.list_corrections(verdicts),
             *user_protocols.describe_against_push(
-                _clocks.select_judged(tables), _settings.name_arms
+                clocks.select_judged(tables), row_settings.name_arms
             ),
         )
         copies = [*describe_copies(repetition)]
@@ -198,7 +202,7 @@ def _conclude_validation(
         directory.write_json(
             "manifest.json",
             {
-                "format": run_directory.FORMAT,
+                "format": FORMAT,
                 "claims": list(plan.claims),
                 "variant": plan.variant,
                 "settings": plan.request.get("settings", []),
@@ -208,7 +212,7 @@ def _conclude_validation(
                 "notes": notes,
                 "summary_notes": [
                     *remarks,
-                    *_clocks.summarize_clock(tables, plan.needs_real_time),
+                    *clocks.summarize_clock(tables, plan.needs_real_time),
                     *_explain_missing_hierarchy(plan),
                     *copies,
                 ],
@@ -225,7 +229,8 @@ def _conclude_validation(
                 **repetition,
             },
         )
-        directory.write_json("verdicts.json", {"verdicts": [each.row() for each in verdicts]})
+        rows = [each.row() for each in verdicts]
+        directory.write_json("verdicts.json", {"format": FORMAT, "verdicts": rows})
         directory.write_json("health.json", state)
         final = directory.finish()
     outcome = Outcome(
@@ -235,7 +240,7 @@ def _conclude_validation(
         health=state,
         summary=[
             row
-            for each in _clocks.select_judged(tables)
+            for each in clocks.select_judged(tables)
             for row in cell_summary.summarize_cells(each)
         ],
         verdicts=verdicts,
@@ -245,6 +250,8 @@ def _conclude_validation(
         notes=notes,
     )
     run_directory.store_headline(final, outcome.headline)
+    for name, each in runs.items():
+        analysis_cache.save_cache(ledger.whole[name], each)
     return outcome
 
 
@@ -281,7 +288,7 @@ class PlanExecutor:
     @cached_property
     def _workers(self) -> int:
         """The number of worker processes. It is computed once, because the free memory changes."""
-        return _work_queue.count_affordable_workers()
+        return work_queue.count_affordable_workers()
 
     @cached_property
     def _queue(self) -> WorkQueue:
@@ -328,7 +335,7 @@ class PlanExecutor:
             and self._workers > 1
             and not step.simulated
             and all(
-                _skipping.uses_skip_clock(cell) and cell.nodes <= _SHARED_NODES
+                virtual_time.uses_skip_clock(cell) and cell.nodes <= _SHARED_NODES
                 for cell in step.experiment.cells
             )
         )
@@ -347,7 +354,7 @@ class PlanExecutor:
             own = plan.steps_of(claim_registry.load(claim).CLAIM.experiments, 0)
             order += [*(step.name for step in own), claim]
         self.progress.expect(sum(step.expected_s for step in steps if step.simulated))
-        self.progress.expect(_judging.estimate_sampling_s(plan) * len(samples))
+        self.progress.expect(judging.estimate_sampling_s(plan) * len(samples))
         self._queue.begin({name: tasks[name] for name in [*order, *tasks] if name in tasks})
 
     def _run_step_in_worker(self, step: Step, progress: Progress) -> _Finished:
@@ -362,7 +369,7 @@ class PlanExecutor:
     def _draw_samples(self, draw: Callable[[], Sampled], progress: Progress) -> Sampled:
         progress.note("simulating the claim's model")
         sampled = draw()
-        progress.advance(_judging.estimate_sampling_s(self.plan))
+        progress.advance(judging.estimate_sampling_s(self.plan))
         return sampled
 
     def _collect_queued_steps(self, steps: Sequence[Step]) -> None:
@@ -447,12 +454,12 @@ class PlanExecutor:
         if len(own) != 1 or all(step.simulated for step in others):
             return {}
         if own[0] in self._queue:
-            _early_verdicts.load_libraries()
+            fast_imports.import_matplotlib()
         self.carry_out(steps)
         alone.sampled = self._collect_samples(alone, drawn)
         if self._judge_family(alone, steps, plan.levels(name)[0]):
             run_dir = self.ledger.whole[own[0]]
-            _early_verdicts.draw_plot(alone, self._read[own[0]], run_dir, self.progress)
+            early_verdicts.draw_plot(alone, self._read[own[0]], run_dir, self.progress)
         return alone.sampled
 
     def _collect_samples(
@@ -523,7 +530,7 @@ class PlanExecutor:
         compares_records, seed = step.experiment.name == TWINS_SKIP, self._derive_seed(step)
         return simulation.simulate(
             step.experiment,
-            seed=seed if compares_records else replicates.derive_seed(seed, "simulated"),
+            seed=seed if compares_records else derive_seed(seed, "simulated"),
             folder=self.folder,
             progress=progress,
             thin=step.thin and not compares_records,
@@ -544,7 +551,7 @@ class PlanExecutor:
 
     def _derive_seed(self, step: Step) -> int:
         seed = self.ledger.seed
-        return replicates.derive_seed(seed, "look", step.look) if step.look else seed
+        return derive_seed(seed, "look", step.look) if step.look else seed
 
 
 def _was_late(run_dir: Path) -> bool:
@@ -554,10 +561,10 @@ def _was_late(run_dir: Path) -> bool:
 
 
 def _explain_missing_hierarchy(plan: Plan) -> list[str]:
-    claims = {_three_levels.LOAD: "C22", _three_levels.SCALING: _three_levels.CLAIM}
+    claims = {three_levels.LOAD: "C22", three_levels.SCALING: three_levels.CLAIM}
     # A claim that the user named already has a line with its reason.
-    if _three_levels.CLAIM in plan.claims:
-        del claims[_three_levels.SCALING]
+    if three_levels.CLAIM in plan.claims:
+        del claims[three_levels.SCALING]
     skipped = [name for name in claims if name in plan.errors]
     if not skipped:
         return []

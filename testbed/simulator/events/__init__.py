@@ -1,6 +1,6 @@
 """The discrete-event simulator, which runs the protocol objects of the agents.
 
-`engine` is the event loop, with a `node` for each host. `_datagrams` or `_tcp` sends their messages
+`engine` is the event loop, with a `node` for each host. `datagrams` or `tcp` sends their messages
 along `unicast_paths` and `multicast_paths`, over the `hops` and `queues` of a graph.
 `fault_injector` injects faults, and `trace_recorder` writes the same trace as agents do.
 """

@@ -24,10 +24,9 @@ from heapq import heappop, heappush, heapreplace
 from itertools import count
 from math import inf
 from random import Random
-from typing import Any, cast
+from typing import TYPE_CHECKING, Any, cast
 
-from agents import _edge_list, streams
-from agents._hooks import is_gossiping
+from agents import edge_list, streams
 from agents.api import (
     Action,
     Actions,
@@ -49,16 +48,15 @@ from agents.api import (
 from agents.options import make
 from agents.receipts import Receipts
 from agents.registry import Plugin
-from agents.runtime import _endless, error_location, protocol_run
+from agents.runtime import endless, error_location, protocol_run
 from agents.runtime.protocol_run import EVERYBODYS, ProtocolError
 from agents.seeds import derive
 from agents.timing import Timing
 from agents.wire import Reason
 from testbed.errors import TestbedError
-from testbed.experiment.void_reasons import FAILED, VoidReason
+from testbed.experiment.plan.void_reasons import FAILED, VoidReason
 from testbed.simulator.events import trace_recorder
-from testbed.simulator.events._datagrams import DatagramTransport
-from testbed.simulator.events._tcp import TcpTransport
+from testbed.simulator.events.datagrams import DatagramTransport
 from testbed.simulator.events.hops import Crossing
 from testbed.simulator.events.multicast_paths import Forwards
 from testbed.simulator.events.node import (
@@ -67,6 +65,7 @@ from testbed.simulator.events.node import (
     SynchronousWrapper,
     Wake,
 )
+from testbed.simulator.events.tcp import TcpTransport
 from testbed.simulator.events.trace_recorder import (
     BLOCK,
     DELIVER,
@@ -86,6 +85,9 @@ from testbed.simulator.events.trace_recorder import (
 )
 from testbed.simulator.events.unicast_paths import Network, Paths
 
+if TYPE_CHECKING:
+    from testbed.simulator.events.meter import Meter
+
 Reach = Callable[[NodeId, NodeId], bool]
 """Whether a datagram from one node can reach another."""
 
@@ -98,7 +100,7 @@ ONE = {EVERYBODYS}
 _CHECKED = -1
 """The wake-up at which a node has checked a message."""
 
-STANDSTILL = _endless.EVENTS_A_NODE
+STANDSTILL = endless.EVENTS_A_NODE
 
 
 class StandstillError(TestbedError):
@@ -117,7 +119,8 @@ class Simulation:
     `max_events` replaces the usual limit on the events of one instant.
 
     Faults set `reaches`, `forwards`, `unplugged` and `watch`. `watch` is called at each node's
-    first delivery, and may set `missing`, the number of nodes that `until_all` waits for.
+    first delivery, and may set `missing`, the number of nodes that `until_all` waits for. A
+    `meter` is read whenever it is due, before the events and faults of that instant.
     """
 
     def __init__(
@@ -163,6 +166,7 @@ class Simulation:
         self._check_ns = round(check_ms * 1e6)
         self._messages_take_time = network.slow or self._check_ns > 0 or transport == "tcp"
         self.watch: Callable[[NodeId], None] | None = None
+        self.meter: Meter | None = None
         self._plugin = plugin
         self._seed = seed
         self._timing = timing, round_s
@@ -175,7 +179,7 @@ class Simulation:
         self._warm_up_s = warm_up_s
         self._payload = partial(streams.payload, payloads, payload_bytes)
         self._fixed_parts = streams.list_fixed_payload_parts(payloads, payload_bytes)
-        self._overlay = _edge_list.parse(overlay, network.nodes) if overlay else None
+        self._overlay = edge_list.parse(overlay, network.nodes) if overlay else None
         self._started = False
         self._now = 0.0
         self._serials = count()
@@ -243,13 +247,21 @@ class Simulation:
         """
         if not self._started:
             self._start_all_nodes()
+        while self.meter and self.meter.due_ns <= until_ns:
+            if self._run_calls_and_events(self.meter.due_ns - 1, until_all, until_settled):
+                return
+            self.meter.read()
+        self._run_calls_and_events(until_ns, until_all, until_settled)
+
+    def _run_calls_and_events(self, until_ns: int, until_all: bool, until_settled: bool) -> bool:
+        """Like `_run_events_until`, but also makes the calls that `at` has scheduled."""
         while self._calls and self._calls[0][0] <= until_ns:
             if self._run_events_until(self._calls[0][0] - 1, until_all, until_settled):
-                return
+                return True
             self.now_ns, _, call = heappop(self._calls)
             self._now = self.now_ns / 1e9
             call()
-        self._run_events_until(until_ns, until_all, until_settled)
+        return self._run_events_until(until_ns, until_all, until_settled)
 
     def _run_events_until(self, until_ns: int, until_all: bool, until_settled: bool) -> bool:
         """Handles the events up to `until_ns`. Returns true if `until_all` or `until_settled` ended
@@ -287,7 +299,7 @@ class Simulation:
         """Runs until no node will send again and nothing else `waits`, at most up to `until_ns`.
         Returns whether the run is quiet then."""
         flights, steps = self._transport.flights, self._steps
-        most = _endless.max_in_flight(self._plugin.protocol, len(flights) + len(steps))
+        most = endless.max_in_flight(self._plugin.protocol, len(flights) + len(steps))
         while self._transport.busy or self._has_busy_node() or waits():
             if self.now_ns >= until_ns or len(flights) + len(steps) > most:
                 return False
@@ -299,7 +311,7 @@ class Simulation:
         for _ in self.nodes:
             node = self.nodes[self._busy]
             try:
-                if not node.over and (node.timers or is_gossiping(node.protocol)):
+                if not node.over and (node.timers or node.protocol.is_gossiping()):
                     return True
             except Exception as error:
                 self._fail_node(node, error)

@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from topologies.parts.link_model import LOST, LinkModel
+from topologies.links.link_model import LOST, LinkModel
 
 HEADERS_BYTES = 28
 """Bytes of the IP and UDP headers, which datagrams of the simulator do not have."""

@@ -15,7 +15,7 @@ from agents.api import NodeId
 from agents.groups import ALL
 from testbed.simulator.events.hops import AT_ONCE, cross_port
 from topologies.graph import Graph
-from topologies.parts.link_model import LinkModel
+from topologies.links.link_model import LinkModel
 
 Forwards = Callable[[str], bool]
 """Whether a router forwards a datagram. For a multicast, it is called for each copy."""

@@ -7,7 +7,6 @@ from collections.abc import Sequence, Set
 from dataclasses import replace
 from typing import Any
 
-from agents import _hooks
 from agents.api import Action, Actions, Message, MessageId, NodeId, Protocol, SetTimer
 from agents.receipts import Receipts
 from agents.timing import Timing
@@ -89,7 +88,7 @@ class SynchronousWrapper:
         return getattr(self.inner, name)
 
     def is_gossiping(self) -> bool:
-        return _hooks.is_gossiping(self.inner)
+        return self.inner.is_gossiping()
 
     def on_arrival(self, message: Message, sender: NodeId, now: float) -> Actions:
         return self.inner.on_arrival(message, sender, self.timing.began)
@@ -110,7 +109,7 @@ class ClockOffsetWrapper:
         return getattr(self.inner, name)
 
     def is_gossiping(self) -> bool:
-        return _hooks.is_gossiping(self.inner)
+        return self.inner.is_gossiping()
 
     def on_start(self, now: float) -> Actions:
         return self._shift_timers_back(self.inner.on_start(now + self.seconds))

@@ -20,16 +20,21 @@ from itertools import count
 from typing import Any, NamedTuple, Protocol
 from weakref import proxy
 
-from agents import _large_messages
+from agents import large_messages
 from agents.api import Message, NodeId
 from agents.wire import MAX_DATAGRAM
 from testbed.simulator.events.hops import HEADERS_BYTES
 from testbed.simulator.events.multicast_paths import NO_LIMIT, Branch, Forwards, Tree
-from topologies.parts import _effects
-from topologies.parts.link_model import FRAME_BYTES, FULL, Copy, LinkModel
+from topologies.links import impairment_effects
+from topologies.links.link_model import FRAME_BYTES, FULL, Copy, LinkModel
 
-_keeps_trains = _effects.make_support_test(
-    *_effects.LOSS, *_effects.JITTER, "delay_ms", "reorder_ratio", "corrupt_ratio", "rate_mbit"
+keeps_trains = impairment_effects.make_support_test(
+    *impairment_effects.LOSS,
+    *impairment_effects.JITTER,
+    "delay_ms",
+    "reorder_ratio",
+    "corrupt_ratio",
+    "rate_mbit",
 )
 """Whether a link can pass a train without splitting it into its packets."""
 
@@ -173,7 +178,7 @@ class Queues:
             self._forward_train(train, behind)
         elif port is None or port.plain:
             self._cross_link(train, port, behind)
-        elif not _keeps_trains(port.impairment):
+        elif not keeps_trains(port.impairment):
             for first, time_ns in enumerate(train.times_ns(), train.first):
                 one = Train(train.transfer, first, train.size, 1, time_ns, time_ns, train.intact)
                 self._schedule_step((time_ns, next(self._serials), one, port, behind))
@@ -244,7 +249,7 @@ def _split_into_trains(size: int) -> Iterator[tuple[int, int, int]]:
     The last two packets go alone. So the short last one waits at each link for the full one before
     it, and no later message overtakes the end of a train.
     """
-    last = _large_messages.packets(size) - 1
+    last = large_messages.packets(size) - 1
     if last:
         length = max(-(-(last - 1) // (TRAINS - 2)), 1)
         for first in range(0, last - 1, length):
@@ -283,7 +288,7 @@ def _deliver_train(run: Surroundings, train: Train, to: NodeId) -> None:
         return
     if transfer.size > MAX_DATAGRAM:
         if to not in transfer.arrived:
-            transfer.arrived[to] = Reassembly(_large_messages.packets(transfer.size))
+            transfer.arrived[to] = Reassembly(large_messages.packets(transfer.size))
         parts = transfer.arrived[to]
         if train.first in parts.trains:
             return

@@ -17,7 +17,7 @@ from typing import Any, cast
 
 from agents.api import Message, NodeId
 from agents.timing import Timing
-from testbed.simulator.events._datagrams import DatagramTransport
+from testbed.simulator.events.datagrams import DatagramTransport
 from testbed.simulator.events.engine import Simulation
 from testbed.simulator.events.node import SimulatedNode
 

@@ -6,7 +6,7 @@ does not change the draws of the others. A datagram passes the ports in order. I
 the routers behind that link do not count it. If it is corrupted, it goes on to its receiver, whose
 UDP checksum detects that.
 
-`topologies.parts.link_model` is the model of a port. If a port has a queue, datagrams move
+`topologies.links.link_model` is the model of a port. If a port has a queue, datagrams move
 along these paths step by step, see `testbed.simulator.events.queues`.
 """
 
@@ -19,13 +19,13 @@ from itertools import pairwise, permutations
 from agents.api import NodeId, View
 from agents.groups import subnets as spans_of
 from agents.seeds import derive
-from testbed.simulator.events._hashed_links import Tickets
+from testbed.simulator.events.hashed_links import Tickets
 from testbed.simulator.events.hops import AT_ONCE, Crossing, cross_port
 from testbed.simulator.events.multicast_paths import Branch, Counter, Tree, build_tree
 from testbed.simulator.events.traffic import Traffic, Way
 from topologies.graph import Graph, GraphError, Impairment, Link
-from topologies.parts import _effects, _tickets
-from topologies.parts.link_model import LinkModel
+from topologies.links import impairment_effects, ticket_draws
+from topologies.links.link_model import LinkModel
 
 CACHED_WAYS = 1 << 16
 """So many ways are kept from run to run: all between 256 subnets, in 20 MB."""
@@ -36,7 +36,7 @@ class Network:
 
     def __init__(self, graph: Graph) -> None:
         impairments = graph.impairments()
-        self.slow = _effects.any_has_effect(impairments, "delays", "throttles")
+        self.slow = impairment_effects.any_has_effect(impairments, "delays", "throttles")
         """Whether some link delays packets."""
         self.queued = any(map(_has_queue, impairments))
         """Whether some link has a rate or a limit."""
@@ -62,7 +62,7 @@ class Network:
         """The way with these stops."""
         self.route = lru_cache(CACHED_WAYS)(self._find_route)
         self.column = lru_cache(self._assign_columns)
-        self.hashed_link = cache(_tickets.HashedLink)
+        self.hashed_link = cache(ticket_draws.HashedLink)
         """Such links have no state, so all runs share them."""
 
     def _assign_columns(self, avoided: frozenset[Link]) -> Sequence[int]:
@@ -203,7 +203,7 @@ class Paths(dict[int, UnicastPath]):
         if node not in self._senders:
             host = self.network.graph.hosts[node]
             self._senders[node] = self._make_link_model(
-                f"{host.name}>", host.send, _tickets.FROM_HOST
+                f"{host.name}>", host.send, ticket_draws.FROM_HOST
             )
         return self._senders[node]
 
@@ -212,7 +212,7 @@ class Paths(dict[int, UnicastPath]):
         if node not in self._receivers:
             host = self.network.graph.hosts[node]
             self._receivers[node] = self._make_link_model(
-                host.name, host.receive, _tickets.name_link_to_host(node)
+                host.name, host.receive, ticket_draws.name_link_to_host(node)
             )
         return self._receivers[node]
 
@@ -292,4 +292,4 @@ class Paths(dict[int, UnicastPath]):
 
 
 def _has_queue(impairment: Impairment) -> bool:
-    return _effects.has_effect(impairment, *_effects.QUEUES)
+    return impairment_effects.has_effect(impairment, *impairment_effects.QUEUES)

@@ -10,7 +10,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from testbed.errors import UsageError, suggest_names
+from agents.options import suggest_names
+from testbed.errors import UsageError
 
 PROTOCOLS = ("push", "pull", "push_pull")
 

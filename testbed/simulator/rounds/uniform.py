@@ -1,14 +1,12 @@
 """Push, pull and push-pull with uniform targets, for 10^3 to 10^8 nodes. It draws every node.
 
 Model: see `testbed.simulator.rounds.parameters`. NumPy draws many runs of a small group at once.
-The compiled loop of `rounds.compiled` draws large groups. The source and the dead nodes have fixed
-numbers, which makes no difference if targets are uniform.
+The source and the dead nodes have fixed numbers, which makes no difference if targets are uniform.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
-from typing import Any
+from collections.abc import Iterator
 
 import numpy as np
 from numpy.typing import NDArray
@@ -21,42 +19,23 @@ from testbed.simulator.rounds.target_sampling import draw_other_nodes
 
 Ints = NDArray[np.int64]
 
-# Bytes for a node: state 2, active nodes 8, newly infected ones 8 and their sorted copy 8. The
-# lists of a pull are extra.
-_BYTES = {"push": 26, "pull": 52, "push_pull": 52}
-_COMPILED_BYTES = 3  # a state, and three bits
+# Bytes per node, above the largest growth of the resident memory that 10 million nodes caused:
+# 36 for push and 41 for push-pull. Both were with crashes, which copy the list of active nodes.
+_BYTES = {"push": 40, "pull": 48, "push_pull": 48}
 
 # Nodes in a block of runs. The states of so many stay in the processor's second cache.
 _BLOCK = 1 << 18
 
-COMPILED_FROM = 4_000_000
-"""From this number of nodes in all runs, the compiled loop draws groups that are too large to share
-a block. NumPy would take 3 s for them. Loading Numba takes 1 s, and compiling 3 s, once on each
-machine."""
-
 
 def spread(
-    mixing: EpidemicParameters,
-    runs: int = 1,
-    seed: int = 0,
-    *,
-    keep_nodes: bool = False,
-    each: Callable[..., Iterable[Any]] = map,
+    mixing: EpidemicParameters, runs: int = 1, seed: int = 0, *, keep_nodes: bool = False
 ) -> InfectionCurves:
     """Simulates independent runs. The same (mixing, runs, seed) gives the same outcome.
 
-    `keep_nodes` keeps every node's round of infection. For large groups, `each` maps a function
-    over shares of the nodes. The `map` of a thread pool uses all processors, with the same outcome.
+    `keep_nodes` keeps every node's round of infection.
     Raises UsageError if the nodes do not fit into memory.
     """
     kept = 2 * runs if keep_nodes else 0
-    if mixing.nodes > _BLOCK and runs * mixing.nodes >= COMPILED_FROM:
-        check_memory(mixing.nodes, _COMPILED_BYTES + kept)
-        from testbed.simulator.rounds import compiled
-
-        seeds = np.random.SeedSequence(seed).spawn(runs)
-        drawn = [compiled.spread(mixing, own, keep_nodes=keep_nodes, each=each) for own in seeds]
-        return join(mixing.alive, drawn)
     check_memory(mixing.nodes, _BYTES[mixing.protocol] + kept)
     parts = []
     for size, rng in split_into_blocks(runs, mixing.nodes, seed):

@@ -5,6 +5,6 @@
 `grade_class` assigns a `grade` to each solution in a folder, `on_hosts` runs solutions in
 emulation, and `feedback_page` writes a page for each student.
 
-`_uploads` reads a folder or zip archive, `_course_systems` identifies each file's author,
-`_submissions` chooses each student's solution, and `_gradebook` writes the tables.
+`uploaded_files` reads a folder or zip archive, `course_systems` identifies each file's author,
+`submission_folders` chooses each student's solution, and `gradebook` writes the tables.
 """

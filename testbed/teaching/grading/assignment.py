@@ -24,8 +24,8 @@ from textwrap import indent
 from typing import Any
 
 from agents import registry
-from agents.options import OptionError, make
-from testbed.errors import UsageError, suggest_names
+from agents.options import OptionError, make, suggest_names
+from testbed.errors import UsageError
 from testbed.experiment.files import text, toml
 from testbed.teaching.checker.diagnosis import CRITERIA, FATAL
 from testbed.teaching.checker.task import Requirements

@@ -12,8 +12,9 @@ from dataclasses import dataclass, field, replace
 from statistics import fmean
 from typing import Any
 
+from agents.options import suggest_names
 from testbed.analysis.theory import logistic
-from testbed.errors import UsageError, suggest_names
+from testbed.errors import UsageError
 from testbed.teaching.site.multicast import HORIZON, Multicast
 
 LINKS_MS = (5.0, 20.0)

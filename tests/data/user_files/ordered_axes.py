@@ -7,8 +7,6 @@ import testbed
 
 OPTIONS = {"protocols": "./named_options.py", "nodes": 8, "repeats": 3, "seed": 1, "plots": False}
 
-figures = {}
-for name in "expect", "laws":
-    cells = testbed.simulate("latency", **{name: [1, 2]}, fan_out=[1, 3], **OPTIONS).cells
-    figures[name] = cells["rounds_to_all_mean"][1]
+cells = testbed.simulate("latency", laws=[1, 2], fan_out=[1, 3], **OPTIONS).cells
+figures = {"laws": cells["rounds_to_all_mean"][1]}
 Path("figures.json").write_text(json.dumps(figures))

@@ -11,7 +11,7 @@ import pytest
 from agents.address_table import PORT
 from testbed.emulator import shaping
 from testbed.emulator.counters import routers
-from testbed.emulator.hosts import _kernel_counts
+from testbed.emulator.hosts import kernel_counts
 from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.kernel.nft import Nft
 from testbed.emulator.network import Network
@@ -20,7 +20,7 @@ from testbed.records.fidelity.conservation import imbalances
 from testbed.records.fidelity.packet_counts import AgentCounts, KernelCounts
 from tests.network.traffic import Sockets, two_subnets
 from topologies.graph import Graph
-from topologies.parts.elements import Impairment
+from topologies.links.impairments import Impairment
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 
@@ -43,7 +43,7 @@ class Bench:
         self.sockets = Sockets(net, graph, per_s)
 
     def terms(self) -> KernelCounts:
-        return _kernel_counts.read(self.net, self.graph, self.counters, self.shaping)
+        return kernel_counts.read(self.net, self.graph, self.counters, self.shaping)
 
     def agents(self) -> dict[int, AgentCounts]:
         return {
@@ -181,6 +181,6 @@ def test_kernel_datagram_counts_change_only_with_traffic() -> None:
     graph = two_subnets(4)
     with Network(graph) as net:
         sockets = Sockets(net, graph)
-        assert _kernel_counts.count_datagrams(net, graph) == (0, 0)
+        assert kernel_counts.count_datagrams(net, graph) == (0, 0)
         sockets.send([(0, 1), (0, 2)], count=10)
-        assert _kernel_counts.count_datagrams(net, graph) == (20, 20)
+        assert kernel_counts.count_datagrams(net, graph) == (20, 20)

@@ -17,7 +17,7 @@ from testbed.emulator.network import Network
 from testbed.records.fidelity.packet_counts import Count
 from tests.network.capture import Ring, Tcpdump
 from tests.network.traffic import Sockets, two_subnets
-from topologies.parts.elements import Impairment
+from topologies.links.impairments import Impairment
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import socket
 import struct
+import time
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import closing
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 import testbed
 from agents.address_table import PORT
-from testbed.emulator.counters._by_run import RunCounters
+from testbed.emulator.counters.by_run import RunCounters
 from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.network import Network
 from tests.network.traffic import two_subnets
@@ -21,14 +23,14 @@ from tests.network.traffic import two_subnets
 pytestmark = pytest.mark.network
 
 
-def captured(file: Path) -> Iterator[tuple[int, int]]:
-    """The run and the IP bytes of each datagram of the agents in a capture."""
+def captured(file: Path) -> Iterator[tuple[int, int, int]]:
+    """The run, the IP bytes and the calendar time in ns of each of the agents' datagrams."""
     data, at = file.read_bytes(), 24
     while at < len(data):
-        (size,) = struct.unpack_from("=I", data, at + 8)
+        seconds, nanoseconds, size = struct.unpack_from("=III", data, at)
         packet, at = data[at + 36 : at + 16 + size], at + 16 + size
         if packet[9] == socket.IPPROTO_UDP and int.from_bytes(packet[22:24]) == PORT:
-            yield int.from_bytes(packet[32:36]), len(packet)
+            yield int.from_bytes(packet[32:36]), len(packet), seconds * 10**9 + nanoseconds
 
 
 @pytest.mark.long
@@ -45,15 +47,62 @@ def test_twenty_concurrent_runs_with_loss_equal_a_capture_run_by_run(tmp_path: P
     )
     packets, size = Counter[int](), Counter[int]()
     (file,) = tmp_path.rglob("*.pcap")
-    for run, length in captured(file):
+    for run, length, _ in captured(file):
         packets[run] += 1
         size[run] += length
     runs = result.runs.set_index("run")
-    assert len(runs) == 20
-    assert runs["core_packets"].nunique() > 5
-    assert runs["core_packets"].to_dict() == {run: packets[run] for run in runs.index}
-    assert runs["core_bytes"].to_dict() == {run: size[run] for run in runs.index}
+    counts = result.tables.batches.set_index("first_run")  # of late runs too
+    assert len(runs) == len(counts) == 20
+    assert counts["core_packets"].nunique() > 5
+    assert counts["core_packets"].to_dict() == {run: packets[run] for run in runs.index}
+    assert counts["core_bytes"].to_dict() == {run: size[run] for run in runs.index}
+    assert runs["core_bytes"].dropna().to_dict() == {
+        run: size[run] for run in runs.index[~runs["voided"]]
+    }
     assert result.summary[0]["core_packets_per_round"]["n"] == (~runs["voided"]).sum()
+
+
+OUTAGE = """
+[grid]
+protocol = "push"
+nodes = 8
+[run]
+kind = "{kind}"
+clock = "real"
+round_s = 0.2
+repeats = 2
+concurrent = 2
+{more}
+[[faults]]
+kind = "kill"
+nodes = "s2"
+at_s = 1
+for_s = 1
+"""
+
+
+@pytest.mark.long
+@pytest.mark.late
+@pytest.mark.parametrize(
+    ("kind", "more"), [("stream", "messages = 6\ninterval_s = 0.5"), ("dissemination", "")]
+)
+def test_the_series_equals_a_capture_interval_by_interval(tmp_path: Path, kind, more) -> None:
+    (path := tmp_path / "outage.toml").write_text(OUTAGE.format(kind=kind, more=more))
+    result = testbed.run(path, pcap=True, plots=False, results=tmp_path)
+    (file,) = tmp_path.rglob("*.pcap")
+    packets = [*captured(file)]
+    counts = result.tables.batches.rename(columns={"first_run": "run"})  # of late runs too
+    for run in counts.itertuples():
+        series = result.timeline.query(f"run == {run.run}")
+        assert series["core_packets"].sum() == run.core_packets > 0
+        assert series["core_bytes"].sum() == run.core_bytes
+        start_ns = result.tables.runs.set_index("run")["start_ns"][run.run]
+        start_ns += time.time_ns() - time.monotonic_ns()
+        times_s = np.array([(at - start_ns) / 1e9 for own, _, at in packets if own == run.run])
+        reads_s, totals = series["time_s"][1:], series["core_packets"].cumsum()[:-1]
+        for read_s, total in zip(reads_s, totals, strict=True):
+            assert (times_s < read_s - 0.05).sum() <= total <= (times_s < read_s + 0.05).sum()
+        assert len(series) > 5
 
 
 def send(net: Network, envelopes: Sequence[tuple[int, int]]) -> None:

@@ -10,7 +10,7 @@ import pytest
 
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.kernel.nft import Nft
-from testbed.experiment.orders import Order
+from testbed.experiment.plan.orders import Order
 from testbed.records.collector import agent_counts
 from testbed.records.fidelity.packet_counts import AgentCounts
 from topologies import two_subnets
@@ -100,5 +100,5 @@ def test_one_receipt_missing_from_a_trace_is_detected(
         agent = found[5]
         return found | {5: AgentCounts(agent.sent, agent.received - 1, agent.kills)}
 
-    monkeypatch.setattr("testbed.emulator.hosts._accounting.agent_counts", one_less)
+    monkeypatch.setattr("testbed.emulator.hosts.accounting.agent_counts", one_less)
     assert "h6" in run(nothing, tmp_path)

@@ -17,14 +17,14 @@ from agents import registry
 from testbed import machine
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.shaping.nfqueue import Nfqueue
-from testbed.experiment.orders import Order
+from testbed.experiment.plan.orders import Order
 from tests import kernel_features
 from tests.network.capture import Ring, Tcpdump
-from tests.unit.topologies.trees import campus
+from tests.unit.topologies.trees import campus, read
 from topologies import two_subnets
-from topologies.formats import mininet_topo
 from topologies.graph import Graph
-from topologies.parts.elements import Impairment, link_device
+from topologies.links.impairments import Impairment
+from topologies.model.elements import link_device
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 
@@ -75,7 +75,7 @@ def test_core_counts_equal_an_independent_capture_to_the_packet(tmp_path: Path) 
 @pytest.mark.skipif(os.getuid() != 0, reason="tcpdump cannot change its user in a user's lab")
 @pytest.mark.parametrize(
     ("graph", "least"),
-    [(two_subnets.build(hosts=16), 200), (mininet_topo.read(campus(loss=20), "campus"), 50)],
+    [(two_subnets.build(hosts=16), 200), (read(campus(loss=20), "campus"), 50)],
     ids=["two_subnets", "campus"],
 )
 def test_core_counts_equal_tcpdump_to_the_packet(tmp_path: Path, graph: Graph, least: int) -> None:
@@ -101,7 +101,7 @@ def test_core_counts_equal_tcpdump_to_the_packet(tmp_path: Path, graph: Graph, l
 def test_agents_that_keep_sending_cause_a_complaint_and_no_crash(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("testbed.emulator.hosts._accounting.DRAIN_S", 0.3)
+    monkeypatch.setattr("testbed.emulator.hosts.accounting.DRAIN_S", 0.3)
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         session.start([order(1, round_s=0.02)])  # no glance of 50 ms falls between two rounds
         session.wait_until(time.monotonic() + 0.5)
@@ -246,7 +246,7 @@ def test_each_core_gets_the_requested_agent_processes_in_separate_sessions(
 def test_an_agent_that_is_killed_is_reported_and_replaced(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         session.start([order(1)])
-        session.zygote.kill(2, signal.SIGKILL)
+        session.fleet.kill(2, signal.SIGKILL)
         deadline = time.monotonic() + 10
         deaths: list[str] = []
         while not deaths and time.monotonic() < deadline:

@@ -21,7 +21,7 @@ import testbed
 from testbed import experiment
 from testbed.cli import main
 from testbed.errors import UsageError
-from testbed.runner._claim_checks import check_claims
+from testbed.runner.claim_checks import check_claims
 from testbed.runner.sweep import prepare
 from tests.tiers import further
 

@@ -10,8 +10,8 @@ import pytest
 from matplotlib.image import imread
 
 import testbed
-from testbed.analysis.verdicts.verdict import REFUTED, SUPPORTED
 from testbed.emulator import abilities
+from testbed.verdicts.verdict import REFUTED, SUPPORTED
 
 pytestmark = pytest.mark.network
 

@@ -8,16 +8,17 @@ from typing import Any
 import pytest
 
 from testbed import errors, experiment
-from testbed.emulator.hosts._skipping_fleet import OVERTAKEN
 from testbed.emulator.hosts.session import Session
+from testbed.emulator.hosts.skipping_fleet import OVERTAKEN
 from testbed.experiment import Experiment
 from testbed.progress import Progress
 from testbed.records import run_directory, unfinished
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.tables import COLUMNS, RunTables
-from testbed.runner import _work_queue, emulation
-from testbed.runner.emulation._retries import Retries
-from testbed.runner.emulation._workloads import Workloads
+from testbed.runner import emulation
+from testbed.runner.emulation.retries import Retries
+from testbed.runner.emulation.workloads import Workloads
+from testbed.runner.workers import work_queue
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab, pytest.mark.long]
 
@@ -45,7 +46,7 @@ class Noted(Progress):
 
 @pytest.fixture(autouse=True)
 def _two_workers(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_work_queue, "count_affordable_workers", lambda _: 2)
+    monkeypatch.setattr(work_queue, "count_affordable_workers", lambda _: 2)
 
 
 def load(folder: Path, *settings: str, faults: str = "") -> Experiment:

@@ -9,8 +9,8 @@ import pytest
 import testbed
 from testbed import experiment
 from testbed.analysis import metrics
-from testbed.emulator.hosts import _hang_detector
-from testbed.emulator.shaping import _hashed_loss, nftables, shaper
+from testbed.emulator.hosts import hang_detector
+from testbed.emulator.shaping import hashed_loss, nftables, shaper
 from testbed.errors import Notice
 from testbed.errors import TestbedError as Error
 from testbed.progress import Progress
@@ -93,7 +93,7 @@ def test_the_kernel_counts_each_period_of_the_agents_clock(tmp_path):
 
 @pytest.mark.parametrize(("name", "size"), [("latency", "repeats=4"), ("core_load", "rounds=8")])
 def test_datagrams_that_the_kernel_holds_back_void_their_cell(tmp_path, monkeypatch, name, size):
-    monkeypatch.setattr(_hashed_loss, "apply", shaper.apply)  # so the kernel really delays them
+    monkeypatch.setattr(hashed_loss, "apply", shaper.apply)  # so the kernel really delays them
     tables = run(tmp_path, name, "access_delay_ms=5", "round_s=0.5", size)
     assert tables.runs["voided"].all() and tables.health["repeated_cells"] == 3
     assert "had already been counted as lost" in tables.health["reasons"][0]
@@ -129,7 +129,7 @@ def test_a_slow_agent_changes_nothing(tmp_path):
 )
 def test_a_hung_or_dead_agent_voids_its_runs(tmp_path, monkeypatch, line, words):
     if words == "did not respond":
-        monkeypatch.setattr(_hang_detector, "SILENT_S", 3.0)
+        monkeypatch.setattr(hang_detector, "SILENT_S", 3.0)
     protocol = f"protocol={mutant(tmp_path, line)}"
     tables = run(tmp_path, "latency", protocol, "nodes=4", "round_s=0.1", "repeats=2")
     assert tables.runs["voided"].all() and words in tables.health["reasons"][0]
@@ -144,7 +144,7 @@ def test_late_runs_in_real_time_are_offered_skipping(tmp_path):
 
 
 def test_a_kernel_that_cannot_hash_still_skips_and_says_so(tmp_path, monkeypatch):
-    monkeypatch.setattr(_hashed_loss, "_BACKEND", _hashed_loss.HashedLoss())
+    monkeypatch.setattr(hashed_loss, "_BACKEND", hashed_loss.HashedLoss())
     monkeypatch.setattr(nftables, "_TICKET", "an expression that is refused")
     with pytest.warns(Notice, match="lacks the module nft_hash"):
         tables = run(tmp_path, "latency", "loss_ratio=0.5", "repeats=2")
@@ -176,7 +176,7 @@ def test_a_wrong_choice_of_targets_is_noticed(tmp_path):
 
 def test_a_validation_stays_open_if_the_clocks_disagree(tmp_path):
     """The mutant sends its messages once more, but only in real time."""
-    is_real = "'_skipping' not in __import__('sys').argv[0]"
+    is_real = "'skipping_process' not in __import__('sys').argv[0]"
     line = f"actions += [Send(sender, message)] * ({is_real} and sender < self.view.me)"
     outcome = validate(
         ["C11"],

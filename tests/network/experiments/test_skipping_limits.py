@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from testbed import experiment
-from testbed.analysis.queries import _backlog
+from testbed.analysis.queries.load import backlog
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.tables import COLUMNS
-from testbed.reports import _clock_lines
+from testbed.reports.terminal import clock_lines
 from testbed.runner import emulation, simulation
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab, pytest.mark.long]
@@ -59,7 +59,7 @@ def test_a_script_with_tclinks_and_a_failing_core_link_repeats(tmp_path):
     first, again = (run(emulation.emulate, tmp_path, str(path)) for _ in range(2))
     assert first.health["ok"] and not first.runs["voided"].any()
     assert [name for name in COLUMNS if not getattr(first, name).equals(getattr(again, name))] == []
-    assert "ignored bw and max_queue_size: a message" in _clock_lines.describe_runs([first])[1]
+    assert "ignored bw and max_queue_size: a message" in clock_lines.describe_runs([first])[1]
 
 
 def test_the_bound_covers_the_time_that_rates_add_in_the_simulator(tmp_path):
@@ -72,7 +72,7 @@ def test_the_bound_covers_the_time_that_rates_add_in_the_simulator(tmp_path):
     added_ms = (simulated.deliveries["time_ns"].max() - hosts.deliveries["time_ns"].max()) / 1e6
     (entry,) = hosts.health["limits_left_out"]
     assert added_ms > 7 and entry["neglected_ms"] == pytest.approx(added_ms)
-    assert _backlog.compute_host_backlogs(hosts).empty
+    assert backlog.compute_host_backlogs(hosts).empty
 
 
 @pytest.mark.parametrize(
@@ -82,6 +82,6 @@ def test_the_bound_covers_the_time_that_rates_add_in_the_simulator(tmp_path):
 def test_runs_that_come_near_a_limit_are_void_and_need_real_time(tmp_path, limit, words):
     tables = run(emulation.emulate, tmp_path, "latency", *BURST, f"access_up={limit}")
     (reason,) = tables.health["reasons"]
-    assert tables.runs["voided"].all() and len(_clock_lines.describe_runs([tables])) == 1
+    assert tables.runs["voided"].all() and len(clock_lines.describe_runs([tables])) == 1
     assert f"ignored {limit.partition('=')[0]}, but" in reason and words in reason
     assert reason.endswith("the remedy is real time (--set clock=real)")

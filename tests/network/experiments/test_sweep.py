@@ -26,9 +26,9 @@ GATED = """
 import signal, sys
 from contextlib import suppress
 from testbed.__main__ import main
-from testbed.runner import _saving
+from testbed.runner import saving
 
-gate, trials, write = sys.argv.pop(1), int(sys.argv.pop(1)), _saving.write_run_directory
+gate, trials, write = sys.argv.pop(1), int(sys.argv.pop(1)), saving.write_run_directory
 
 def write_if_permitted(*arguments):
     for number in range(trials):
@@ -38,7 +38,7 @@ def write_if_permitted(*arguments):
     open(f"{gate}/blocked", "w").close()
     signal.pause()
 
-_saving.write_run_directory = write_if_permitted
+saving.write_run_directory = write_if_permitted
 sys.exit(main())
 """
 """The command, except that only some trials finish. The others block before they are saved."""

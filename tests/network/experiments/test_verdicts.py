@@ -14,17 +14,16 @@ from typing import Any
 
 import pytest
 
-from testbed import experiment
-from testbed.analysis import claims
+from testbed import claims, experiment
 from testbed.analysis.metrics import per_run
 from testbed.analysis.stats import estimates
-from testbed.analysis.verdicts.verdict import INCONCLUSIVE, REFUTED, Verdict
 from testbed.emulator.hosts.session import Session
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner.emulation import emulate, expected_s
 from testbed.runner.emulation.load_control import LoadController
+from testbed.verdicts.verdict import INCONCLUSIVE, REFUTED, Verdict
 from tests.lateness import assert_healthy
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
@@ -89,7 +88,7 @@ def test_a_topology_aware_that_picks_uniformly_refutes_c12(tmp_path: Path) -> No
 def test_the_parts_of_a_long_cell_are_independent_runs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("testbed.runner.emulation._retries.PART_S", 1.0)
+    monkeypatch.setattr("testbed.runner.emulation.retries.PART_S", 1.0)
     settings = ("nodes=16", "run.rounds=60", "run.concurrent=2", "run.round_s=0.2")
     tables = run(tmp_path, "core_load", *settings)
     batches = tables.batches.groupby("batch")
@@ -143,7 +142,7 @@ def test_starved_agents_make_the_claim_inconclusive(
 
     monkeypatch.setattr(Session, "start", start_and_starve)
     # Further attempts are just as late.
-    monkeypatch.setattr("testbed.runner.emulation._late_runs.ATTEMPTS", 2)
+    monkeypatch.setattr("testbed.runner.emulation.late_runs.ATTEMPTS", 2)
     settings = ("grid.nodes=[16]", "run.rounds=4", "run.round_s=0.5", "run.concurrent=4")
     tables = run(tmp_path, "core_load", *settings, nice=19)
     assert tables.health["ok"] is False

@@ -10,7 +10,7 @@ import pandas as pd
 import pytest
 
 from testbed.emulator.hosts.session import Session
-from testbed.experiment.orders import Order
+from testbed.experiment.plan.orders import Order
 from testbed.records import collector
 from topologies import two_subnets
 

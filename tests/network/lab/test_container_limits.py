@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from testbed import _control_groups, machine
+from testbed import control_groups, machine
 from testbed.emulator import lab
 from testbed.emulator.kernel import namespaces as ns
 from testbed.simulator.memory_limit import free_bytes
@@ -23,7 +23,7 @@ def limits() -> tuple[int, int, int]:
 
 
 def test_the_limits_hold_in_a_lab_and_for_its_programs() -> None:
-    Path("/", _control_groups.IN_LAB).unlink(missing_ok=True)  # this lab is the container
+    Path("/", control_groups.IN_LAB).unlink(missing_ok=True)  # this lab is the container
     ns.mount("tmpfs", "/sys/fs/cgroup", "tmpfs", 0)
     for name, text in {"cpu.max": "1 2", "memory.max": "900", "memory.current": "200"}.items():
         Path("/sys/fs/cgroup", name).write_text(text)

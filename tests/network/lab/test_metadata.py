@@ -14,8 +14,8 @@ NOBODY = 65534
 IN_LAB = """
 import os
 from testbed.emulator import lab
-from testbed import metadata
-print(lab.call(lambda: (os.getuid(), metadata.describe()["machine"]["root"])))
+from testbed.records import provenance
+print(lab.call(lambda: (os.getuid(), provenance.describe_environment()["machine"]["root"])))
 """
 
 

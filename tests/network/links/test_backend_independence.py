@@ -10,10 +10,10 @@ import pytest
 from testbed import experiment
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.kernel.nft import Nft
-from testbed.emulator.network import _neighbours
-from testbed.emulator.shaping import Shaper
-from testbed.errors import Notice
-from testbed.experiment.orders import Order
+from testbed.emulator.routing import neighbour_tables
+from testbed.emulator.shaping import Shaper, choose, netem
+from testbed.errors import Notice, UsageError
+from testbed.experiment.plan.orders import Order
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner.emulation import emulate
@@ -77,7 +77,7 @@ def test_a_loss_at_many_places_is_one_complaint(tmp_path: Path) -> None:
 def test_a_lan_that_keeps_arp_is_named_as_a_likely_cause(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(_neighbours, "_MOST", 2)
+    monkeypatch.setattr(neighbour_tables, "_MOST", 2)
     graph = two_subnets.build(hosts=6, lan="switched")
     with (
         pytest.warns(Notice, match="uses dynamic ARP"),
@@ -86,6 +86,20 @@ def test_a_lan_that_keeps_arp_is_named_as_a_likely_cause(
         drop_at_all_hosts(session)
         (complaint,) = gossip(session)
     assert "arriving: the counts differ" in complaint and "gc_thresh3" in complaint
+
+
+def test_a_lan_whose_arp_netem_would_delay_is_rejected(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(neighbour_tables, "_MOST", 2)
+    graph = two_subnets.build(hosts=6, lan="switched", access_delay_ms=1)
+    monkeypatch.setattr(netem, "KIND", choose(graph).name)  # this kernel may lack netem
+    with (
+        pytest.warns(Notice, match="uses dynamic ARP"),
+        pytest.raises(UsageError, match="split it into LANs"),
+        Session(graph, ["push"], tmp_path),
+    ):
+        pass
 
 
 def test_with_bursts_each_run_has_the_links_to_itself(

@@ -15,7 +15,7 @@ from testbed.emulator.kernel.nft import Nft, NftError
 from testbed.emulator.network import Network
 from testbed.errors import UsageError
 from tests.network.traffic import Sockets, two_subnets
-from topologies.parts.elements import Impairment
+from topologies.links.impairments import Impairment
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 

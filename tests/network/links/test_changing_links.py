@@ -7,12 +7,12 @@ from typing import Any
 import pytest
 
 import testbed
-from testbed._interactive import network
-from testbed._interactive.network import add_instruments
 from testbed.emulator.kernel import bridge_hooks
 from testbed.emulator.network import Network
 from testbed.emulator.shaping import Backend
 from testbed.emulator.shaping.nftables import Nftables
+from testbed.live import network
+from testbed.live.network import add_instruments
 from tests import kernel_features
 from tests.network import dead_links
 from topologies import Impairment, catalog

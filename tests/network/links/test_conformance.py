@@ -14,7 +14,7 @@ from tests.lateness import Late
 from tests.network import weather
 from tests.network.weather import Figure, Place, Run
 from tests.tiers import further
-from topologies.parts.impairments import Distribution, Impairment
+from topologies.links.impairments import Distribution, Impairment
 
 pytestmark = [pytest.mark.long, pytest.mark.network]
 

@@ -11,7 +11,8 @@ from typing import Any
 import pytest
 
 import testbed
-from testbed.emulator.network import _neighbours, impaired_links
+from testbed.emulator.network import impaired_links
+from testbed.emulator.routing import neighbour_tables
 from testbed.emulator.shaping import Backend
 from testbed.emulator.shaping.frame_relay import Relay
 from testbed.emulator.shaping.nftables import Nftables
@@ -27,7 +28,7 @@ SENT = 200
 
 def count_missing(net: Any, one: str, other: str) -> int:
     """Sends datagrams, and returns how many did not arrive."""
-    _neighbours.add_static_entries(net)
+    neighbour_tables.add_static_entries(net)
     with net.socket(one) as sender, net.socket(other) as receiver:
         receiver.bind(("", 7007))
         for _ in range(SENT):

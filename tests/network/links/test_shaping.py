@@ -43,7 +43,7 @@ from tests.network.weather import (
     stamping_socket,
 )
 from topologies.graph import Graph
-from topologies.parts.elements import Impairment
+from topologies.links.impairments import Impairment
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 

@@ -21,7 +21,7 @@ from mininet.topolib import TreeTopo
 import testbed
 from agents.protocols.push import Push
 from testbed.emulator import Topo
-from testbed.emulator.network import _neighbours
+from testbed.emulator.routing import neighbour_tables
 from testbed.emulator.shaping.shaper import Shaper
 from testbed.errors import Notice
 from tests.lateness import Late
@@ -222,18 +222,22 @@ def test_a_history_file_that_readline_rejects_is_left_alone(kind, tmp_path, monk
 
 
 @pytest.mark.in_lab
-@pytest.mark.parametrize(("hosts", "static"), [(4, False), (5, False), (5, True)])
-def test_a_lan_that_can_overflow_the_arp_table_gets_one_warning(hosts: int, static: bool) -> None:
+def test_a_lan_that_could_overflow_the_arp_table_has_entries_outside_its_limit() -> None:
     listed = subprocess.check_output(["ip", "-4", "ntable", "show", "name", "arp_cache"], text=True)
-    assert f"thresh3 {_neighbours._read_table_limit()} " in listed
-    said: list[str] = []
+    assert f"thresh3 {neighbour_tables._read_table_limit()} " in listed
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(_neighbours, "_read_table_limit", lambda: 4 * 3)
-        patch.setattr(_neighbours, "warn", said.append)
-        with testbed.Network(SingleSwitchTopo(hosts), autoStaticArp=static):
-            pass
-    assert len(said) == (hosts == 5 and not static)
-    assert all("needs 20 ARP" in text and "autoStaticArp=True" in text for text in said)
+        patch.setattr(neighbour_tables, "_read_table_limit", lambda: 2 * 3 * 2)
+        with testbed.Network(SingleSwitchTopo(3)) as net:
+            assert not net["h1"].cmd("ip -4 neigh")
+        with testbed.Network(SingleSwitchTopo(4)) as net:
+            assert net["h1"].cmd("ip -4 neigh").count("extern_learn") == 3
+            net["h2"].setMAC("02:00:00:00:aa:02")
+            net["h3"].setIP("10.0.0.33/8")
+            net["h1"].setARP("10.0.0.33", net["h3"].MAC())
+            assert net.pingAll() == 0
+            assert "aa:02 extern_learn" in net["h1"].cmd("ip neigh show 10.0.0.2")
+            assert "extern_learn" in net["h2"].cmd("ip neigh show 10.0.0.33")
+            assert "PERMANENT" in net["h1"].cmd("ip neigh show 10.0.0.33")
 
 
 def test_the_prompt_gossips_and_changes_links(tmp_path: Path) -> None:

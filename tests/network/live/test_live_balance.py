@@ -12,10 +12,10 @@ import pytest
 
 import testbed
 from agents.address_table import PORT
-from testbed._interactive import pace, packet_balance
 from testbed.emulator import Topo
 from testbed.emulator.shaping import Shaper
 from testbed.errors import Notice
+from testbed.live import pace, packet_balance
 from tests.network.counters.test_conservation import SABOTAGES, sabotage
 from tests.network.live.test_shell import piped
 from tests.tiers import further

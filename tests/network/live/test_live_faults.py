@@ -9,9 +9,10 @@ import pytest
 from mininet.topolib import TreeTopo
 
 import testbed
-from testbed._interactive import progress_tables
+from testbed.analysis import metrics
 from testbed.emulator import Topo
 from testbed.errors import Notice
+from testbed.live.prompt import progress_tables
 from tests.network.live.test_live import ROUND_S, Campus
 from tests.network.live.test_shell import piped
 
@@ -110,8 +111,26 @@ def test_a_detector_has_an_idle_load_and_convicts(start_network, tmp_path: Path)
     convictions = gossip.convictions()[["host", "convicted", "alive"]].to_numpy().tolist()
     assert sorted(convictions) == [[host, "h3", False] for host in ("h1", "h2", "h4")]
     assert gossip.plot().axes[0].lines[0].get_ydata()[-1] == 3
-    (run,) = gossip.save(results=tmp_path, plots=False).runs.to_dict("records")
+    (run,) = metrics.per_run(gossip.save(results=tmp_path, plots=False).tables).to_dict("records")
     assert (run["messages"], run["hosts_dead"]) == (0, 1)
+
+
+@pytest.mark.long
+@pytest.mark.quiet
+def test_failure_reports_after_a_rumor_are_saved(start_network, tmp_path):
+    gossip = start_network("two_subnets", nodes=4).start_gossip("swim", round_s=0.3)
+    spread = gossip.multicast("h1").wait()
+    gossip.core_load(1)
+    gossip.kill("h3")
+    gossip.core_load(25)
+    gossip.save(results=tmp_path, plots=False)
+    gossip.stop()
+    rumor, reports = metrics.per_run(gossip.save(results=tmp_path, plots=False).tables).to_dict(
+        "records"
+    )
+    assert reports["true_convictions"] == len(gossip.convictions()) == 3
+    assert rumor["hosts_dead"] == 0
+    assert rumor["rounds_to_all"] == pytest.approx(spread.rounds)
 
 
 @pytest.mark.long

@@ -6,28 +6,34 @@ import errno
 import os
 import pickle
 import signal
+import subprocess
+import sys
 import time
 from functools import partial
 from pathlib import Path
 from unittest.mock import Mock, patch
 
+import pandas as pd
 import pytest
 
 import testbed
 from agents.protocols.centralized import Centralized
 from agents.protocols.push import Push
-from testbed._interactive import pending_result, session
+from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions
-from testbed.analysis.summaries import wording
 from testbed.cli import main
 from testbed.emulator import Topo
 from testbed.emulator.shaping import Shaper
-from testbed.errors import Notice
+from testbed.errors import Notice, UsageError
+from testbed.live import session
+from testbed.live.saving import pending_result
 from testbed.records.checkpoints import Checkpoints
+from testbed.summary.rows import wording
+from tests.network.dead_links import make_prompt
 from tests.network.live.test_live import ROUND_S
 from tests.network.live.test_shell import piped
 from tests.tiers import further
-from tests.unit.testbed.experiment import test_timers
+from tests.unit.testbed.experiment.probes import test_recurring_timers
 
 pytestmark = [
     pytest.mark.network,
@@ -45,6 +51,11 @@ def in_own_folder(tmp_path: Path, monkeypatch) -> None:
 
 def save(gossip: testbed.Gossip) -> testbed.Result:
     return gossip.save("mine", claims=[], plots=False)
+
+
+def measure(result: testbed.Result) -> pd.DataFrame:
+    """The metrics of all runs, also of late ones, for which `Result.runs` has no values."""
+    return metrics.per_run(result.tables)
 
 
 def folders() -> list[str]:
@@ -84,7 +95,11 @@ def test_saves_join_and_have_the_live_counts(start_network) -> None:
     result = save(gossip)
     assert folders() == [first.run_dir.name, "latest"]
     assert (result.run_dir / "notes.txt").exists()
-    runs, batches = testbed.load("mine").runs, result.tables.batches.groupby("first_run").sum()
+    series = result.timeline.groupby("run")["core_packets"]
+    counts = result.tables.batches.groupby("first_run")["core_packets"]
+    assert series.sum().to_dict() == counts.sum().to_dict()
+    assert series.size().iloc[:-1].max() > 1 < series.size().iloc[-1]
+    runs, batches = measure(testbed.load("mine")), result.tables.batches.groupby("first_run").sum()
     assert [*runs["cell"]] == [0, 0, 1, 0, 2]
     assert [*runs["loss_ratio"]] == [0, 0, 0.3, 0, 0]
     assert [*runs["kind"]] == [*["dissemination"] * 4, "saturated"]
@@ -102,7 +117,7 @@ def test_changes_during_a_run_are_its_faults(start_network) -> None:
     gossip.partition("s1")
     spread = gossip.multicast().wait()
     outcome = ["hosts_reached", "hosts_dead", "hosts_cut_off"]
-    assert save(gossip).runs[outcome].to_numpy().tolist() == [[2, 1, 3]]
+    assert measure(save(gossip))[outcome].to_numpy().tolist() == [[2, 1, 3]]
     for state in "down", "up":
         net.configLinkStatus("r0", "r1", state)
         spread.wait(0.1)
@@ -111,7 +126,7 @@ def test_changes_during_a_run_are_its_faults(start_network) -> None:
     gossip.heal()
     spread.wait(30)
     result = save(gossip)
-    assert result.runs[outcome].to_numpy().tolist() == [[6, 0, 0]]
+    assert measure(result)[outcome].to_numpy().tolist() == [[6, 0, 0]]
     assert result.runs["causes"][0] in ("", "late")
     kinds = [fault.kind for fault in cell_conditions.read_conditions(result.tables)[0].faults]
     assert kinds == ["kill", "partition", "link_down", "link_up", "restart", "heal", "weather"]
@@ -125,7 +140,7 @@ def test_a_rumor_that_died_out_keeps_the_conditions_that_it_had(start_network) -
     gossip.multicast().wait()
     net.set_loss(0)
     gossip.multicast().wait(30)
-    runs = save(gossip).runs[["loss_ratio", "faults", "hosts_reached"]]
+    runs = measure(save(gossip))[["loss_ratio", "faults", "hosts_reached"]]
     assert runs.to_numpy().tolist() == [[1, "", 1], [0, "", 4]]
 
 
@@ -151,6 +166,95 @@ def test_other_changes_void_the_runs(start_network, topology, size, command, wor
     ):
         runs = save(gossip).runs
     assert [*runs["causes"].str.contains("undescribed")] == [False, True]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("topology", "command", "undo", "words"),
+    [
+        (
+            "two_subnets",
+            "tc qdisc add dev d-r2 root tbf rate 1mbit burst 1400 latency 1s",
+            "tc qdisc del dev d-r2 root",
+            "the queues that tc has set on d-r2 of r0",
+        ),
+        (
+            "ring",
+            "ip route add {h2} via {r2}",
+            "ip route del {h2}",
+            "the changed routes from h1 to h2",
+        ),
+    ],
+    ids=["queue", "route"],
+)
+def test_a_change_before_the_gossip_voids_the_runs_until_it_is_undone(
+    start_network, topology, command, undo, words
+) -> None:
+    net = start_network(topology, nodes=3, **({"subnets": 3} if topology == "ring" else {}))
+    addresses = {"h2": net["h2"].IP(), "r2": net.graph.link("r0", "r2").lower_address}
+    for line in command, undo:
+        assert not net["r0"].cmd(line.format(**addresses))
+        gossip = net.start_gossip("push", round_s=ROUND_S)
+        gossip.multicast().wait(30)
+        runs = save(gossip).runs
+        if topology == "ring":  # a route that changes while agents run voids all later runs
+            gossip.stop()
+    assert [*runs["causes"].str.contains("undescribed")] == [True, False]
+    assert words in runs["reasons"][0]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("topology", "size", "below"),
+    [
+        ("hierarchy", {"nodes": 4}, ["r1 r3", "r1 r4", "r2 r5", "r2 r6"]),
+        (Line, {}, ["r1 s1", "r2 s2"]),
+    ],
+    ids=["graph", "Topo"],
+)
+def test_a_level_gets_its_loss_in_both_directions(start_network, topology, size, below) -> None:
+    net = start_network(topology, **size)
+    make_prompt(net).onecmd("loss 20% level2")
+    net.set_loss(1, level=1)
+    expected = {}
+    for links, ratio in (["r0 r1", "r0 r2"], 1), (below, 0.2):
+        for one, other in map(str.split, links):
+            expected |= {(one, other): ratio, (other, one): ratio}
+    assert net._read_losses() == pytest.approx(expected)
+    gossip = net.start_gossip("push", round_s=ROUND_S)
+    spread = gossip.multicast("h1")
+    spread.wait(10 * ROUND_S)
+    assert net.forwarded("r0") == 0
+    net.set_loss(0, level=1)
+    spread.wait(30)
+    result = save(gossip)
+    assert not result.runs["causes"].str.contains("undescribed").any()
+    assert not result.timeline.query(f"time_s + duration_s < {9 * ROUND_S}")["core_packets"].any()
+    assert result.timeline["core_packets"].sum() == result.tables.batches["core_packets"].sum() > 0
+    with pytest.raises(UsageError, match=r"level7: .* no links on that level"):
+        net.set_loss(0.5, level=7)
+
+
+class TwoSwitches(Topo):
+    def build(self) -> None:
+        self.addLink(self.addSwitch("s1"), self.addSwitch("s2"))
+        for number, switch in enumerate(["s1"] * 5 + ["s2"], 1):
+            self.addLink(self.addHost(f"h{number}"), switch)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("topology", "size", "core"), [("two_subnets", {"nodes": 6}, "r1"), (TwoSwitches, {}, "s1")]
+)
+def test_a_named_core_counts_only_packets_between_subnets(
+    start_network, topology, size, core
+) -> None:
+    net = start_network(topology, **size)
+    gossip = net.start_gossip("centralized", mode="fire_and_forget", core=core)
+    gossip.multicast("h1").wait(30)
+    result = save(gossip)
+    subnets = result.hosts.set_index("name")["subnet"]
+    assert result.tables.batches["core_packets"].sum() == (subnets != subnets["h1"]).sum()
 
 
 @pytest.mark.long
@@ -351,7 +455,7 @@ def test_a_late_save_is_judged_only_when_somebody_needs_it(start_network) -> Non
             results.append(gossip.save("mine", claims=["C11"], plots=False))
             assert stored.exists() == is_early
     after_a_kill = testbed.load("mine").verdicts
-    assert not stored.exists()
+    assert stored.exists()  # loading completes it
     assert (results[0].run_dir / "verdicts.json").exists()
     assert len(results[2].runs) == 3  # it has no later runs
     last = pickle.loads(pickle.dumps(results[3]))
@@ -371,6 +475,69 @@ def test_the_last_save_is_judged_when_the_program_ends() -> None:
 
     testbed.in_lab(measure)
     assert Path("results/mine/latest/verdicts.json").exists()
+
+
+@pytest.mark.long
+def test_a_loop_draws_at_its_first_save_with_plots_and_when_a_result_is_used(start_network) -> None:
+    gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=0.1)
+    latest = Path("results/mine/latest")
+    for label, plots, has_table, has_plots in (
+        ("first", False, True, False),
+        ("second", True, True, True),
+        ("third", True, False, False),
+    ):
+        gossip.measure_load(2)
+        result = gossip.save("mine", label=label, claims=[], plots=plots)
+        assert (latest / "table.csv").exists() == has_table
+        assert (latest / "plots").exists() == has_plots
+    assert len(result.runs) == 3
+    assert "third" in (latest / "table.csv").read_text()
+    assert "third" in (latest / "plots/overview.csv").read_text()
+
+
+@pytest.mark.long
+def test_deferred_plots_that_cannot_be_written_leave_a_warning(start_network) -> None:
+    gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=0.1)
+    for _ in range(2):
+        gossip.measure_load(2)
+        result = gossip.save("mine", claims=[])
+    Path("results/mine/latest/plots").touch()
+    with pytest.warns(Notice, match="the runs are saved: testbed plot "):
+        assert len(result.runs) == 2
+
+
+LOOP_OF_SAVES = """
+import os, signal, time
+import testbed
+
+with testbed.Network("two_subnets", nodes=4) as net:
+    gossip = net.start_gossip("push", round_s=0.2)
+    for label in "first", "second":
+        gossip.measure_load(2)
+        gossip.save("mine", label=label, claims=[])
+    {ending}
+"""
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("ending", "is_drawn"),
+    [
+        ("1 / 0", True),
+        ("os.kill(os.getpid(), signal.SIGINT); time.sleep(60)", True),
+        ("os.kill(os.getpid(), signal.SIGKILL)", False),
+    ],
+    ids=["error", "ctrl-c", "kill"],
+)
+def test_a_script_that_ends_early_leaves_current_plots_or_none(ending, is_drawn) -> None:
+    Path("loop.py").write_text(LOOP_OF_SAVES.format(ending=ending))
+    done = subprocess.run([sys.executable, "loop.py"], capture_output=True, text=True)
+    assert done.returncode != 0
+    for name in "table.csv", "plots/overview.csv":
+        file = Path("results/mine/latest", name)
+        assert "second" in file.read_text() if is_drawn else not file.exists(), done.stderr
+    assert [*testbed.load("mine").runs["label"]] == ["first", "second"]
+    assert "second" in Path("results/mine/latest/table.csv").read_text()  # loading completes it
 
 
 @pytest.mark.long
@@ -411,7 +578,7 @@ def test_rumors_begin_at_the_first_or_at_random_live_hosts(start_network) -> Non
 
 @pytest.mark.long
 def test_a_count_has_whole_periods_of_a_timer_or_names_it(start_network, tmp_path) -> None:
-    test_timers.write(tmp_path, test_timers.every(4 * ROUND_S))
+    test_recurring_timers.write(tmp_path, test_recurring_timers.every(4 * ROUND_S))
     net = start_network("two_subnets", nodes=4)
     gossip = net.start_gossip(tmp_path / "timed.py", round_s=ROUND_S, retention="forever")
     gossip._monitor.sample_rounds = count = Mock(wraps=gossip._monitor.sample_rounds)

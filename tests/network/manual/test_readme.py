@@ -85,7 +85,8 @@ def test_the_topology_script_has_its_loss() -> None:
 @pytest.mark.long
 def test_the_experiment_with_loss_leaves_plots_and_a_page(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.chdir(tmp_path)
-    for command in re.findall(r"^    testbed (?!simulate)(.*)$", README, re.M):
+    section = README.partition("### Run an experiment")[2].partition("###")[0]
+    for command in re.findall(r"^    testbed (.*)$", section, re.M):
         assert main(shlex.split(command)) == 0
     latest = Path("results/latency/latest")
     assert set(run_directory.load(latest).runs["loss_ratio"]) == {0, 0.2, 0.4, 0.6}

@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from testbed.emulator.kernel.netlink import NetlinkError
-from testbed.emulator.network import Network, Topo, _address_checks
+from testbed.emulator.network import Network, Topo
+from testbed.emulator.routing import address_checks
 from testbed.errors import UsageError
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
@@ -50,7 +51,7 @@ def test_a_router_takes_the_address_that_follows(own: Any, interface: str, addre
 def warnings() -> Iterator[list[str]]:
     printed: list[str] = []
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(_address_checks, "warn", printed.append)
+        patch.setattr(address_checks, "warn", printed.append)
         yield printed
 
 

@@ -220,12 +220,9 @@ def test_a_limited_host_runs_on_its_cores() -> None:
         assert net["h2"].pexec("sh", "-c", "taskset -pc $$")[0].split()[-1] == str(first)
 
 
-def test_a_share_of_the_processors_is_not_applied_and_one_line_says_so() -> None:
-    printed = io.StringIO()
-    log.lg.addHandler(log.StreamHandlerNoNewline(printed))
-    with single(host=util.custom(stock_nodes.CPULimitedHost, cpu=0.5)) as net:
-        assert net.pingAll() == 0
-    assert printed.getvalue().count("cpu: ignored, because limiting a host's CPU time") == 1
+def test_a_cpu_limit_that_cannot_be_applied_is_rejected() -> None:
+    with pytest.raises(UsageError, match=r"^h1: cpu = 0\.5: .* remove cpu"):
+        single(host=util.custom(stock_nodes.CPULimitedHost, cpu=0.5))
 
 
 def test_a_core_that_does_not_exist_is_an_error() -> None:
@@ -256,6 +253,24 @@ def test_addresses_can_be_changed() -> None:
         assert "inet 10.9.9.8/24 brd 10.9.9.255" in node.cmd("ip -o -4 addr show dev h1-eth0")
         with pytest.raises(ValueError, match=r"h1-eth0: 10\.9\.9\.7 has no prefix length; write"):
             node.intf().setIP("10.9.9.7")
+
+
+def test_the_addresses_of_a_graph_cannot_be_changed() -> None:
+    with Network(two_subnets.build(hosts=2)) as net:
+        host = net["h1"]
+        with pytest.raises(
+            UsageError, match=r"h1-eth0: cannot change 10.0.0.1 to 10.0.0.77, .*Topo"
+        ):
+            host.setIP("10.0.0.77/24")
+        with pytest.raises(UsageError, match="cannot change"):
+            host.setMAC("02:00:00:00:aa:01")
+        host.setMAC(host.MAC())
+        assert net.pingAll() == 0
+
+
+def test_a_plain_link_rejects_a_later_loss() -> None:
+    with single() as net, pytest.raises(UsageError, match=r"support loss; .* cls=TCLink"):
+        net["h1"].intf().config(loss=50)
 
 
 def test_ifconfig_accepts_the_arguments_of_stock_mininet() -> None:

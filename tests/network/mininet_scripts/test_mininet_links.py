@@ -207,7 +207,8 @@ def test_bandwidth_and_queue_are_in_the_kernel() -> None:
     [
         ({"loss": 101}, "h1-eth0: loss = 101: give a percentage from 0 to 100"),
         ({"loss": "much"}, "h1-eth0: loss = 'much': use a non-negative number"),
-        ({"delay": "10 hours"}, "h1-eth0: delay = '10 hours': use a non-negative number"),
+        ({"delay": "10hours"}, "h1-eth0: delay = '10hours': use a non-negative number"),
+        ({"delay": "10 hours"}, "h1-eth0: `hours`: not supported; correct or remove it"),
         ({"bw": -1}, "h1-eth0: bw = -1: use a non-negative number"),
         ({"delay": "1ms", "max_queue_size": 0}, "h1-eth0: queue_packets = 0: give a whole number"),
     ],

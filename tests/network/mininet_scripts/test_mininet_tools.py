@@ -67,6 +67,15 @@ def test_bandwidth_is_measured() -> None:
         assert heard.endswith(" Kbits/sec") and sent.endswith(" Kbits/sec")
 
 
+def test_a_udp_client_reports_the_rate_that_it_sent() -> None:
+    with single() as net:
+        drop = "udp dport 5001 numgen inc mod 2 == 1 drop"
+        chain = f"chain in {{ type filter hook input priority 0; {drop}; }}"
+        assert net["h2"].cmd(f"nft 'table ip half {{ {chain}; }}'") == ""
+        _, heard, sent = net.iperf(l4Type="UDP", udpBw="1M", fmt="k", seconds=1)
+    assert float(sent.split()[0]) > 1.5 * float(heard.split()[0])
+
+
 def test_iperf_to_a_host_that_cannot_be_reached_is_an_error() -> None:
     with single() as net:
         net.configLinkStatus("s1", "h1", "down")

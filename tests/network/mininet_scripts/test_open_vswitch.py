@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from testbed.emulator.shell import _openflow_use
+from testbed.emulator.shell import openflow_use
 from tests import packages
 from tests.network.live.test_shell import piped
 
@@ -146,25 +146,52 @@ def test_the_send_buffer_is_large_before_the_first_frame(installed, tmp_path: Pa
     assert "spare" not in said
 
 
-@pytest.mark.long
-def test_settings_without_effect_are_named_once(installed, tmp_path: Path) -> None:
-    rules = """
-s1.vsctl("set interface s1-eth1 ingress_policing_rate=2000")
-s1.vsctl("set port s1-eth2 qos=@q -- --id=@q create qos type=linux-htb queues:1=@a",
-         "-- --id=@a create queue other-config:max-rate=2000000")
-s1.vsctl("add-port s1 v1 -- set interface v1 type=vxlan options:remote_ip=127.0.0.2")
-"""
-    said = shell(tmp_path, "", rules)
-    for words in ("s1-eth1: ingress policing", "set_queue and", "v1: in userspace, a tunnel"):
+QUEUE = "qos=@q -- --id=@q create qos type=linux-htb queues:1=@a -- --id=@a create queue"
+
+
+@pytest.mark.parametrize(
+    ("setting", "words"),
+    [
+        ("interface s1-eth1 ingress_policing_rate=2000", "s1-eth1: ingress policing"),
+        (f"port s1-eth2 {QUEUE} other-config:max-rate=2000000", "set_queue and"),
+    ],
+)
+def test_a_setting_without_effect_stops_the_script(installed, tmp_path, setting, words) -> None:
+    rules = f"s1.vsctl('set {setting}'); print('measured')"
+    (tmp_path / "mine.py").write_text(SCRIPT.format(options="", rules=rules))
+    done = piped("", str(tmp_path / "mine.py"))
+    assert (done.returncode, done.stdout.count(words)) == (1, 1), done.stdout
+    assert "measured" not in done.stdout
+
+
+def test_settings_at_the_prompt_and_tunnels_are_named_once(installed, tmp_path: Path) -> None:
+    rules = 's1.vsctl("add-port s1 v1 -- set interface v1 type=vxlan options:remote_ip=127.0.0.2")'
+    said = shell(
+        tmp_path, "", rules, "sh ovs-vsctl set interface s1-eth1 ingress_policing_rate=9\n"
+    )
+    for words in ("s1-eth1: ingress policing", "v1: in userspace, a tunnel"):
         assert said.count(words) == 1, said
 
 
-def test_ovs_commands_on_linux_bridges_are_reported_as_ineffective(
-    tmp_path: Path, monkeypatch
-) -> None:
-    monkeypatch.setenv("TESTBED_OVS", "0" if shutil.which("ovs-vswitchd") else "")
+@pytest.mark.parametrize(
+    ("rule", "status"),
+    [(DROP, 2), (DROP.replace("ofctl", 'of" + "ctl'), 1)],
+    ids=["seen", "hidden"],
+)
+def test_a_rule_stops_the_script_without_open_vswitch(tmp_path: Path, rule, status) -> None:
+    if status == 2 and shutil.which("ovs-vswitchd"):
+        pytest.skip("Open vSwitch is installed")
+    text = SCRIPT.format(options="", rules=f"{rule}; print('measured')")
+    (tmp_path / "mine.py").write_text(text.replace("s1.dpctl", "print"))
+    done = piped("", str(tmp_path / "mine.py"))
+    assert done.returncode == status and "measured" not in done.stdout, done.stdout
+    assert re.search("needs Open vSwitch.*(openvswitch-switch|OVS=1).*OVS=0", done.stdout)
+
+
+def test_linux_bridges_can_be_chosen_despite_rules(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setenv("TESTBED_OVS", "0")
     said = shell(tmp_path, "", DROP, "sh ovs-vsctl show\n")
-    assert re.search(r"mine.py: dpctl, ovs-ofctl: no effect .*(openvswitch-switch|OVS=1)", said)
+    assert "mine.py: dpctl, ovs-ofctl: no effect with TESTBED_OVS=0" in said
     assert "ovs-vsctl: no effect" in said and "h3 True" in said
 
 
@@ -184,4 +211,4 @@ def test_the_need_is_found_also_beside_the_script(tmp_path: Path, text, uses) ->
     files = {"a.py": text, "rules.sh": "ovs-ofctl del-flows s1", "helper.py": "import a\ns.vsctl()"}
     for name, content in files.items():
         (tmp_path / name).write_text(content)
-    assert _openflow_use.find_uses(tmp_path / "a.py") == uses
+    assert openflow_use.find_uses(tmp_path / "a.py") == uses

@@ -10,7 +10,8 @@ import mininet.net
 import pytest
 
 import testbed
-from testbed.emulator.network import _pings
+from testbed.emulator.network import pings
+from tests import packages
 from tests.network.mininets import single
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
@@ -20,7 +21,7 @@ pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 def printed(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     texts: list[str] = []
     monkeypatch.setattr(mininet.net, "output", texts.append)
-    monkeypatch.setattr(_pings, "output", texts.append)
+    monkeypatch.setattr(pings, "output", texts.append)
     return texts
 
 
@@ -36,7 +37,7 @@ def test_output_and_results_are_mininets(
             result = [(one, other, figures[:2]) for one, other, figures in result]
         return result, re.sub(r"\d+\.\d+", "RTT", "".join(printed))
 
-    monkeypatch.setattr(_pings, "_MOST_SENDERS", senders)
+    monkeypatch.setattr(pings, "_MOST_SENDERS", senders)
     with testbed.Network("two_subnets", nodes=4) as net:
         net["h2"].cmd(f"ip route add unreachable {net['h3'].IP()}")
         net.set_loss(1, "h4")
@@ -62,9 +63,34 @@ def test_a_timeout_that_is_no_number_is_ignored() -> None:
         assert net.pingAll("h1") == 100
 
 
+@pytest.fixture
+def inetutils(tmp_path, monkeypatch):
+    monkeypatch.setenv("PATH", f"{packages.unpacked('inetutils-ping', tmp_path)}/bin", prepend=":")
+
+
+def test_the_ping_of_inetutils_loses_only_what_the_network_loses(inetutils) -> None:
+    with testbed.Network("two_subnets", nodes=2, core_delay_ms=1) as net:
+        assert net.pingAll() == 0
+        assert all(rtt[1] == 1 and rtt[3] >= 2 for *_, rtt in net.pingAllFull())
+        with pytest.raises(testbed.TestbedError, match=r"ping failed: .*invalid value"):
+            net.pingAll(timeout="0.5")
+        net["h1"].cmd("ip route del default")
+        assert net.pingAll() == 100
+
+
+def test_a_ping_that_was_not_sent_is_not_lost() -> None:
+    with single(3) as net:
+        net["h3"].intf().ip = None
+        assert net.pingAll() == 0
+        for host in net.hosts:
+            host.cmd("PATH=/nowhere")
+        with pytest.raises(testbed.TestbedError, match="install iputils-ping"):
+            net.pingAll()
+
+
 def plan(net: Any, measures_rtt: bool = False) -> tuple[float, int] | None:
-    ways = _pings._read_impairments(net)
-    return None if ways is None else _pings._plan(net, ways, measures_rtt)
+    ways = pings._read_impairments(net)
+    return None if ways is None else pings._plan(net, ways, measures_rtt)
 
 
 def test_the_wait_and_the_order_follow_the_links() -> None:
@@ -92,8 +118,8 @@ def test_other_networks_keep_mininets_loop() -> None:
 
 def test_an_interrupt_ends_all_pings(monkeypatch: pytest.MonkeyPatch) -> None:
     loops = []
-    popen = _pings.Popen
-    monkeypatch.setattr(_pings, "Popen", lambda *a, **k: loops.append(popen(*a, **k)) or loops[-1])
+    popen = pings.Popen
+    monkeypatch.setattr(pings, "Popen", lambda *a, **k: loops.append(popen(*a, **k)) or loops[-1])
 
     def interrupt_at_first_answer(text: str) -> None:
         if text == "h2 ":

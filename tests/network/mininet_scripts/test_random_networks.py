@@ -14,7 +14,7 @@ import testbed
 from testbed.records import run_directory
 from testbed.records.checkpoints import Checkpoints
 from topologies import catalog
-from topologies._hooks import OTHER_DRAWS, use_seed
+from topologies.file_reader_hook import OTHER_DRAWS, use_seed
 
 pytestmark = [
     pytest.mark.network,

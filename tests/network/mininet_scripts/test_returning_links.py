@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from testbed.emulator.network import Network, _dropped_entries, _neighbours
+from testbed.emulator.network import Network
+from testbed.emulator.routing import dropped_entries, neighbour_tables
 from tests.network.live.test_shell import piped
 from tests.network.mininet_scripts.test_mininet_links import pair
 from topologies import catalog
@@ -26,7 +27,7 @@ FLAPS = {
 @pytest.fixture
 def said(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     lines: list[str] = []
-    monkeypatch.setattr(_dropped_entries, "warn", lines.append)
+    monkeypatch.setattr(dropped_entries, "warn", lines.append)
     return lines
 
 
@@ -57,7 +58,7 @@ def test_static_arp_returns_and_lost_routes_are_named(said, how: str) -> None:
 @pytest.mark.in_lab
 def test_a_host_of_a_graph_gets_all_its_entries_back(said) -> None:
     with Network(catalog.build("two_subnets", hosts=4, lan="switched")) as net:
-        _neighbours.add_static_entries(net)
+        neighbour_tables.add_static_entries(net)
         h1, h2 = net.get("h1", "h2")
         for state in ("down", "up"):
             h1.intf().ifconfig(state)

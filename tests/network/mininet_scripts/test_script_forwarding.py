@@ -1,13 +1,18 @@
-"""An experiment keeps the forwarding of a script, or names the part that it cannot keep."""
+"""An experiment keeps the forwarding of a script, or rejects the script."""
 
 from __future__ import annotations
 
+import re
+import shutil
 import warnings
 
 import pytest
 
+import testbed
+from tests import packages
 from tests.network.random_routes import START, captured, predicted, script
 from topologies import catalog
+from topologies.graph import GraphError
 
 pytestmark = [pytest.mark.long, pytest.mark.network]
 
@@ -28,10 +33,11 @@ DIRECT, AROUND = [["r1", "r2"], 1], [["r1", "r3", "r2"], 80]
 
 @pytest.fixture
 def read(tmp_path):
-    def graph_and_notices(text):
-        (tmp_path / "mine.py").write_text(text)
+    def graph_and_notices(text, **parameters):
+        if text is not None:  # otherwise the last reading is used again
+            (tmp_path / "mine.py").write_text(text)
         with warnings.catch_warnings(record=True, action="always") as notices:
-            graph = catalog.build(str(tmp_path / "mine.py"))
+            graph = catalog.build(str(tmp_path / "mine.py"), **parameters)
         return graph, "\n".join(str(each.message) for each in notices)
 
     return graph_and_notices
@@ -61,7 +67,8 @@ def test_each_path_is_the_one_that_real_datagrams_take_in_the_shell(read, tmp_pa
     ],
 )
 def test_a_route_changes_only_its_own_direction(read, command, paths, notice):
-    graph, notices = read(f"{START}{TRIANGLE}net['r1'].cmd('ip {command}')")
+    text = f"{START}{TRIANGLE}net['r1'].cmd('ip {command}')"
+    graph, notices = read(text, approximate="blackhole" in command)
     assert predicted(graph)["h1 h2"] in paths
     assert predicted(graph)["h2 h1"] == [["r2", "r1"], 1]
     assert graph.nodes == 2
@@ -100,7 +107,7 @@ def test_a_class_behind_a_filter_counts_if_it_gets_all_packets_between_hosts(rea
         "dst 10.0.0.1",
         "dport 80 0xffff",
     ]
-    graph, notices = read(f"""{START}
+    text = f"""{START}
 commands = {{}}
 for n, match in enumerate({matches}, 1):
     join(f"h{{n}}", "s1", f"10.0.0.{{n}}")
@@ -112,6 +119,82 @@ for n, match in enumerate({matches}, 1):
         f"tc filter {{dev}} parent 1: protocol ip u32 match ip {{match}} flowid 1:1",
     ]
 start(**commands)
-""")
+"""
+    with pytest.raises(GraphError, match="htb on h4-3 applies to only some packets"):
+        read(text)
+    graph, notices = read(None, approximate=True)
     assert [host.send.rate_mbit for host in graph.hosts] == [0.1, 0.1, 2, None, None], notices
-    assert "queues that apply to only some packets (htb on h4-3, htb on h5-4)" in notices
+    assert "queues that apply to only some packets (htb on h4-3, htb on h5-4)" in graph.left_out
+
+
+ROUTED = f"""{START}
+for n in (1, 2):
+    join("r1", f"s{{n}}", f"10.0.{{n}}.254", None, 300_000)
+    join(f"h{{n}}", f"s{{n}}", f"10.0.{{n}}.1")
+net.links[-1].intf1.config(loss=50, bw=0.01)
+start(**{{f"h{{n}}": [f"ip route add 10.0.0.0/16 via 10.0.{{n}}.254"] for n in (1, 2)}})
+h1, h2, r1, s1 = net.get("h1", "h2", "r1", "s1")
+
+def add_rule(node, hook, rule, family="ip"):
+    chain = f"chain own {{{{ type filter hook {{hook}} priority 0; {{rule}}; }}}}"
+    assert not node.cmd(f"nft 'table {{family}} own {{{{ {{chain}}; }}}}'")
+"""
+
+
+@pytest.mark.parametrize(
+    ("statement", "cause"),
+    [
+        ("r1.cmd('ip route add blackhole 10.0.2.1')", "no route, .* from h1 to h2 "),
+        ("r1.cmd('sysctl net.ipv4.ip_forward=0')", "no route, .* from h1 to h2, h2 to h1"),
+        ("join('h3', 'h4', '10.0.3.1', '10.0.3.2')", "no link leads from h3, h4"),
+        ("add_rule(r1, 'forward', 'policy drop')", "rules drop datagrams from h1 to h2"),
+        ("add_rule(h2, 'output', 'udp length > 0 drop')", "rules drop datagrams from h2 to h1"),
+        ("add_rule(h1, 'input', 'ct state new drop')", "rules drop datagrams from h2 to h1"),
+        ("add_rule(r1, 'forward', 'numgen inc mod 99 == 98 drop')", "rules drop datagrams"),
+        ("s1.cmd('ovs-ofctl add-flow s1 actions=drop')", "`ovs-ofctl add-flow .* cannot run"),
+        ("s1.dpctl('add-flow', 'actions=drop')", "`dpctl add-flow .* cannot run"),
+    ],
+)
+def test_a_network_that_drops_the_agents_datagrams_is_rejected(read, statement, cause):
+    with pytest.raises(GraphError, match=f"{cause}.*topology.approximate=true"):
+        read(ROUTED + statement)
+    assert read(None, approximate=True)[0].path_loss(0, 1) == 0
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "net.addNAT(ip='10.0.1.9/24').configDefault()",
+        "add_rule(r1, 'forward', 'tcp dport 80 drop; icmp type echo-request drop')",
+        "r1.cmd('iptables -F; iptables -t nat -A POSTROUTING -o eth9 -j MASQUERADE')",
+    ],
+)
+def test_rules_that_pass_the_agents_datagrams_leave_the_links_as_they_are(read, statement):
+    assert read(ROUTED + statement)[0].hosts == read(ROUTED)[0].hosts
+
+
+def test_rules_of_iptables_are_tested_or_their_program_is_named(read, tmp_path, monkeypatch):
+    text = ROUTED + "r1.cmd('iptables -A FORWARD -p %s -j DROP')"
+    if not shutil.which("iptables"):
+        with pytest.raises(GraphError, match=r"cannot run \(install iptables\)"):
+            read(text % "tcp")
+    usr = packages.unpacked("iptables", tmp_path) / "usr"
+    (libraries,) = usr.glob("lib/*-linux-*")
+    (usr / "sbin/iptables").symlink_to("xtables-nft-multi")
+    monkeypatch.setenv("PATH", f"{usr}/sbin", prepend=":")
+    monkeypatch.setenv("LD_LIBRARY_PATH", str(libraries))
+    monkeypatch.setenv("XTABLES_LIBDIR", f"{libraries}/xtables")
+    assert read(f"{text % 'tcp'}\n")[0].nodes == 2
+    with pytest.raises(GraphError, match="rules drop datagrams from h1 to h2"):
+        read(text % "udp")
+
+
+@pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+def test_a_stored_result_opens_although_its_script_is_rejected(tmp_path):
+    (script := tmp_path / "cut.py").write_text(ROUTED + "h1.cmd('ip route del 10.0.0.0/16')")
+    options = {"topology": script, "topology.approximate": True, "repeats": 2, "plots": False}
+    stored = testbed.simulate("latency", protocols="push", results=tmp_path, **options).run_dir
+    manifest = stored / "manifest.json"
+    text, count = re.subn(r'("approximate": ?)true', r"\1false", manifest.read_text())
+    manifest.write_text(text)
+    assert count and "push" in str(testbed.load(stored))

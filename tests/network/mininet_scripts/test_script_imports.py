@@ -60,7 +60,7 @@ def test_a_script_keeps_the_module_that_it_has_imported(module: str, tmp_path: P
 def test_the_modules_of_a_protocol_are_still_found_beside_the_script(tmp_path: Path) -> None:
     script = (
         "from pathlib import Path\n"
-        "from testbed.experiment.programs._user_modules import list_module_files\n"
+        "from testbed.experiment.files.user_modules import list_module_files\n"
         "print(list_module_files(Path(__file__).with_name('protocol.py')))"
     )
     files = {"mine.py": script + SCRIPT, "protocol.py": "import helper", "helper.py": HELPER}

@@ -6,6 +6,7 @@ The tests `test_tc_*` also run on a kernel with netem, see tests/vm/test_netem.p
 from __future__ import annotations
 
 import os
+import pwd
 import re
 import shutil
 import sys
@@ -20,11 +21,11 @@ from mininet.topo import SingleSwitchTopo
 
 import testbed
 from testbed import experiment
-from testbed._interactive import run_script
 from testbed.emulator import lab
 from testbed.emulator.kernel import namespaces
-from testbed.emulator.shell import _discarded_writes
+from testbed.emulator.shell import discarded_writes
 from testbed.errors import Notice, UsageError
+from testbed.live.prompt import run_script
 from tests.network.weather import problem
 from topologies import catalog
 from topologies.graph import GraphError, Impairment
@@ -106,23 +107,14 @@ def pings(said):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("ending", ["", "CLI(net)"])
-def test_a_script_that_can_overflow_the_arp_table_gets_one_warning(shell, ending):
-    script = """
-from testbed.emulator.network import _neighbours
-_neighbours._read_table_limit, _neighbours.warn = lambda: 5, print
-net = Mininet(SingleSwitchTopo(3))
-net.start()
-"""
-    status, said = shell(script + ending)
-    assert (status, said.count("needs 6 ARP entries")) == (0, 1), said
-
-
-@pytest.mark.long
 def test_sudo_runs_its_command_or_says_why_not(shell):
     forms = """
-for form in ["", "-E", "-u root", "-Hnuroot", "--user=root --", "-p 'pass: ' -S", "-i", "-s", "-k"]:
+for form in ["", "-E", "-u root", "-Hnuroot", "--user=root --", "-p 'pass: ' -S", "-k"]:
     assert h1.cmd("sudo", form, "A='b c' sh -c 'echo $A $1' - -u") == "b c -u\\r\\n", form
+for form in "-i", "-s":
+    assert h1.cmd("sudo", form, "ulimit -n").strip().isdecimal(), form
+    assert h1.cmd("A=1 sudo", form, "echo '$A' 'b;  *'") == "1 b;  *\\r\\n", form
+    assert h1.cmd("sudo", form, "A='b c' printenv A") == "b c\\r\\n", form
 assert h1.cmd("sudo -v; sudo -s; echo echo a | sudo -s; sudo -D / pwd").split() == ["a", "/"]
 assert h1.cmd("sudo -b sleep 600; sudo false; echo $?").split() == ["1"]
 print("user", h1.cmd("sudo -u nobody id -un 2>/dev/null").strip())
@@ -140,6 +132,19 @@ for form in "-u absent", "--chroot /", "A=1 -u nobody":
     assert "mine.py: sudo: not run, because -u is not a program" in said
     assert "mine.py: sudo: not run, because an option is not supported in a lab: --chroot" in said
     assert not Path("not").exists()
+
+
+@pytest.mark.long
+def test_a_script_knows_its_caller_as_under_sudo(shell, read, monkeypatch):
+    monkeypatch.delenv("SUDO_UID", raising=False)
+    script = f"""
+caller = [os.environ[f"SUDO_{{name}}"] for name in ("USER", "UID", "GID")]
+assert caller == {[pwd.getpwuid(os.getuid()).pw_name, str(os.getuid()), str(os.getgid())]}
+open("log", "w").close()
+os.chown("log", int(caller[1]), int(caller[2]))
+"""
+    assert shell(script + LAN % "")[0] == 0
+    assert read(script + LAN % "")[0].nodes == 2
 
 
 @pytest.mark.long
@@ -354,6 +359,15 @@ def test_starting_all_switches_starts_the_time_limit(read):
 
 
 @pytest.mark.long
+def test_a_cpu_limit_stops_a_script_but_is_no_part_of_its_topology(read, shell):
+    script = "from mininet.node import CPULimitedHost\n"
+    script += PAIR % ("cls=CPULimitedHost, cpu=0.5", "")
+    assert "CPU limits (h1)" in read(script)[1]
+    status, said = shell(script)
+    assert status == 2 and "h1: cpu = 0.5" in said
+
+
+@pytest.mark.long
 def test_parts_of_a_script_left_out_of_the_experiment_are_named(read):
     more = """
 net.addHost("alone"), net.addController("c1", RemoteController)
@@ -405,7 +419,7 @@ def test_a_script_is_read_without_the_programs_of_mininet(read, monkeypatch, tmp
         Path(name).symlink_to(shutil.which(name))
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setattr(lab.init_process, "complete_environment", lambda: None)
-    graph, said = read(LAN % "bw=3" + "h1.cmd('ifconfig'), h1.pexec('route')")
+    graph, said = read(LAN % "bw=3" + "net.pingAll(), h1.cmd('ifconfig'), h1.pexec('route')")
     assert graph.hosts[0].send.rate_mbit == 3
     assert "ignored: its calls of ifconfig, route" in said
 
@@ -488,7 +502,7 @@ class Net(Topo):
         self.addLink(self.addHost("h2"), self.addNode("r2", cls=Broken))
         self.addLink("r1", "r2")
 """
-    assert catalog.build(write(script)).nodes == 2
+    assert catalog.build(write(script), approximate=True).nodes == 2
 
 
 @pytest.mark.long
@@ -508,9 +522,9 @@ def test_a_file_beside_a_mount_is_not_changed_either(write):
 
 @pytest.mark.long
 def test_a_folder_that_vanishes_while_a_script_is_read_is_no_error(write, monkeypatch, tmp_path):
-    list_folders = _discarded_writes._find_mount_free_folders
+    list_folders = discarded_writes._find_mount_free_folders
     monkeypatch.setattr(
-        _discarded_writes,
+        discarded_writes,
         "_find_mount_free_folders",
         lambda *args: [*list_folders(*args), tmp_path / "gone"],
     )

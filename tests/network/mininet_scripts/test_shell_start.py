@@ -76,6 +76,19 @@ def test_the_caller_keeps_its_mounts_and_its_directory(has_threads: bool, tmp_pa
         assert net["h2"].cmd(f"ls {tmp_path}") == ""
 
 
+@STARTS
+def test_a_shell_gets_the_directory_and_environment_of_its_nodes_creation(has_threads, tmp_path):
+    if not has_threads:
+        forbid_threads()
+    os.chdir(tmp_path)
+    os.environ["RATE"] = "1"
+    with single() as net:
+        os.chdir("/")
+        os.environ.update(RATE="2", LATER="3")
+        assert net["h1"].cmd("echo $PWD $RATE $LATER").split() == [str(tmp_path), "1"]
+        assert net["h1"].pexec("printenv RATE")[0] == "2\n"
+
+
 def test_sys_is_not_mounted_unless_the_mounts_became_private(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

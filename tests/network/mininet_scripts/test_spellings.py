@@ -8,7 +8,7 @@ import pytest
 
 from testbed.emulator import lab, network
 from tests import packages
-from topologies.formats._spellings import parse_mac
+from topologies.formats.spellings import parse_mac
 
 pytestmark = [pytest.mark.network, pytest.mark.long]
 

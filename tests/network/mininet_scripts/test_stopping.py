@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 from mininet.topo import SingleSwitchTopo
 
-from testbed.emulator.kernel import _process_exit, bridge_hooks, namespaces
-from testbed.emulator.network import Network, _stopping
+from testbed.emulator.kernel import bridge_hooks, namespaces, process_exit
+from testbed.emulator.network import Network, stopping
 from topologies import two_subnets
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
@@ -29,7 +29,7 @@ def test_a_process_may_write_its_file(how: str, tmp_path: Path) -> None:
     on_sigterm = f"sleep 0.1; echo all >{tmp_path}/file; exit"
     script = f"trap '{on_sigterm}' TERM; echo ready; while :; do sleep 0.01; done"
     with pytest.MonkeyPatch.context() as patch, Network(two_subnets.build(2)) as net:
-        patch.setattr(_stopping, "GRACE_S", 600)  # a process that exits must not use it up
+        patch.setattr(stopping, "GRACE_S", 600)  # a process that exits must not use it up
         process = start(net["h1"], f"({script}) & wait" if how == "child" else script)
         if how == "suspended":
             process.send_signal(signal.SIGSTOP)
@@ -39,18 +39,18 @@ def test_a_process_may_write_its_file(how: str, tmp_path: Path) -> None:
 def test_processes_that_ignore_sigterm_are_killed_after_one_grace_period() -> None:
     periods = []
 
-    class CountedTimeout(_process_exit.ExitTimeout):
+    class CountedTimeout(process_exit.ExitTimeout):
         def __init__(self, pids: Any, limit_s: float) -> None:
             super().__init__(pids, limit_s)
             periods.append(len(pids))
 
     with pytest.MonkeyPatch.context() as patch, Network(two_subnets.build(2)) as net:
-        patch.setattr(_process_exit, "ExitTimeout", CountedTimeout)
+        patch.setattr(process_exit, "ExitTimeout", CountedTimeout)
         stubborn = "trap '' TERM; echo ready; sleep 600"
         leader = start(net["h1"], stubborn)
         parent = start(net["r0"], f"({stubborn}) & wait")
     assert (leader.returncode, parent.returncode) == (-signal.SIGKILL, -signal.SIGTERM)
-    assert _process_exit.list_group(leader.pid) == _process_exit.list_group(parent.pid) == []
+    assert process_exit.list_group(leader.pid) == process_exit.list_group(parent.pid) == []
     assert [count for count in periods if count] == [2]
 
 

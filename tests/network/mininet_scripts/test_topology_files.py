@@ -17,7 +17,7 @@ from testbed.analysis.queries import networks
 from testbed.emulator.shell import reading
 from testbed.errors import UsageError
 from topologies import catalog
-from topologies.parts.errors import GraphError
+from topologies.model.errors import GraphError
 
 pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
 
@@ -28,7 +28,7 @@ from mininet.topo import Topo
 
 class Office(Topo):
     def build(self, floors=2, loss=0, name="x"):
-        self.addHost("r")
+        self.addSwitch("r", dpid="9")
         for floor in range(floors):
             switch = self.addSwitch(f"s{floor}")
             self.addLink("r", switch)
@@ -101,7 +101,7 @@ def test_topos_for_mn_are_found_and_chosen(write: Write) -> None:
 
 
 def test_a_script_is_read_up_to_its_network(write: Write) -> None:
-    graph = catalog.build(write(BY_HAND))
+    graph = catalog.build(write(BY_HAND), approximate=True)
     assert (graph.core.name, [host.name for host in graph.hosts]) == ("r", ["h1", "h2"])
 
 
@@ -112,7 +112,7 @@ def test_a_network_that_starts_without_main_is_read_too(write: Write) -> None:
 
 def test_routers_of_our_topo_are_routers(write: Write) -> None:
     text = TOPO.replace("mininet.topo", "testbed.emulator.network").replace(
-        'addHost("r")', 'addRouter("r")'
+        'addSwitch("r", dpid="9")', 'addRouter("r")'
     )
     graph = catalog.build(write(text))
     assert (graph.core.name, [host.name for host in graph.hosts][::3]) == ("r", ["h0a", "h1b"])
@@ -225,8 +225,11 @@ def test_an_address_that_the_kernel_rejects_is_explained(write: Write) -> None:
 
 
 @pytest.mark.parametrize("address", ["10.3.0.2/24", "10.4.0.255/24"])
-def test_an_experiment_replaces_addresses_that_cannot_work(write: Write, address: str) -> None:
-    graph = catalog.build(write(SITES.format(address=address)))
+def test_an_approximation_replaces_addresses_that_cannot_work(write: Write, address: str) -> None:
+    name = write(SITES.format(address=address))
+    with pytest.raises(GraphError, match="there is no route"):
+        catalog.build(name)
+    graph = catalog.build(name, approximate=True)
     assert {host.name for host in graph.hosts} == {"h1", "h2"}
     assert "its addresses (the experiment chooses others)" in graph.left_out
 

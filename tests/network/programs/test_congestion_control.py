@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from testbed import experiment
-from testbed.emulator.hosts import _congestion_control
+from testbed.emulator.hosts import tcp_congestion
 from testbed.emulator.kernel import namespaces
 from testbed.emulator.network import Network
 from testbed.errors import UsageError
@@ -40,10 +40,10 @@ def test_connections_have_it_also_after_a_link_was_down(lan: str) -> None:
     with Network(graph) as net:
         first, near, far, _ = net.hosts
         for name in "reno", "cubic":
-            _congestion_control.set_algorithm(net, graph, name)
+            tcp_congestion.set_algorithm(net, graph, name)
             assert in_use(first, near) == in_use(first, far) == {name}
-        _congestion_control.set_algorithm(net, graph, "reno")
-        _congestion_control.set_on_routes(net, graph, "cubic")
+        tcp_congestion.set_algorithm(net, graph, "reno")
+        tcp_congestion.set_on_routes(net, graph, "cubic")
         first.intf().ifconfig("down")
         first.intf().ifconfig("up")
         assert in_use(first, near) == in_use(first, far) == {"cubic"}
@@ -53,8 +53,8 @@ def test_local_routes_give_it_to_a_program_with_a_base_port() -> None:
     graph = catalog.build("two_subnets", hosts=2)
     with Network(graph) as net:
         host = net.hosts[0]
-        _congestion_control.set_algorithm(net, graph, "reno")
-        _congestion_control.set_on_local_routes(net, "cubic")
+        tcp_congestion.set_algorithm(net, graph, "reno")
+        tcp_congestion.set_on_local_routes(net, "cubic")
         loopback = SimpleNamespace(netns=host.netns, IP=lambda: "127.0.0.1")
         assert in_use(host, host) == in_use(loopback, loopback) == {"cubic"}
 

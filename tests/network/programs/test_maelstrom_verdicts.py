@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from testbed import experiment
-from testbed.emulator.hosts.session import SessionError
+from testbed.emulator.hosts.agent_control import SessionError
 from testbed.progress import Progress
 from testbed.records import run_directory
-from testbed.reports.outcome import Outcome
+from testbed.reports.terminal.outcome import Outcome
 from testbed.runner import emulation
 from tests.lateness import assert_in_time
 from tests.network.programs.test_programs import short_idle_times  # noqa: F401

@@ -16,7 +16,7 @@ import pytest
 import testbed
 from testbed import errors
 from testbed.analysis import metrics
-from testbed.emulator.hosts._port_forwarding import forward_ports
+from testbed.emulator.hosts.port_forwarding import forward_ports
 from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.network import Network
 from testbed.experiment.programs.description import Program
@@ -116,7 +116,7 @@ def test_a_flood_has_the_same_figures_by_ports_as_by_addresses(tmp_path: Path, w
     assert (rows["residue"] == 0).all() and (rows["seconds_to_all"] > 0.02).all()
     # Each of four hosts sends to the two beyond the core. A connection has its handshake, the
     # message and two FINs; how many acknowledgements go with these depends on the timing.
-    added = metrics.added_core_packets.compute(tables).dropna()
+    added = metrics.load("added_core_packets").compute(tables).dropna()
     least, most = (8, 8) if wire == "udp" else (8 * 7, 8 * 9)
     assert len(added) == 6 and added.round(6).between(least, most).all()
 

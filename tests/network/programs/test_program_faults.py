@@ -13,7 +13,7 @@ import pandas as pd
 import pytest
 
 from testbed import experiment
-from testbed.experiment import void_reasons
+from testbed.experiment.plan import void_reasons
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.tables import RunTables

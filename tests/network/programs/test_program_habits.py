@@ -15,7 +15,7 @@ from testbed import errors
 from testbed.analysis import metrics
 from testbed.emulator.kernel import namespaces
 from testbed.errors import Notice
-from testbed.reports import text_tables
+from testbed.reports.terminal import text_tables
 from tests import packages
 from tests.lateness import Late, assert_healthy
 from tests.network.programs.test_programs import play, short_idle_times  # noqa: F401
@@ -73,7 +73,7 @@ def test_a_flood_has_the_same_figures_in_three_languages(tmp_path: Path) -> None
     rows = metrics.per_run(tables)
     assert (rows["residue"] == 0).all()
     # Each of four hosts sends to the two beyond the core.
-    added = metrics.added_core_packets.compute(tables).dropna().tolist()
+    added = metrics.load("added_core_packets").compute(tables).dropna().tolist()
     assert len(added) >= 3 and added == pytest.approx([8] * len(added))
     medians = rows.groupby("protocol")["seconds_to_all"].median()
     if medians.max() >= 0.005:  # so they also differ by less
@@ -112,13 +112,13 @@ def test_closed_connections_do_not_block_a_restart(tmp_path: Path) -> None:
         assert gossip.multicast().wait(10).reached == 4
 
 
-def test_dead_programs_restart_between_runs_but_not_after_the_last(tmp_path: Path) -> None:
+def test_programs_restart_between_runs_but_not_after_the_last(tmp_path: Path) -> None:
     program = flood(tmp_path, {BIND: f"print('started'); {BIND}"})
     tables = play(tmp_path, program, dead_ratio="0.25,0.5", repeats=1)
     assert_healthy(tables)
     assert metrics.per_run(tables)["residue"].tolist() == [0, 0]
     logs = {path.resolve() for path in tmp_path.glob("results/**/logs/**/*h?.log")}
-    assert sum(log.read_text().splitlines().count("started") for log in logs) == 4 + 1
+    assert sum(log.read_text().splitlines().count("started") for log in logs) == 2 * 4
 
 
 @NO_ALARM
@@ -168,7 +168,9 @@ def test_patterns_that_were_written_for_a_pipe_still_work(tmp_path: Path, more: 
         tables = play(tmp_path, program, nodes="2,4", repeats=1, horizon_rounds=1)
     assert_healthy(tables)
     assert metrics.per_run(tables)["residue"].tolist() == [0, 0]
-    assert metrics.added_core_packets.compute(tables).dropna().tolist() == pytest.approx([2, 8])
+    assert metrics.load("added_core_packets").compute(tables).dropna().tolist() == pytest.approx(
+        [2, 8]
+    )
     assert len(tables.health["program_warnings"]) == 1
 
 

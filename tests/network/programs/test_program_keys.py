@@ -10,7 +10,7 @@ import pytest
 
 from testbed import experiment
 from testbed.analysis import metrics
-from testbed.analysis.queries import _polling, program_runs
+from testbed.analysis.queries import polling, program_runs
 from testbed.emulator.hosts.session import Session
 from testbed.progress import Progress
 from testbed.records import run_directory
@@ -115,7 +115,7 @@ def test_a_program_that_must_be_asked_is_described_without_a_script(tmp_path: Pa
     mine = metrics.per_run(tables).query("protocol == 'asked'")
     assert len(mine) == 2 and (mine["delivery_ratio"] == 1).all()
     assert mine["duplicates_per_message"].isna().all()
-    waits = _polling.tabulate_waits(tables).loc[mine["run"]]
+    waits = polling.tabulate_waits(tables).loc[mine["run"]]
     assert (waits["seconds_to_last"] > 0).all() and (waits["seconds_to_conviction"] == 0).all()
     # Two multicasts reach two others, in each of two runs.
     assert program_runs.tabulate_program_events(tables)["name"].tolist() == ["mail"] * 8

@@ -9,11 +9,11 @@ import pytest
 
 import testbed
 from testbed.analysis import metrics
-from testbed.analysis.summaries import cell_summary
-from testbed.runner.emulation._dissemination import Dissemination
+from testbed.runner.emulation.dissemination import Dissemination
+from testbed.summary.rows import cell_summary
 from tests.lateness import assert_healthy
 from tests.network.programs.test_programs import play
-from tests.unit.testbed.analysis.summaries.test_headline import with_remarks
+from tests.unit.testbed.summary.answer.test_headline import with_remarks
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
@@ -68,7 +68,9 @@ def test_the_resends_of_a_void_run_do_not_count_for_the_next(tmp_path: Path, mon
     monkeypatch.setattr(Dissemination, "run", second_is_void)
     tables = play(tmp_path, describe(tmp_path, RESENDS), text=EXPERIMENT, repeats=3)
     assert [*tables.runs["voided"]] == [False, True, False]
-    assert metrics.added_core_packets.compute(tables).dropna().tolist() == pytest.approx([20, 20])
+    assert metrics.load("added_core_packets").compute(tables).dropna().tolist() == pytest.approx(
+        [20, 20]
+    )
 
 
 @pytest.mark.quiet

@@ -13,14 +13,14 @@ import pytest
 
 from testbed import experiment
 from testbed.analysis import metrics
-from testbed.analysis.verdicts import user_protocols
-from testbed.emulator.hosts.session import SessionError
+from testbed.emulator.hosts.agent_control import SessionError
 from testbed.emulator.kernel import namespaces
 from testbed.experiment.programs import catalog
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner import emulation
+from testbed.verdicts import user_protocols
 from tests import packages
 from tests.lateness import assert_healthy, assert_in_time
 
@@ -355,6 +355,20 @@ def test_each_run_without_multicasts_has_a_new_group(tmp_path: Path) -> None:
     assert metrics.per_run(tables)["false_conviction_rate"].tolist() == [0, 0]
     (log,) = tmp_path.glob("results/small/latest/logs/*/h2.log")
     assert log.read_text().count("failed") > 1
+
+
+@pytest.mark.parametrize("kind", ["stream", "dissemination"])
+def test_all_programs_restart_after_a_run_with_faults(tmp_path: Path, kind: str) -> None:
+    source = """
+print("a new life", flush=True); bind()
+for id in sys.stdin: print(json.dumps({"deliver": id.strip()}), flush=True)
+"""
+    fault = '[[faults]]\nkind = "kill"\nat_round = 0\nnodes = [1]\n'
+    run = f'[run]\nkind = "{kind}"\nrepeats = 2\nconcurrent = 1\nhorizon_rounds = 1\n'
+    messages = "messages = 1" if kind == "stream" else ""
+    play(tmp_path, node(tmp_path, source), text=f"grid.nodes = 2\n{fault}{run}{messages}")
+    (log,) = tmp_path.glob("results/small/latest/logs/*/h1.log")
+    assert log.read_text().count("a new life") >= 2
 
 
 def test_a_payload_that_is_never_read_voids_the_run(tmp_path: Path) -> None:

@@ -20,8 +20,8 @@ from agents.protocols.push import PushRumour
 from agents.registry import load
 from agents.trace import Event, Record, read
 from agents.wire import Reason, encode
-from testbed.emulator.hosts._fleet import last_log_line
-from testbed.emulator.hosts._process_per_host import ProcessPerHost
+from testbed.emulator.hosts.fleet import last_log_line
+from testbed.emulator.hosts.process_per_host import ProcessPerHost
 from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.network import Network
 from testbed.errors import TestbedError

@@ -10,11 +10,11 @@ from typing import Any
 import pandas as pd
 import pytest
 
-from agents._large_messages import packets
+from agents.large_messages import packets
 from testbed.emulator.hosts.session import Session
-from testbed.emulator.shaping import _path_queues, backend_choice
+from testbed.emulator.shaping import backend_choice, path_queues
 from testbed.emulator.shaping.nfqueue import Nfqueue
-from testbed.experiment.orders import Order
+from testbed.experiment.plan.orders import Order
 from testbed.records import collector
 from tests.network.simulator_agreement.test_wide_area import both
 from topologies import two_subnets
@@ -72,7 +72,7 @@ def test_queues_for_whole_paths_lose_packets_at_the_receivers_link(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(backend_choice, "BACKENDS", (Nfqueue(),))
-    monkeypatch.setattr(_path_queues, "ROOM_BYTES", 20 << 20)  # several queues at each router
+    monkeypatch.setattr(path_queues, "ROOM_BYTES", 20 << 20)  # several queues at each router
     graph = two_subnets.build(hosts=8, loss_ratio=0.3, core_delay_ms=5)
     with Session(graph, ["centralized"], tmp_path, whole_paths=True) as session:
         spread(session, 1)

@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import os
+import re
+import shlex
 import subprocess
 import sys
+import textwrap
 import threading
 import time
 from collections.abc import Callable
+from contextlib import closing, suppress
+from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from typing import Any
 
@@ -161,12 +167,62 @@ def test_a_validation_goes_on_without_a_worker_that_dies(
         pd.testing.assert_frame_equal(one[name], three[name])
 
 
+def ask_ports_without_a_key():
+    """Returns, for each port in the lab but sshd's, whether it serves Dask's protocol or pages."""
+    import distributed
+    import psutil
+
+    async def identify(port):
+        async with distributed.rpc(f"tcp://127.0.0.1:{port}", timeout=1) as server:
+            return await asyncio.wait_for(server.identity(), 2)
+
+    def is_open(port):
+        with suppress(OSError, HTTPException), closing(HTTPConnection("127.0.0.1", port, 2)) as web:
+            web.request("GET", "/health")
+            return web.getresponse().status == 200
+        with suppress(OSError):
+            return bool(asyncio.run(identify(port)))
+        return False
+
+    addresses = [each.laddr for each in psutil.net_connections() if each.status == "LISTEN"]
+    return {address: is_open(address.port) for address in addresses if address.port != PORT}
+
+
 @pytest.mark.daemons
-def test_machines_that_ssh_reaches_are_a_cluster(sshd: Path, tmp_path: Path) -> None:
+def test_the_cluster_of_the_guide_serves_only_those_with_its_key(tmp_path, monkeypatch):
+    import distributed
+
+    guide = (ROOT / "docs/guides/machines.md").read_text().partition("## A cluster")[2]
+    preparation, commands = map(textwrap.dedent, re.findall(r"(?m)(?:^    .*\n)+", guide)[:2])
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv("PYTHONPATH", str(ROOT))
+    subprocess.run(["sh", "-ec", preparation], check=True)
+    scheduler, worker, client = (
+        shlex.split(line.replace("HOST", "127.0.0.1"), comments=True)
+        for line in commands.splitlines()
+    )
+    for words in (scheduler, worker):
+        subprocess.Popen([sys.executable, "-m", *words], env=os.environ | IDLE)
+    wait = f"import distributed; distributed.Client({client[-1]!r}, timeout=60).wait_for_workers(1)"
+    subprocess.run([sys.executable, "-c", wait], check=True, timeout=120)
+    subprocess.run([sys.executable, "-m", "testbed", *SIMULATED, *client[-2:]], check=True)
+    assert len(table(tmp_path / "results")) == 6
+    assert not any(ask_ports_without_a_key().values())
+    with pytest.raises(OSError):
+        distributed.Client(client[-1], security=distributed.Security.temporary(), timeout=2)
+
+
+@pytest.mark.daemons
+def test_machines_that_ssh_reaches_are_a_private_cluster(sshd, tmp_path, monkeypatch):
     machine = Machine(sshd, tmp_path)
     machine.known()
     assert machine.remote("add", "lab1", f"there@127.0.0.1:{PORT}")[0] == 0
     machine.with_libraries()
     assert machine.remote("setup", "lab1")[0] == 0
+    listening = {}
+    after_the_first_run(monkeypatch, lambda: listening.update(ask_ports_without_a_key()))
     assert cli.main([*SIMULATED, "--results", str(tmp_path / "far"), "--remote", "lab1"]) == 0
+    assert {host for host, _ in listening} == {"127.0.0.1"}
+    assert len(listening) >= 4 and not any(listening.values())
     assert len(table(tmp_path / "far")) == 6

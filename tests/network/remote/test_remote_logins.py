@@ -111,20 +111,46 @@ def test_a_machine_may_ask_for_two_keys(sshd: Path, tmp_path: Path) -> None:
 def test_a_refusal_has_its_true_cause(sshd, tmp_path, script, settings, cause) -> None:
     prepared(sshd, tmp_path, script, settings)
     with pytest.raises(UnreachableError, match=cause):
-        connection.connect(LAB1, trust=lambda _: True)
+        connection.connect(LAB1, may_ask=True)
 
 
-@pytest.mark.parametrize("with_ssh", [True, False])
-def test_a_key_that_the_user_trusts_is_remembered(sshd, tmp_path, with_ssh) -> None:
-    prepared(sshd, tmp_path, f"rm known_hosts; {CUT_LINE}")
-    if not with_ssh:
-        os.environ["PATH"] = str(tmp_path)
-        assert not shutil.which("ssh")
+def answer_ssh(folder, word):
+    """Lets ssh read the user's answer from a program instead of a terminal."""
+    program = folder / "answer"
+    program.write_text(f"#!/bin/sh\necho {word}\n")
+    program.chmod(0o755)
+    os.environ |= {"SSH_ASKPASS": str(program), "SSH_ASKPASS_REQUIRE": "force"}
+
+
+@pytest.mark.parametrize(
+    ("script", "file", "start"),
+    [
+        ("say HashKnownHosts no", "known_hosts", "[127.0.0.1]:"),
+        ("say HashKnownHosts yes", "known_hosts", "|1|"),
+        (r'say UserKnownHostsFile \""$PWD/my hosts"\"; say HashKnownHosts yes', "my hosts", "|1|"),
+    ],
+)
+def test_a_key_that_the_user_trusts_is_saved_by_ssh(sshd, tmp_path, script, file, start):
+    folder = prepared(sshd, tmp_path, f"rm known_hosts; {script}").here / ".ssh"
+    before = {*os.listdir(folder)}
+    answer_ssh(tmp_path, "no")
     with pytest.raises(UnreachableError, match="unknown host key, ssh-ed25519 SHA256:"):
-        connection.connect(LAB1, trust=lambda _: False)
-    connection.connect(LAB1, trust=lambda _: True).close()
-    with connection.connect(LAB1) as connected:
-        assert connected.master is None
+        connection.connect(LAB1, may_ask=True)
+    answer_ssh(tmp_path, "yes")
+    connection.connect(LAB1, may_ask=True).close()
+    assert {*os.listdir(folder)} - before == {file}
+    assert (folder / file).read_text().startswith(start)
+    connection.connect(LAB1).close()
+
+
+def test_without_ssh_only_a_known_machine_is_reached(sshd, tmp_path):
+    machine = prepared(sshd, tmp_path, "rm known_hosts")
+    os.environ["PATH"] = str(tmp_path)
+    assert not shutil.which("ssh")
+    with pytest.raises(UnreachableError, match="install openssh-client"):
+        connection.connect(LAB1, may_ask=True)
+    machine.known()
+    connection.connect(LAB1).close()
 
 
 @pytest.mark.parametrize("settings", ["", ONLY_SSH])

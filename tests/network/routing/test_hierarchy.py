@@ -10,7 +10,7 @@ import pytest
 
 from tests.tiers import first_seeds, further
 from tests.unit.topologies import hierarchies
-from tests.unit.topologies.parts.test_hierarchy import check_generated, check_outlier
+from tests.unit.topologies.model.test_core_search import check_generated, check_outlier
 
 pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
 

@@ -14,11 +14,11 @@ from agents.address_table import PORT, AddressTable
 from agents.runtime.udp_driver import open_udp
 from testbed.emulator import shaping
 from testbed.emulator.counters import routers
-from testbed.emulator.hosts import _kernel_counts
+from testbed.emulator.hosts import kernel_counts
 from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.kernel.nft import Nft
 from testbed.emulator.network import Network
-from testbed.emulator.network.multicast import Multicast
+from testbed.emulator.routing.multicast import Multicast
 from testbed.records.fidelity.conservation import imbalances
 from testbed.records.fidelity.packet_counts import AgentCounts
 from testbed.simulator.events.unicast_paths import Network as Virtual
@@ -87,7 +87,7 @@ class Bench:
 
     def complaints(self) -> list[str]:
         places = self.net, self.graph, self.counters, self.shaping
-        found = _kernel_counts.read(*places, None, self.multicast)
+        found = kernel_counts.read(*places, None, self.multicast)
         agents = {
             node: AgentCounts(sent, heard.total())
             for node, (sent, heard) in enumerate(

@@ -15,11 +15,11 @@ import pytest
 
 from agents import groups
 from testbed.analysis.queries import cell_conditions
-from testbed.emulator.hosts._agent_control import AgentControl
+from testbed.emulator.hosts.agent_control import AgentControl
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.network import Network
-from testbed.emulator.network.detours import Detours
-from testbed.experiment.orders import Order
+from testbed.emulator.routing.detours import Detours
+from testbed.experiment.plan.orders import Order
 from testbed.records import collector
 from testbed.records.loads import sum_amounts
 from testbed.simulator.events import unicast_paths

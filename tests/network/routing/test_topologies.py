@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from testbed.emulator.network import Network
+from testbed.live.prompt import launch
 from tests.tiers import further
 from topologies import catalog
 from topologies.graph import Graph, Impairment
@@ -151,14 +152,15 @@ def test_a_dead_link_asked_of_a_script_is_dead() -> None:
 
 
 @pytest.mark.long
-def test_a_script_under_sudo_leaves_no_files_of_root_behind(tmp_path: Path) -> None:
+@pytest.mark.parametrize("variable", ["SUDO_UID=1000", "PYTHONDONTWRITEBYTECODE=1"])
+def test_a_script_writes_no_bytecode_under_sudo_or_if_told(variable: str, tmp_path: Path) -> None:
     for package in ("agents", "topologies", "testbed"):
         shutil.copytree(ROOT / package, tmp_path / package, ignore=_no_bytecode)
     (tmp_path / ".venv").symlink_to(ROOT / ".venv")
     command = [SYSTEM_PYTHON, str(tmp_path / "topologies/star.py"), "--hosts", "4", "-c", "nodes"]
-    assert _run(["env", "SUDO_UID=1000", *command]).returncode == 0
+    assert _run(["env", "PYTHONDONTWRITEBYTECODE=", variable, *command]).returncode == 0
     assert list(tmp_path.rglob("__pycache__")) == []
-    assert _run(command).returncode == 0
+    assert _run(["env", "PYTHONDONTWRITEBYTECODE=", *command]).returncode == 0
     assert list(tmp_path.rglob("__pycache__")) != []
 
 
@@ -258,7 +260,6 @@ def _delayed() -> Graph:
 def test_a_delay_that_no_backend_gives_ends_a_shell_with_one_line(
     capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    from testbed.emulator import shell
     from testbed.emulator.network import bulk_build
     from testbed.emulator.shaping import BACKENDS, backend_choice
 
@@ -266,6 +267,6 @@ def test_a_delay_that_no_backend_gives_ends_a_shell_with_one_line(
         backend_choice, "BACKENDS", [each for each in BACKENDS if each.name == "nftables"]
     )
     monkeypatch.setattr(bulk_build, "make", None)  # it is not come to that
-    assert shell.open_on(_delayed(), ["nodes"]) == 1
+    assert launch.open_on(_delayed(), ["nodes"]) == 1
     out, err = capfd.readouterr()
     assert out == "" and err.startswith("slow: ") and err.count("\n") == 1

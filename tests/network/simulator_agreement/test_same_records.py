@@ -9,7 +9,7 @@ import pytest
 
 from agents import registry
 from testbed import experiment
-from testbed.analysis.queries._same_records import RecordComparison, compare_records
+from testbed.analysis.queries.same_records import RecordComparison, compare_records
 from testbed.experiment import Experiment
 from testbed.progress import Progress
 from testbed.records import run_directory

@@ -39,7 +39,7 @@ def test_subnets_come_from_the_nested_groups() -> None:
 
 
 def test_addresses_are_scoped_and_differ_in_the_bits_that_hardware_addresses_have() -> None:
-    numbers = [0, 1, 255, 256, groups.MOST_SUBNETS]
+    numbers = [0, 1, 255, 256, 0xFFFF]
     found = [IPv4Address(groups.address(number)) for number in numbers]
     assert all(address in IPv4Network("239.192.0.0/14") for address in found)
     assert len({int(address) & 0x7FFFFF for address in found}) == len(numbers)

@@ -16,8 +16,6 @@ SCRIPT = """
 import helper_before
 import testbed
 import helper_after
-from testbed.simulator.jit import compiled
-compiled(helper_after.double)(1)
 testbed.simulate("latency", protocols="push", nodes=4, repeats=2, seed=1)
 """
 
@@ -32,7 +30,7 @@ def test_a_script_under_sudo_with_the_users_home_leaves_no_file_of_root(tmp_path
         subprocess.run(["git", *words.split()], cwd=clone, check=True)
     (home / "mine.py").write_text(SCRIPT)
     (home / "helper_before.py").touch()
-    (home / "helper_after.py").write_text("def double(x):\n    return 2 * x\n")
+    (home / "helper_after.py").touch()
     if subprocess.run(["chown", "-R", f"{USER}:{USER}", home], capture_output=True).returncode:
         pytest.skip("only root can give files to another user")
     variables = {"HOME": home, "PYTHONPATH": clone, "SUDO_UID": str(USER), "SUDO_GID": str(USER)}

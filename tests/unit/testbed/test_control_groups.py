@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from testbed._control_groups import read_memory_limits, read_processor_quotas
+from testbed.control_groups import read_memory_limits, read_processor_quotas
 
 
 def machine(root: Path, own: str, files: dict[str, object]) -> Path:

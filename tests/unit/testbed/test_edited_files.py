@@ -11,7 +11,7 @@ from testbed import experiment
 from testbed.errors import Notice, UsageError
 from testbed.progress import Progress
 from testbed.records import provenance, run_directory
-from testbed.runner import _manifest, simulation
+from testbed.runner import manifest_entries, simulation
 from testbed.runner.emulation.networks import Emulation
 
 pytestmark = pytest.mark.long
@@ -104,7 +104,7 @@ def test_the_manifest_has_a_programs_edited_description_and_script(tmp_path):
         edit(tmp_path / "node.py", script)
         loaded = experiment.load("latency", protocols=["./mine.toml"], **SMALL)
         assert loaded.cells[-1].run.round_s == period_s
-        plans.append(_manifest.plan_manifest(loaded, 1, "emulated"))
+        plans.append(manifest_entries.plan_manifest(loaded, 1, "emulated"))
     assert [plan["programs"]["mine"]["period_s"] for plan in plans] == [1, 2, 2]
     assert len({plan["code"] for plan in plans}) == 3
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from testbed.errors import LabError, ShapingError, TestbedError, UsageError, suggest_names
+from agents.options import suggest_names
+from testbed.errors import LabError, ShapingError, TestbedError, UsageError
 
 
 @pytest.mark.parametrize(

@@ -20,25 +20,28 @@ from agents.parts.membership_notes import FAILED, JOINED, LEFT
 from agents.parts.sessions import LOG
 from agents.parts.write_log import TENTATIVES
 from agents.protocols.pbbf import AWAKE
-from testbed import experiment
-from testbed.analysis import claims, metrics, theory
+from testbed import claims, experiment
+from testbed.analysis import metrics, theory
 from testbed.analysis.queries import notes
-from testbed.analysis.summaries import _answer, cell_summary
 from testbed.analysis.theory import chain
-from testbed.analysis.verdicts import target_check
-from testbed.analysis.verdicts.claim import Claim
-from testbed.analysis.verdicts.selection import CONDITIONS
-from testbed.analysis.verdicts.verdict import INCONCLUSIVE, NOT_RUN, REFUTED, SUPPORTED
+from testbed.claims.rules import target_check
 from testbed.errors import PluginWarning
 from testbed.experiment.programs.note_names import MEMORY, PROCESSOR, TRANSIT
 from testbed.records.tables import RunTables
-from testbed.reports import _effects_table, plots
+from testbed.reports import plots
+from testbed.reports.terminal import effects_table
+from testbed.summary.answer import assembly
+from testbed.summary.rows import cell_summary
+from testbed.verdicts.claim import Claim
+from testbed.verdicts.selection import CONDITIONS
+from testbed.verdicts.verdict import INCONCLUSIVE, NOT_RUN, REFUTED, SUPPORTED
 from tests import synthetic
 from tests.unit.testbed.reports.plots.small_runs import Runs
 
 SAID = {"kill": ((3.0, FAILED), (9.0, JOINED)), "leave": ((3.0, LEFT), (9.0, JOINED))}
 """What nodes say of one that dies, or leaves, and comes back."""
-THEORY = sorted(m.name for m in pkgutil.iter_modules(theory.__path__))
+THEORY = [m.name for m in pkgutil.iter_modules(theory.__path__, f"{theory.__name__}.")]
+THEORY.append("tests.formulas")
 EVIDENCE = {"emulated", "simulated", "computed", "arithmetic"}
 CITATION = re.compile(r"\b(19|20)\d\d\b|lecture")
 
@@ -55,10 +58,6 @@ def with_loads(tables: RunTables) -> RunTables:
     rows["bytes"] = rows["packets"] * synthetic.DATAGRAM_BYTES
     rows = rows.loc[rows.index.repeat(2)]
     return replace(tables, routers=rows, links=rows)
-
-
-def theory_module(name: str) -> ModuleType:
-    return importlib.import_module(f"testbed.analysis.theory.{name}")
 
 
 def public_functions(module: ModuleType) -> Iterator[tuple[str, Any]]:
@@ -121,7 +120,7 @@ def test_worked_numbers_are_found_in_running_text() -> None:
 @pytest.mark.long
 @pytest.mark.parametrize("name", THEORY)
 def test_worked_numbers_of_a_theory_file_hold(name: str) -> None:
-    module = theory_module(name)
+    module = importlib.import_module(name)
     names = {**vars(chain), **vars(module)}
     callables = {n for n, value in names.items() if callable(value)}
     texts = [inspect.getdoc(module) or "", *(f.__doc__ or "" for _, f in public_functions(module))]
@@ -142,7 +141,7 @@ def test_worked_numbers_of_a_theory_file_hold(name: str) -> None:
 
 @pytest.mark.parametrize("name", THEORY)
 def test_a_theory_file_cites_its_source(name: str) -> None:
-    module = theory_module(name)
+    module = importlib.import_module(name)
     texts = [module.__doc__ or "", *(f.__doc__ or "" for _, f in public_functions(module))]
     assert any(CITATION.search(text) for text in texts)
 
@@ -176,7 +175,8 @@ def test_a_claim_predicts_each_of_its_parts(name: str) -> None:
     module = claims.load(name)
     values = ("emulated", "two_subnets", 2, "free", 2, True, "forever", 0.0, "")
     conditions = dict(zip(CONDITIONS, values, strict=True)) | {"sizes": [8, 16, 32]}
-    predicted = module.predict(conditions)
+    takes_conditions = inspect.signature(module.predict).parameters
+    predicted = module.predict(conditions) if takes_conditions else module.predict()
     assert set(predicted) == set(module.CLAIM.parts) - {target_check.CHECK}  # a law, whatever runs
     assert all(np.isfinite(list(predicted.values())))
 
@@ -242,11 +242,14 @@ def made(tmp_path_factory) -> dict[str, list[RunTables]]:
     }
 
 
+OF_RUNS_OR_BATCHES = [name for name in metrics.names() if metrics.load(name).OF != "cell"]
+
+
 @pytest.mark.long
-@pytest.mark.parametrize("name", metrics.names())
+@pytest.mark.parametrize("name", OF_RUNS_OR_BATCHES)
 def test_a_metric_has_a_unit_and_one_number_for_each_run_or_batch(name: str, made) -> None:
     metric = metrics.load(name)
-    assert metric.__doc__ and metric.UNIT
+    assert metric.compute.__doc__ and metric.UNIT
     assert metric.OF in ("run", "batch")
     whole = []
     for tables in made[metric.OF]:
@@ -261,14 +264,14 @@ def test_a_metric_has_a_unit_and_one_number_for_each_run_or_batch(name: str, mad
 def test_each_metric_can_be_a_column_of_the_table(made) -> None:
     """It has the mean of the summary, below a head that has its unit."""
     (row,) = cell_summary.summarize_cells(made["batch"][2])
-    for name in metrics.names():
+    for name in OF_RUNS_OR_BATCHES:
         metric = metrics.load(name)
         computed = (metric.compute(each).astype(float) for each in made[metric.OF])
         values = next(own for own in computed if len(own) and own.abs().lt(float("inf")).all())
         first = row | {name: cell_summary.summarize_values(values), "chosen_metrics": [name]}
-        answer = _answer.make_answer([first, first | {"protocol": "rival"}])
+        answer = assembly.make_answer([first, first | {"protocol": "rival"}])
         # The hosts that were reached come first, if the metric says that some were missed.
-        heading = _effects_table.tabulate(answer.tables[0]).headings[-1]
+        heading = effects_table.tabulate(answer.tables[0]).headings[-1]
         measure, text = answer.tables[0].measures[0], heading.columns[0].cells[0]
         assert measure.figure.metric == name and answer.headline
         unit = metric.UNIT.replace("period", "round").replace("node", "host")
@@ -287,7 +290,7 @@ def test_a_plot_names_its_claims_and_draws_nothing_without_runs(name: str) -> No
     assert plot.__doc__ and plot.TITLE and plot.NEEDS
     assert set(plot.CLAIMS) <= set(claims.registered())
     empty = synthetic.latency((8,), 1, sources="all", retention="forever")
-    assert plot.draw([empty]) is None
+    assert plot.draw([] if name == "box" else [empty]) is None  # any run has a box
 
 
 @pytest.mark.long

@@ -8,16 +8,16 @@ from pathlib import Path
 
 import pytest
 
-from testbed import _sudo_command, cli
+from testbed import cli, sudo_command
 from testbed.emulator.kernel import namespaces
 from testbed.emulator.lab import refusals
 
-TESTBED = shlex.join(_sudo_command.spell_testbed())
+TESTBED = shlex.join(sudo_command.spell_testbed())
 
 
 @pytest.fixture(autouse=True)
 def plain_environment(monkeypatch: pytest.MonkeyPatch) -> None:
-    for variable in _sudo_command.list_kept_variables():
+    for variable in sudo_command.list_kept_variables():
         monkeypatch.delenv(variable.partition("=")[0])
     monkeypatch.setenv("PATH", "/usr/bin:/bin")
 
@@ -59,12 +59,12 @@ def test_doctor_says_that_hosts_work_with_sudo(capfd: pytest.CaptureFixture[str]
 def test_the_command_keeps_the_variables_that_it_needs(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TESTBED_NFT_FAMILY", "a b")
     monkeypatch.setenv("PATH", "~/node/bin:/usr/bin")
-    with _sudo_command.running_command(["run", "chat.toml"]):
-        assert _sudo_command.append_to_remedy("run with sudo") == (
+    with sudo_command.running_command(["run", "chat.toml"]):
+        assert sudo_command.append_to_remedy("run with sudo") == (
             "run with sudo: sudo env 'TESTBED_NFT_FAMILY=a b' "
             f'"PATH=$PATH" {TESTBED} run chat.toml'
         )
-        assert _sudo_command.append_to_remedy("boot another kernel") == "boot another kernel"
+        assert sudo_command.append_to_remedy("boot another kernel") == "boot another kernel"
 
 
 def test_a_script_is_repeated_with_its_python(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -72,6 +72,6 @@ def test_a_script_is_repeated_with_its_python(monkeypatch: pytest.MonkeyPatch) -
     monkeypatch.setattr(sys.modules["__main__"], "__file__", __file__, raising=False)
     monkeypatch.setattr(sys, "orig_argv", ["python3", "my script.py", "-n"])
     command = f"sudo {shlex.quote(sys.executable)} 'my script.py' -n"
-    assert _sudo_command.append_to_remedy("run with sudo") == f"run with sudo: {command}"
+    assert sudo_command.append_to_remedy("run with sudo") == f"run with sudo: {command}"
     monkeypatch.delattr(sys.modules["__main__"], "__file__")  # as at Python's prompt
-    assert _sudo_command.append_to_remedy("run with sudo") == "run with sudo"
+    assert sudo_command.append_to_remedy("run with sudo") == "run with sudo"

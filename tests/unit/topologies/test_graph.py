@@ -19,7 +19,7 @@ from topologies.graph import (
     mac_of,
     router_port,
 )
-from topologies.parts.parameters import describe
+from topologies.parameters.signature import describe
 
 TWO = two_subnets.build(hosts=7)
 

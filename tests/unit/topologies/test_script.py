@@ -2,6 +2,7 @@ from __future__ import annotations
 
 import importlib.util
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -11,12 +12,12 @@ from typing import Any
 import pytest
 
 from topologies import script
-from topologies.parts.elements import GraphError
 
 
+@pytest.mark.usefixtures("started")
 def test_options_are_those_of_the_build() -> None:
-    graph, commands = script.read(
-        "star", ["--hosts", "12", "--subnets=3", "--link-loss-ratio", "0.5", "-c", "pingall"]
+    graph, commands = script.ready(
+        "star.py", ["--hosts", "12", "--subnets=3", "--link-loss-ratio", "0.5", "-c", "pingall"]
     )
     assert (graph.nodes, len(graph.subnets)) == (12, 3)
     assert graph.links[0].down.loss_ratio == 0.5
@@ -42,13 +43,12 @@ def test_options_are_those_of_the_build() -> None:
 def test_wrong_arguments_are_one_line_and_status_2(
     arguments: list[str], message: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    with pytest.raises(GraphError, match=message):
-        script.read("two_subnets", arguments)
     with pytest.raises(SystemExit) as left:
         script.ready("anywhere/two_subnets.py", arguments)
     assert left.value.code == 2
     out, err = capsys.readouterr()
     assert out == "" and err.startswith("two_subnets: ") and err.count("\n") == 1
+    assert re.search(message, err)
 
 
 @pytest.fixture

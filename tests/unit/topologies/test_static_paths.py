@@ -7,8 +7,8 @@ from itertools import pairwise, permutations
 
 import pytest
 
-from testbed.analysis.claims import backbone
 from testbed.analysis.queries import networks
+from testbed.claims.studies import backbone
 from testbed.simulator.events import unicast_paths
 from tests import meshes
 
@@ -36,7 +36,9 @@ def test_the_simulator_counts_a_packet_again_only_after_a_long_detour_from_the_c
         path = paths[GRAPH.sender_group[a] * paths.network.columns + paths.column[b]]
         assert [*path.carry(a, b, 1, 8)] == [delay_ms(routers) * 1_000_000]
     returns = sum(len(re.findall("B.(?=B)", "".join(path))) for path in PATHS.values())
-    assert sum(each.packets[1] for each in paths.crossings.values()) == AT_ROUTERS["B"] - returns
+    local = sum([*path] == ["B"] for path in PATHS.values())
+    counted = sum(each.packets[1] for each in paths.crossings.values())
+    assert counted == AT_ROUTERS["B"] - returns - local
 
 
 def test_rerouting_changes_only_the_static_paths_over_the_link():

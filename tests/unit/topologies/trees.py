@@ -8,6 +8,8 @@ from typing import Any
 from hypothesis import strategies as st
 from mininet.topo import Topo
 
+from topologies.formats.mininet_topo import extract_wiring
+from topologies.formats.wiring_graph import convert
 from topologies.graph import Graph, Impairment, Router, link_device
 
 LOSS = st.sampled_from([0.0, 0.1, 0.5, 1.0])
@@ -97,3 +99,8 @@ def campus(**uplink: Any) -> Topo:
         for host in (1, 2):
             topo.addLink(topo.addHost(f"h{place}{host}", ip=f"10.1.{place}.{host}/24"), switch)
     return topo
+
+
+def read(topo, name, core=""):
+    """The Graph of a Mininet Topo."""
+    return convert(extract_wiring(topo), name, core).graph

@@ -20,10 +20,10 @@ document.querySelector(".runs").addEventListener("change", ({ target }) => {
 });
 
 async function news() {
-  const found = await (await fetch("/news")).json();
+  const found = await (await fetch(`/news${location.search}`)).json();
   document.querySelector("#newer").hidden = found.runs === rows.length;
   for (const box of boxes) {
-    const said = found.headlines[box.value];
+    const said = found.headlines[box.value] || found.changing[box.value];
     if (said) box.parentNode.querySelector("b").textContent = said;
   }
   document.querySelector("#under-way").replaceChildren(...found.under_way.map((run) => {
@@ -31,7 +31,7 @@ async function news() {
     const bar = document.createElement("progress");
     bar.max = run.cells;
     bar.value = run.done;
-    item.append(`${run.name}: ${run.done} of ${run.cells} parts are finished`, bar);
+    item.append(`${run.name}: ${run.done} of ${run.cells} ${run.of ?? "parts"} are complete`, bar);
     return item;
   }));
 }

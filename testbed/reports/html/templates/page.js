@@ -183,6 +183,17 @@ function unfold() {
 addEventListener("hashchange", unfold);
 unfold();
 
+// A click shows a plot in its full size. Another click, or Escape, returns to the page.
+for (const plot of document.querySelectorAll(":is(main, section) > .plot")) {
+  plot.addEventListener("click", (event) => {
+    event.preventDefault();
+    plot.classList.toggle("enlarged");
+  });
+}
+addEventListener("keydown", ({ key }) => {
+  if (key === "Escape") document.querySelector(".enlarged")?.classList.remove("enlarged");
+});
+
 // On paper everything is open, except how each claim was judged, which would fill a page for each.
 let opened = [];
 addEventListener("beforeprint", () => {

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from agents.api import Message, MessageId, NodeId, Protocol, Send
+from agents.api import Message, MessageId, NodeId, Protocol, Send, View
 from agents.parts.hyparview_views import Overlay
-from agents.parts.initial_overlay import neighbours
+from agents.parts.initial_overlay import drawn
 from agents.protocols.gossipsub import (
     Gossipsub,
     GossipsubData,
@@ -26,6 +26,12 @@ from tests.groups import Group
 NODES = 24
 DEAD = range(12, NODES)
 ALL = (Hyparview, Plumtree, Gossipsub, Lpbcast)
+
+
+def neighbours(nodes: int, cycles: int, seed: int = 0) -> tuple[frozenset[NodeId], ...]:
+    """Returns the neighbours of every node in an overlay made of `cycles` random rings."""
+    everyone = (range(nodes),)
+    return tuple(drawn(View(me, everyone, seed=seed), 2 * cycles) for me in range(nodes))
 
 
 def group(kind: type[Protocol], dead: range = range(0), **more: Any) -> Group:

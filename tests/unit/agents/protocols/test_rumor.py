@@ -10,11 +10,8 @@ import pytest
 from agents.api import Action, Deliver, Message, MessageId, Note, Send, Store, View
 from agents.options import OptionError, make
 from agents.parts.message_store import UNNAMED
+from agents.parts.rumor_mongering import ANSWER, BUSY, COLD, WELCOME
 from agents.protocols.rumor import (
-    ANSWER,
-    BUSY,
-    COLD,
-    WELCOME,
     Rumor,
     RumorCall,
     RumorFeedback,

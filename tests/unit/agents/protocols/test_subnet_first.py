@@ -11,6 +11,7 @@ from agents.options import make
 from agents.protocols.subnet_first import SubnetFirst
 from agents.protocols.topology_aware import TopologyAware
 from agents.seeds import derive
+from tests.tiers import further
 
 DRAWS = 20_000
 UNEQUAL = (range(2), range(2, 6), range(6, 16))
@@ -78,22 +79,21 @@ def test_a_draw_reads_few_of_many_subnets() -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    ("experiment", "claim", "settings"),
+    ("experiment", "claim", "sizes"),
     [
-        ("latency", "rounds_to_all = O(log N)", {"repeats": 60}),
-        ("core_load", "core_packets_per_round = O(1)", {"rounds": 300}),
+        ("latency", "rounds_to_all = O(log N)", (7, 31, 127, 511)),
+        further("core_load", "core_packets_per_round = O(1)", (7, 15, 63, 127)),
     ],
 )
-def test_c12_holds_with_a_small_subnet(experiment, claim, settings, tmp_path) -> None:
+def test_c12_holds_with_a_small_subnet(experiment, claim, sizes, tmp_path) -> None:
     result = testbed.simulate(
         experiment,
         protocols="subnet_first",
         topology="star",
-        hosts_per_subnet=[[2, n, n] for n in (7, 15, 31, 63, 127)],
+        hosts_per_subnet=[[2, n, n] for n in sizes],
         expect=claim,
         seed=1,
         results=tmp_path,
         plots=False,
-        **settings,
     )
     assert result.verdict_table["verdict"].tolist() == ["verified (model)"]

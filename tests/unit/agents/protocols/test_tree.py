@@ -27,6 +27,7 @@ from agents.seeds import derive
 from testbed.analysis.theory import k_ary_tree
 from testbed.simulator.sandbox.driver import Sandbox
 from testbed.simulator.sandbox.schedule import Crash, Schedule
+from tests.formulas import count_cut_off
 from tests.groups import Group
 
 ID = MessageId(0, 1)
@@ -123,7 +124,7 @@ def test_below_a_dead_node_all_are_cut_off_where_nobody_mends() -> None:
     made = world(schedule, repair="none")
     made.advance(60.0)
     assert set(range(15)) - set(delivered(made)) == {1, 3, 4, 7, 8, 9, 10}
-    assert k_ary_tree.count_cut_off(15, 2) == 7
+    assert count_cut_off(15, 2) == 7
 
 
 def test_a_lost_copy_holds_up_nothing_where_nobody_mends() -> None:

@@ -8,9 +8,9 @@ from random import Random
 
 import pytest
 
-from agents._large_messages import MAX_PAYLOAD, packets, wire_bytes
-from agents.runtime import _pieces
-from agents.runtime._pieces import Joined, Outgoing, Reassembly, SendQueue
+from agents.large_messages import MAX_PAYLOAD, packets, wire_bytes
+from agents.runtime import pieces
+from agents.runtime.pieces import Joined, Outgoing, Reassembly, SendQueue
 from agents.trace import Trace
 from agents.wire import MAX_BODY, Reason, encode
 from tests.unit.agents.test_wire import Ping
@@ -51,7 +51,7 @@ class Sender:
 @pytest.fixture
 def sender(monkeypatch: pytest.MonkeyPatch) -> Sender:
     made = Sender()
-    monkeypatch.setattr(_pieces, "monotonic_ns", lambda: made.now_ns)
+    monkeypatch.setattr(pieces, "monotonic_ns", lambda: made.now_ns)
     return made
 
 

@@ -6,8 +6,8 @@ import pytest
 
 from agents import registry
 from testbed import experiment
-from testbed.experiment import _protocol_traits
-from tests.unit.testbed.analysis.summaries.test_headline import simulated, with_remarks
+from testbed.experiment.probes import protocol_traits
+from tests.unit.testbed.summary.answer.test_headline import simulated, with_remarks
 
 GRID = '[grid]\nnodes = 8\nprotocol = "{}"\n{}\n[run]\nrepeats = 3\nhorizon_rounds = 40\n'
 OUTAGE = '[[faults]]\nkind = "kill"\nat_round = 15\nfor_rounds = 1\nnodes = {}'
@@ -105,5 +105,5 @@ def test_a_stream_names_the_deliveries_that_a_restart_erased(tmp_path, protocol,
 
 def test_only_the_databases_store_their_multicasts() -> None:
     cells = experiment.load("churn", protocols=registry.names()).cells
-    storing = {cell.protocol for cell in cells if not _protocol_traits.forgets_on_restart(cell)}
+    storing = {cell.protocol for cell in cells if not protocol_traits.forgets_on_restart(cell)}
     assert storing == {"bayou", "clearinghouse", "refdbms"}

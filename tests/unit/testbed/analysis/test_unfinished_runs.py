@@ -11,8 +11,8 @@ import pytest
 
 import testbed
 from testbed import Result
-from testbed.analysis.summaries.differences import Group
-from testbed.reports import text_tables
+from testbed.reports.terminal import text_tables
+from testbed.summary.answer.differences import Group
 
 pytestmark = pytest.mark.long
 

@@ -20,8 +20,8 @@ from matplotlib.figure import Figure
 import testbed
 from agents import registry
 from agents.protocols.push import Push
-from testbed.api import _class_source
-from testbed.api._arguments import _PHRASES, reword_for_python
+from testbed.api import class_source
+from testbed.api.call_arguments import _PHRASES, reword_for_python
 from testbed.emulator import lab
 from testbed.errors import UsageError
 from testbed.experiment import experiment_file
@@ -210,20 +210,22 @@ def test_a_wrong_argument_is_named_in_pythons_terms(function, given, message, tm
 
 
 def test_no_option_of_the_command_is_left_in_a_message_of_the_layers_below() -> None:
-    folders = ("records", "runner", "analysis", "simulator")
+    folders = ("records", "runner", "analysis", "verdicts", "claims", "summary", "simulator")
     files = [path for name in folders for path in (ROOT / "testbed" / name).rglob("*.py")]
-    files.remove(ROOT / "testbed/runner/_repetition.py")  # it writes commands, and no messages
+    files.remove(
+        ROOT / "testbed/runner/stored/repetition.py"
+    )  # it writes commands, and no messages
     texts = []
     for path in (each for each in files if "remote" not in each.parts):
         nodes = [*ast.walk(ast.parse(text))] if "--" in (text := path.read_text()) else []
         exempt = [node.value for node in nodes if isinstance(node, ast.Expr)]  # docstrings
         for node in nodes:
-            if isinstance(node, ast.Call) and ast.unparse(node.func) == "_spelling.choose_spelling":
+            if isinstance(node, ast.Call) and ast.unparse(node.func) == "spelling.choose_spelling":
                 exempt += ast.walk(node.args[0])
         found = (node for node in nodes if isinstance(node, ast.Constant) and node not in exempt)
         texts += [f"{node.value} " for node in found if re.search(r"--\w", str(node.value))]
     left = [text for text in map(reword_for_python, texts) if "--" in text]
-    assert left == ["--version "]  # for nft
+    assert sorted(text.split()[0] for text in left) == ["--version", "unshare"]  # other programs
 
 
 @pytest.mark.parametrize(
@@ -248,45 +250,24 @@ def test_an_error_quotes_the_users_text_as_it_is(name: str, tmp_path: Path) -> N
 
 @pytest.mark.parametrize("folder", ["ada", "ada l/my results", "o'neil (2)"])
 def test_an_error_names_a_class_and_not_its_file(folder: str, tmp_path: Path) -> None:
-    file = _class_source.store_file("Mine.py", b"", tmp_path / folder)
+    file = class_source.store_file("Mine.py", b"", tmp_path / folder)
     message = "./my.toml: 1/2 of protocol.{0} failed; see /tmp/log, and {0}"
     assert reword_for_python(message.format(file)) == message.format("Mine")
 
 
 def test_each_phrase_that_is_replaced_still_stands_in_the_source() -> None:
-    files = (path for path in (ROOT / "testbed").rglob("*.py") if path.name != "_arguments.py")
+    files = (path for path in (ROOT / "testbed").rglob("*.py") if path.name != "call_arguments.py")
     source = "".join(path.read_text() for path in files)
     # `WRONG` has the one that is put together.
     assert [phrase for phrase in _PHRASES if phrase not in source] == ["give true or false ("]
 
 
-BOTH = {
-    "import": "import testbed.sweep.plan, testbed.validate; testbed.sweep.plan.Plan",
-    "from": "from testbed.validate import PlanExecutor; from testbed.sweep import prepare",
-    "attribute": "import testbed; testbed.sweep.prepare, testbed.validate.PlanExecutor",
-}
-
-
-@pytest.mark.long
-def test_sweep_and_validate_are_functions_and_still_modules() -> None:
-    """Each way comes first once: the aliases are forgotten, but not the slow modules."""
+def test_importing_the_package_loads_no_large_library() -> None:
     check = """
-import inspect, pickle, sys, testbed
+import sys, testbed
 assert not {"pandas", "numpy", "mininet", "click"} & sys.modules.keys()
-for first in sys.argv[1:]:
-    for name in [*sys.modules]:
-        if name.startswith(("testbed.sweep", "testbed.validate")):
-            del sys.modules[name]
-    for code in (first, *sys.argv[1:]):
-        exec(code)
-        assert "over" in inspect.signature(testbed.sweep).parameters
-        assert "claims" in inspect.signature(testbed.validate).parameters
-testbed.sweep.join = "patched"
-assert testbed.runner.sweep.join == "patched"
-assert pickle.loads(pickle.dumps(testbed.validate)) is testbed.validate
 """
-    done = subprocess.run([sys.executable, "-c", check, *BOTH.values()], capture_output=True)
-    assert done.returncode == 0, done.stderr.decode()
+    subprocess.run([sys.executable, "-c", check], check=True)
 
 
 def test_the_version_is_that_of_the_package() -> None:

@@ -7,10 +7,10 @@ from types import ModuleType
 import pytest
 
 import testbed
-from agents._user_code import run_as_module
 from agents.api import Deliver, Send
 from agents.protocols.push import Push
-from testbed.api import _class_source
+from agents.user_code import run_as_module
+from testbed.api import class_source
 
 pytestmark = pytest.mark.long
 
@@ -81,14 +81,14 @@ def test_a_class_of_a_cell_runs_with_the_present_constants_and_is_kept(cell, tmp
 def test_the_plot_of_times_has_a_users_protocol(cell, tmp_path):
     given = {"nodes": [2, 3, 4], "repeats": 2, "seed": 1, "plots": False, "results": tmp_path}
     figure = testbed.simulate("latency", protocols=cell("").Few, **given).plot("dissemination_time")
-    assert "Few" in figure.axes[0].get_legend().get_texts()[0].get_text()
+    assert "Few" in figure.legends[0].get_texts()[0].get_text()
 
 
 def test_an_older_class_of_the_same_name_keeps_its_own_source(cell):
     old = cell("").Few
     new = cell(PROTOCOL.replace("body=payload", "body=b''")).Few
-    assert "body=payload" in _class_source.make_source(old)
-    assert "body=payload" not in _class_source.make_source(new)
+    assert "body=payload" in class_source.make_source(old)
+    assert "body=payload" not in class_source.make_source(new)
 
 
 def test_a_local_subclass_of_a_shipped_protocol_runs_with_its_closure(tmp_path):
@@ -110,10 +110,10 @@ def test_a_local_subclass_of_a_shipped_protocol_runs_with_its_closure(tmp_path):
 def test_options_that_were_defined_again_do_not_replace_those_of_the_class(cell):
     few = cell(MESSAGES.replace("option(0,", "option(1,")).Few
     if sys.version_info >= (3, 14):  # annotations are a function there, which knows its cell
-        assert "option(0," in _class_source.make_source(few)
+        assert "option(0," in class_source.make_source(few)
     else:
         with pytest.raises(testbed.UsageError, match="run the"):
-            _class_source.make_source(few)
+            class_source.make_source(few)
 
 
 @pytest.mark.parametrize(
@@ -128,7 +128,7 @@ def test_options_that_were_defined_again_do_not_replace_those_of_the_class(cell)
 )
 def test_a_class_that_its_source_does_not_describe_is_refused(cell, change, message):
     with pytest.raises(testbed.UsageError, match=message):
-        _class_source.make_source(cell(change).Few)
+        class_source.make_source(cell(change).Few)
 
 
 def test_a_class_in_ipython_opens_a_file_by_a_path_of_the_notebook(cell, tmp_path):
@@ -136,5 +136,5 @@ def test_a_class_in_ipython_opens_a_file_by_a_path_of_the_notebook(cell, tmp_pat
     (tmp_path / "k").write_text("3")
     text = "class Reader(Few):\n    def read():\n        with open(DATA) as f: return f.read()"
     written = ModuleType("written")
-    run_as_module(written, _class_source.make_source(cell(text).Reader).encode(), "written.py")
+    run_as_module(written, class_source.make_source(cell(text).Reader).encode(), "written.py")
     assert written.Reader.read() == "3"

@@ -16,7 +16,7 @@ from testbed.analysis import metrics
 from testbed.cli import main
 from testbed.errors import Notice, UsageError
 from testbed.experiment import experiment_file
-from testbed.runner import _saving
+from testbed.runner import saving
 
 pytestmark = pytest.mark.long
 
@@ -110,7 +110,7 @@ def test_a_resumed_or_extended_run_may_have_other_metrics(monkeypatch) -> None:
         raise KeyboardInterrupt
 
     with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
-        patch.setattr(_saving, "write_run_directory", interrupt)
+        patch.setattr(saving, "write_run_directory", interrupt)
         testbed.simulate("latency", metrics="t_ave", **SMALL)
     resumed = testbed.simulate("latency", metrics="updates", resume=True, **SMALL)
     assert columns(resumed.run_dir / "table.csv") == ["updates"]

@@ -13,9 +13,8 @@ from pathlib import Path
 import pytest
 from click.shell_completion import ShellComplete
 
-from testbed import cli
-from testbed.analysis import claims
-from testbed.cli import exits, main
+from testbed import claims
+from testbed.cli import app, exits, main
 from testbed.cli.commands import simulate
 from testbed.cli.commands.list import KINDS
 from testbed.cli.exits import exit_code
@@ -265,7 +264,7 @@ def test_a_tilde_with_an_unknown_user_is_refused(capsys: pytest.CaptureFixture[s
     assert "there is no such user; write ./~nobody-of-that-name/results" in line
 
 
-HEAVY = ("matplotlib", "mininet", "numba", "numpy", "pandas", "rich", "scipy")
+HEAVY = ("matplotlib", "mininet", "numpy", "pandas", "rich", "scipy")
 
 
 @pytest.mark.long
@@ -278,11 +277,10 @@ HEAVY = ("matplotlib", "mininet", "numba", "numpy", "pandas", "rich", "scipy")
         ("command('check', 'chatter.py', '--schedules', '1')", "passed all checks", []),
         # Push says how it draws its targets, which is a question for statistics.
         ("command('check', 'push', '--schedules', '1')", "passed all checks", ["numpy", "scipy"]),
-        # The reference of a small group needs no compiler.
         (
             "command('simulate', 'latency', '--set', 'nodes=8', '--repeats', '1', '--seed', '1')",
             "rounds to all",
-            [name for name in HEAVY if name not in ("mininet", "numba")],
+            [name for name in HEAVY if name != "mininet"],
         ),
         (
             "command('simulate', 'latency', '--set', 'nodes=8', '--repeats', '1', '--no-plots')",
@@ -330,12 +328,12 @@ def loaded(*names):
 
 class Watching(progress.Progress):
     def note(self, text):  # the first run is about to start
-        loaded("matplotlib", "numba", "scipy.special", "scipy.stats", "statsmodels", "mininet")
+        loaded("matplotlib", "scipy.special", "scipy.stats", "statsmodels", "mininet")
         raise KeyboardInterrupt
 
 @contextmanager
 def shown():
-    loaded("matplotlib", "mininet", "numba", "numpy", "pandas", "scipy")
+    loaded("matplotlib", "mininet", "numpy", "pandas", "scipy")
     if sys.argv[1] != "simulate":
         raise KeyboardInterrupt
     yield Watching()
@@ -380,7 +378,7 @@ def test_the_programs_of_the_super_user_are_found(monkeypatch: pytest.MonkeyPatc
 )
 def test_the_shell_completes_names(typed: str, found: str) -> None:
     *before, word = typed.split()
-    shell = ShellComplete(cli.cli, {}, "testbed", "_TESTBED_COMPLETE")
+    shell = ShellComplete(app.cli, {}, "testbed", "_TESTBED_COMPLETE")
     assert found in [item.value for item in shell.get_completions(before, word)]
 
 

@@ -12,7 +12,7 @@ import pytest
 from testbed import experiment
 from testbed.cli import main
 from testbed.records import run_directory
-from testbed.records._listing import list_stored_results
+from testbed.records.listing import list_stored_results
 
 RUN = "latency/20261217T211842.221491Z-7"
 

@@ -2,16 +2,14 @@
 
 import json
 import shutil
-import warnings
 from pathlib import Path
 
 import pytest
 
 import testbed
 from testbed.cli import main
-from testbed.errors import Notice, UsageError
-from testbed.records._result_names import read_name
-from testbed.runner import _saving
+from testbed.errors import UsageError
+from testbed.records.result_names import read_name
 from testbed.runner.remote import dispatch, machines
 
 SMALL = {"nodes": 4, "repeats": 2, "protocols": "pull", "plots": False, "progress": False}
@@ -86,23 +84,3 @@ def test_a_remote_run_checks_its_name_and_sends_it_with_the_experiment(monkeypat
     command = ["remote", "run", "lab1", "latency", "--set=nodes=4"]
     statuses = [main(command + words) for words in ([], ["--name=before"], ["--name=latest"])]
     assert (statuses, sent) == ([130, 130, 2], [None, "before"])
-
-
-@pytest.mark.long
-def test_the_last_of_two_concurrent_extensions_warns(monkeypatch) -> None:
-    simulate(name="base")
-    write, others = _saving.write_run_directory, []
-
-    def write_after_another_extension(*arguments):
-        monkeypatch.setattr(_saving, "write_run_directory", write)
-        others.append(simulate(extend="base", nodes=6))
-        return write(*arguments)
-
-    monkeypatch.setattr(_saving, "write_run_directory", write_after_another_extension)
-    with pytest.warns(Notice, match="two commands extended base at the same time") as caught:
-        first = simulate(extend="base", nodes=5)
-    [text] = [str(each.message) for each in caught if "two commands" in str(each.message)]
-    assert text.index(others[0].name) < text.index("lacks") < text.index(first.name)
-    assert testbed.load("base").run_dir == others[0]
-    with warnings.catch_warnings(action="error", category=Notice):
-        simulate(extend="base", nodes=5)

@@ -11,10 +11,10 @@ import pytest
 from testbed import experiment
 from testbed.cli import main
 from testbed.progress import Progress
-from testbed.records import run_directory
 from testbed.reports.html import content
 from testbed.runner import simulation
 from testbed.runner.remote import dispatch, machines
+from testbed.verdicts.upgrade import read_stored_verdicts
 
 pytestmark = pytest.mark.long
 
@@ -26,7 +26,7 @@ from testbed.__main__ import main
 
 class Spy:
     def find_spec(name, *_):
-        if name in ("matplotlib", "testbed.analysis.claims.push_latency", "mininet", "paramiko"):
+        if name in ("matplotlib", "testbed.claims.lecture.push_latency", "mininet", "paramiko"):
             print("imports", name, flush=True)
 
 sys.meta_path.insert(0, Spy)
@@ -69,7 +69,9 @@ def test_details_and_json_include_the_notes_omitted_from_the_screen(tmp_path, mo
     ("options", "is_warned"),
     [
         (["--set", "loss_ratio=0.1"], False),
-        (["--set", "loss_ratio=0.1", "--expect", "mean rounds_to_all <= 50"], True),
+        (["--set", "loss_ratio=0.1", "--expect", "rounds_to_all <= 50"], True),
+        (["--repeats", "9", "--expect", "mean rounds_to_all <= 50"], False),
+        (["--repeats", "9", "--expect", "mean traffic <= 50", "--expect", "traffic <= 50"], True),
         (["--repeats", "9"], True),
         (["--set", "run.repeats=9"], True),
     ],
@@ -141,8 +143,8 @@ def test_ctrl_c_after_the_answer_keeps_the_verdicts_on_bounds(tmp_path):
     loaded = experiment.load(str(file))
     with pytest.raises(KeyboardInterrupt):
         simulation.run(loaded, folder=tmp_path, progress=Progress(), seed=1, on_summary=interrupt)
-    (row,) = run_directory.read_verdicts(tmp_path / "bound" / "latest")
-    assert row["verdict"] == "refuted"
+    (row,) = read_stored_verdicts(tmp_path / "bound" / "latest")
+    assert row.verdict == "refuted"
 
 
 def test_plots_are_drawn_even_if_stdout_is_a_closed_pipe(tmp_path):

@@ -79,7 +79,8 @@ def test_names_stay_text(text: str, tmp_path: Path, monkeypatch, capfd) -> None:
     task = assignment.load("push")
     Path("class").mkdir()
     Path(f"class/{text}.py").write_text(assignment.make_model_answer(task))
-    grade._show_grades(grade_class.grade(Path("class"), task, Path("grades"), Progress()), 10)
+    grades = grade_class.grade(Path("class"), task, Path("grades"), Progress(), isolated=False)
+    grade._show_grades(grades, 10)
     assert f"{text}.py" in capfd.readouterr().out
     assert f"{in_csv}.py" in cells(Path("grades/grades.csv"))
     (feedback,) = Path("grades").glob("*.html")

@@ -5,7 +5,7 @@ import sys
 
 PROGRAM = """
 from pathlib import Path
-from testbed.emulator._without_lab import guard_files
+from testbed.emulator.without_lab import guard_files
 guard_files()
 print(open("edges.txt").read())
 Path("edges.txt").write_text("new")

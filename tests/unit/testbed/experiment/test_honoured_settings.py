@@ -10,12 +10,12 @@ from agents.runtime.protocol_run import RunSpec
 from testbed import experiment
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.errors import Notice, UsageError
-from testbed.experiment import _engines
-from testbed.experiment.replicates import replicates
+from testbed.experiment import engine_support
+from testbed.experiment.plan.replicates import replicates
 from testbed.experiment.settings import ENGINE_DESCRIPTIONS, RunSettings
 from testbed.progress import Progress
-from testbed.reports.plots import _captions
-from testbed.reports.plots._general import labels
+from testbed.reports.plots.general import labels
+from testbed.reports.plots.style import captions
 from testbed.runner import emulation, simulation
 
 
@@ -40,7 +40,7 @@ def test_a_setting_names_its_engines(info):
 @pytest.mark.parametrize("engine", simulation.ENGINES)
 def test_a_simulator_refuses_a_new_setting_of_hosts(engine, tmp_path):
     plan = with_new_setting(loaded("timing=sync"), "hosts")
-    _engines.check_engine(plan.cells, "hosts")
+    engine_support.check_engine(plan.cells, "hosts")
     with pytest.raises(
         UsageError, match=f"{engine}: nap_ms = 5 cannot .* emulated protocols; remove it"
     ):
@@ -96,21 +96,21 @@ def test_a_program_refuses_a_setting_of_protocols_even_beside_one():
     ("engine", "setting"),
     [("event", "agents=process"), ("rounds", "payloads=a"), ("counts", "linger_rounds=3")],
 )
-def test_a_setting_that_released_commands_ignored_is_named_once(engine, setting):
+def test_a_setting_of_another_engine_is_named_once(engine, setting):
     cells = loaded("loss_ratio=0,0.1", setting).cells
     with pytest.warns(Notice, match=f"{setting.replace('=', ' = ')} is ignored") as caught:
-        _engines.check_engine(cells, engine)
+        engine_support.check_engine(cells, engine)
     assert len(caught) == 1
 
 
 @pytest.mark.filterwarnings("error")
 def test_protocols_and_programs_may_each_have_their_own_settings():
     cells = loaded("congestion_control=bbr", "agents=process", protocols=("push", "serf")).cells
-    _engines.check_engine(cells, "hosts")
+    engine_support.check_engine(cells, "hosts")
 
 
 def test_axis_and_footnote_have_the_words_of_the_setting():
     assert labels.describe_setting("check_ms") == ("time to check a message", "ms")
     slow = Conditions(run=RunSettings(check_ms=20.0))
-    assert "time to check a message 20 ms" in _captions.describe_conditions([slow])
-    assert "check" not in _captions.describe_conditions([slow, Conditions()])
+    assert "time to check a message 20 ms" in captions.describe_conditions([slow])
+    assert "check" not in captions.describe_conditions([slow, Conditions()])

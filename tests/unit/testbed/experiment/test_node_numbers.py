@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from testbed import experiment
-from testbed.analysis.summaries import network_line
 from testbed.experiment.cells import Experiment
+from testbed.summary.answer import network_line
 
 
 def load_chain(folder: Path, fault: str, *settings: str) -> tuple[Experiment, list[str]]:

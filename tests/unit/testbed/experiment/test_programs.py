@@ -6,9 +6,9 @@ import pytest
 
 from testbed import experiment
 from testbed.errors import PluginWarning, UsageError
-from testbed.experiment import replicates
+from testbed.experiment.plan import replicates
 from testbed.runner import simulation
-from testbed.runner.validation import _plans
+from testbed.runner.validation import plans
 
 
 def protocols(*asked: str) -> list[str]:
@@ -78,14 +78,14 @@ def test_a_program_that_is_missing_is_left_out_of_a_shipped_experiment(monkeypat
     with pytest.raises(UsageError, match=r"program inn: command .* not found"):
         experiment.installed(experiment.load("news"))
     with pytest.warns(PluginWarning, match="install .*; news is skipped"):
-        plan = _plans.make(["membership", "usenet"], "full", (), {})
+        plan = plans.make(["membership", "usenet"], "full", (), {})
     assert {step.experiment.name for step in plan.steps} == {"membership"}
     assert {"news", "news_check"} <= {*plan.left_out}
 
 
 def test_a_claim_that_only_simulations_judge_cannot_judge_a_program() -> None:
     with pytest.raises(UsageError, match="C9: tested only in simulation"):
-        _plans.make(["C9"], "quick", (), {"push": "serf"})
+        plans.make(["C9"], "quick", (), {"push": "serf"})
 
 
 @pytest.mark.parametrize(

@@ -147,3 +147,11 @@ def test_a_topo_of_mininet_takes_levels_and_keeps_its_own_names(tmp_path: Path) 
     (cell,) = load("latency", f"topology={file}", "level1=3", "level2.loss_ratio=0.5")
     lossy = [link.name for link in cell.graph().links if link.up.loss_ratio]
     assert sorted(lossy) == ["s1-s11", "s12-s2", "s13-s3"]
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_fan_out_is_the_protocols_in_either_order(order: int) -> None:
+    cells = load("latency", *["topology=hierarchy", "fan_out=3"][::order])
+    assert {(cell.options["fan_out"], cell.parameters.get("fan_out", 2)) for cell in cells} == {
+        (3, 2)
+    }

@@ -1,4 +1,4 @@
-"""A setting of the testbed that is newer than its first version takes no name from a user."""
+"""A setting of the testbed takes no name from a user."""
 
 import inspect
 from itertools import permutations
@@ -10,7 +10,6 @@ import testbed
 from testbed import experiment
 from testbed.errors import Notice, UsageError
 from testbed.experiment import experiment_file
-from testbed.experiment._users_names import FIRST_SETTINGS
 from testbed.runner import tasks
 from topologies import catalog
 
@@ -26,22 +25,21 @@ class Options(Push.Options):
 class Mine(Push):
     Options = Options
 """
-NEWER = [
-    *(name for name in experiment_file.RUN if name not in FIRST_SETTINGS),
+SETTINGS = [
+    *experiment_file.RUN,
     *(each.name for each in catalog.parameters("two_subnets")),
     "level2",
 ]
-FIRST_KEYWORDS = {
+OWN_KEYWORDS = {
     *("experiment", "settings", "protocols", "repeats", "variant", "seed", "results", "resume"),
     *("pcap", "plots", "progress", "keywords", "engine", "over", "random", "simulate", "workers"),
     *("cluster", "remote"),
 }
-"""This list never grows, so each new keyword is tested."""
-NEWER_KEYWORDS = [
+YIELDING_KEYWORDS = [
     (function, name)
     for function in ("run", "simulate", "sweep")
     for name in inspect.signature(getattr(testbed, function)).parameters
-    if name not in FIRST_KEYWORDS
+    if name not in OWN_KEYWORDS
 ]
 VALUES = {
     "metrics": "traffic",
@@ -67,7 +65,7 @@ def load(folder: Path, name: str, *settings: str) -> experiment.Cell:
     ]
 
 
-@pytest.mark.parametrize("name", NEWER)
+@pytest.mark.parametrize("name", SETTINGS)
 def test_a_bare_name_means_the_option_of_the_user(name: str, tmp_path: Path) -> None:
     with pytest.warns(Notice, match=f"{name} refers to the option defined in mine.py"):
         cell = load(tmp_path, name, f"{name}=7")
@@ -80,13 +78,8 @@ def test_the_setting_keeps_its_full_name(tmp_path: Path) -> None:
     assert (cell.options["check_ms"], cell.run.check_ms) == (1, 7)
 
 
-def test_a_name_of_the_first_version_needs_its_table(tmp_path: Path) -> None:
-    with pytest.raises(UsageError, match=r"could be run\.rounds or protocol\.rounds"):
-        load(tmp_path, "rounds", "rounds=7")
-
-
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
-@pytest.mark.parametrize("name", [*NEWER, "branches", "dead_ratio"])
+@pytest.mark.parametrize("name", [*SETTINGS, "branches", "dead_ratio"])
 def test_a_name_may_come_before_its_protocol(name: str, tmp_path: Path) -> None:
     usual = load(tmp_path, name, "topology=hierarchy", f"protocol.{name}=7")
     settings = ["nodes=8", "topology=hierarchy", f"{name}=7", f"protocol={tmp_path}/mine.py"]
@@ -125,7 +118,7 @@ def write_text_option(folder: Path, owner: str, name: str) -> Path:
 
 @pytest.mark.long
 @pytest.mark.parametrize("owner", ["protocol", "topology"])
-@pytest.mark.parametrize(("function", "name"), NEWER_KEYWORDS)
+@pytest.mark.parametrize(("function", "name"), YIELDING_KEYWORDS)
 def test_a_keyword_means_the_option_of_the_user(function, name, owner, plan, tmp_path) -> None:
     keywords = {name: VALUES[name], owner: write_text_option(tmp_path, owner, name)}
     with pytest.warns(Notice, match=f"{name} refers to the option defined in mine.py"):
@@ -133,15 +126,6 @@ def test_a_keyword_means_the_option_of_the_user(function, name, owner, plan, tmp
     argument = "result_name" if name == "name" else name
     assert f'{name}="{VALUES[name]}"' in asked["settings"] and not asked.get(argument)
     assert plan(function, **keywords, settings={f"{owner}.{name}": "x"})[argument]
-
-
-@pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
-@pytest.mark.parametrize("function", ["run", "simulate", "sweep"])
-def test_the_option_expect_keeps_its_place_in_the_call(function, plan, tmp_path: Path) -> None:
-    file = load(tmp_path, "expect").protocol_source
-    asked = plan(function, c=[1, 2], expect=[1, 2], protocol=file, k_counter=3, topology="star")
-    keys = [line.partition("=")[0] for line in asked["settings"]]
-    assert keys == ["topology", "nodes", "c", "expect", "k_counter"]
 
 
 @pytest.mark.parametrize("order", [*permutations(["width=1,2", "fan_out=1,3", "protocol={}"])])
@@ -173,15 +157,14 @@ def test_a_keyword_means_the_option_although_only_the_swept_values_load(plan, tm
         assert "expect" not in plan("sweep", protocols=file, expect="acks", **stream)
 
 
-@pytest.mark.long
-def test_a_bare_name_of_both_an_option_and_a_parameter_keeps_its_released_meaning(
-    tmp_path: Path,
-) -> None:
+@pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+def test_the_order_of_the_arguments_does_not_change_the_meaning_of_a_name(tmp_path: Path) -> None:
     tree, mine = tmp_path / "tree.py", tmp_path / "mine.py"
     tree.write_text(TOPOLOGY.replace('{name}: str = ""', "fan_out: int = 2, width: int = 2"))
     mine.write_text(PROTOCOL.format(name="width"))
-    settings = ["nodes=8", "fan_out=3", f"topology={tree}"]
-    cell = experiment.load("latency", settings=settings).cells[0]
-    assert (cell.options["fan_out"], cell.parameters["fan_out"]) == (3, 2)
-    cell = experiment.load("latency", settings=[*settings, "width=5", f"protocol={mine}"]).cells[0]
-    assert (cell.options["width"], cell.parameters["width"]) == (1, 5)
+    for order in permutations(["fan_out=3", f"topology={tree}"]):
+        cell = experiment.load("latency", settings=["nodes=8", *order]).cells[0]
+        assert (cell.options["fan_out"], cell.parameters["fan_out"]) == (2, 3)
+    for order in permutations(["width=5", f"topology={tree}", f"protocol={mine}"]):
+        cell = experiment.load("latency", settings=["nodes=8", *order]).cells[0]
+        assert (cell.options["width"], cell.parameters["width"]) == (5, 2)

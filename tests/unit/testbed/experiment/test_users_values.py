@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from agents import _edge_list, registry
+from agents import edge_list, registry
 from testbed import experiment
 from testbed.errors import Notice, UsageError
 
@@ -46,7 +46,7 @@ def test_a_typed_edge_list_gives_the_overlay_and_its_size(edges):
     Path("line.txt").write_text(edges)
     with pytest.warns(Notice, match="line.txt"):
         (cell,) = cells("protocol=gossipsub", "overlay=./line.txt")
-    assert _edge_list.parse(cell.overlay, cell.nodes) == ((1,), (0, 2), (1, 3), (2,))
+    assert edge_list.parse(cell.overlay, cell.nodes) == ((1,), (0, 2), (1, 3), (2,))
 
 
 def test_a_protocol_is_found_beside_its_experiment_with_its_settings():

@@ -8,11 +8,11 @@ import pytest
 
 import testbed
 from testbed.analysis import metrics
-from testbed.analysis.summaries import cell_summary
-from testbed.analysis.verdicts import rules
-from testbed.records import _analysis_cache, _computed, run_directory
+from testbed.records import analysis_cache, computed, run_directory
 from testbed.reports import redraw
 from testbed.reports.html import content
+from testbed.summary.rows import cell_summary
+from testbed.verdicts import rules
 
 pytestmark = pytest.mark.long
 
@@ -29,17 +29,28 @@ def run_dir(tmp_path_factory):
 
 def test_a_link_in_place_of_the_cache_is_not_followed(run_dir, tmp_path) -> None:
     copy = shutil.copytree(run_dir, tmp_path / "copy")
-    (copy / _analysis_cache.FILE).unlink()
-    (copy / _analysis_cache.FILE).symlink_to(tmp_path / "notes")
-    _analysis_cache.save_cache(copy, run_directory.load(copy))
+    (copy / analysis_cache.FILE).unlink()
+    (copy / analysis_cache.FILE).symlink_to(tmp_path / "notes")
+    analysis_cache.save_cache(copy, run_directory.load(copy))
     assert not (tmp_path / "notes").exists()
+
+
+def test_nothing_is_stored_if_the_code_has_changed_since_it_was_loaded(
+    run_dir, tmp_path, monkeypatch
+) -> None:
+    copy = shutil.copytree(run_dir, tmp_path / "copy")
+    (copy / analysis_cache.FILE).unlink()
+    (tmp_path / "edited.py").touch()
+    monkeypatch.setattr(analysis_cache, "_list_code", lambda: [tmp_path / "edited.py"])
+    analysis_cache.save_cache(copy, run_directory.load(copy))
+    assert not (copy / analysis_cache.FILE).exists()
 
 
 def test_the_stored_results_equal_new_ones(run_dir, monkeypatch) -> None:
     fresh = run_directory.load(run_dir)
     rows, per_run = cell_summary.summarize_cells(fresh), metrics.per_run(fresh)
     monkeypatch.delattr(cell_summary, "_compute_rows")
-    monkeypatch.delattr(metrics._registry, "_compute_metrics")
+    monkeypatch.delattr(metrics.registry, "_compute_metrics")
     (tables,) = redraw.tables_of(run_dir)
     assert cell_summary.summarize_cells(tables) == rows
     assert metrics.per_run(tables)[metrics_of(per_run)].equals(per_run[metrics_of(per_run)])
@@ -49,7 +60,7 @@ def test_plots_are_redrawn_alike_without_sampling_the_reference(tmp_path, monkey
     options = {"seed": 1, "results": tmp_path, "plots": True, "progress": False}
     run_dir = testbed.simulate("latency", nodes=[4, 8, 16], repeats=3, **options).run_dir
     before = {path: path.read_bytes() for path in (run_dir / "plots").glob("*.csv")}
-    monkeypatch.setattr(_computed, "predictions", {})
+    monkeypatch.setattr(computed, "predictions", {})
     monkeypatch.delattr(rules, "reference_sample")
     redraw.redraw(run_dir, ["overview", "dissemination_time", "infection_curve"], formats=["svg"])
     assert b"predicted" in before[run_dir / "plots" / "infection_curve.csv"]
@@ -58,7 +69,7 @@ def test_plots_are_redrawn_alike_without_sampling_the_reference(tmp_path, monkey
 
 def test_the_page_uses_the_stored_results(run_dir, monkeypatch) -> None:
     monkeypatch.delattr(cell_summary, "_compute_rows")
-    monkeypatch.delattr(metrics._registry, "_compute_metrics")
+    monkeypatch.delattr(metrics.registry, "_compute_metrics")
     page, _ = content.load_content(run_dir)
     assert len(page.experiments) == 1
 
@@ -67,12 +78,12 @@ def metrics_of(frame) -> list[str]:
     return [name for name in metrics.names() if name in frame]
 
 
-@pytest.mark.parametrize("changed", ["code", "health.json", _analysis_cache.FILE])
+@pytest.mark.parametrize("changed", ["code", "health.json", analysis_cache.FILE])
 def test_a_change_makes_the_cache_invalid(run_dir, changed, tmp_path, monkeypatch) -> None:
     copy = shutil.copytree(run_dir, tmp_path / "copy")
     if changed == "code":
-        monkeypatch.setattr(_analysis_cache, "_compute_code_crc", lambda: 0)
+        monkeypatch.setattr(analysis_cache, "_compute_code_crc", lambda: 0)
     else:
         (copy / changed).write_text((copy / changed).read_text() + " ")
     (tables,) = redraw.tables_of(copy)
-    assert _computed.memoize_result(tables, "summary", lambda: "computed") == "computed"
+    assert computed.memoize_result(tables, "summary", lambda: "computed") == "computed"

@@ -188,3 +188,10 @@ def test_a_damaged_table_is_an_error_that_names_it(tmp_path: Path) -> None:
     file.write_bytes(b"\xff" * file.stat().st_size)
     with pytest.raises(RunError, match="table runs is damaged; run again"):
         Checkpoints(tmp_path / "x", reads=True).table("runs")
+
+
+def test_an_error_names_the_file_that_is_missing(tmp_path):
+    begun(tmp_path / "x")
+    (tmp_path / "x/runs.arrows").unlink()
+    with pytest.raises(RunError, match=r"runs\.arrows: No such file"):
+        Checkpoints(tmp_path / "x", reads=True)

@@ -11,20 +11,21 @@ from typing import Any
 import pandas as pd
 import pytest
 
-from testbed.analysis import claims
-from testbed.analysis.summaries import cell_summary
+from testbed import claims
 from testbed.errors import UsageError
 from testbed.experiment import Experiment
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.reports import redraw
-from testbed.reports._run_verdicts import read_verdicts
-from testbed.reports.outcome import Outcome
+from testbed.reports.terminal.outcome import Outcome
+from testbed.reports.terminal.run_verdicts import read_built_in_verdicts
 from testbed.runner import emulation, simulation
 from testbed.runner import sweep as sweeps
+from testbed.runner.sweep.entry import TABLE
 from testbed.runner.sweep.plan import Plan
-from testbed.runner.validation import _plans
+from testbed.runner.validation import plans
 from testbed.runner.validation.entry import validate
+from testbed.summary.rows import cell_summary
 
 STORED = Path(__file__).parents[3] / "data" / "format2"
 SETTINGS = ("nodes=4,8", "protocol=push", "repeats=2", "rounds=2", "round_s=0.2")
@@ -85,7 +86,7 @@ def test_a_validation_is_plotted_and_judged_from_any_folder(
     judged = [row.row() for row in claims.judge(["C1", "C11"], tables) if row.part in parts]
     for key in ("claim", "part", "verdict"):
         assert [row[key] for row in judged] == [row[key] for row in written]
-    opened = read_verdicts(validation)  # the stored counts of C11 are rounds
+    opened = read_built_in_verdicts(validation)  # the stored counts of C11 are rounds
     assert [row.runs for row in opened] == [row["runs"] for row in judged]
     assert {row.runs for row in opened if row.claim == "C11"} == {len(tables[1].runs)}
 
@@ -109,7 +110,7 @@ def test_an_unfinished_validation_goes_on_with_its_own_code_only(
     assert path.read_text() == before
 
     header, *lines = before.splitlines()
-    request = _plans.make(names, **asked).request
+    request = plans.make(names, **asked).request
     same = {key: request[key] for key in ("code", "kernel", "python")}
     path.write_text("\n".join([json.dumps(json.loads(header) | same), *lines]) + "\n")
     ran = stored / "ran.txt"  # experiments that skip run in other processes
@@ -141,7 +142,7 @@ def planned() -> Plan:
 @pytest.mark.long
 def test_a_stored_sweep_opens_but_resumes_only_with_its_own_code(stored: Path) -> None:
     (folder,) = stored.glob("sweeps/*")
-    table = pd.read_parquet(folder / sweeps.TABLE)
+    table = pd.read_parquet(folder / TABLE)
     for row in table.itertuples():
         tables = run_directory.load(folder / row.run_dir)
         (now,) = cell_summary.summarize_cells(tables)

@@ -6,24 +6,25 @@ import pytest
 
 import testbed
 from testbed.errors import UsageError
-from testbed.records import _inner_runs, run_directory
+from testbed.records import inner_runs, run_directory
+from testbed.records.upgrade import FORMAT
 
 
 def store(results: Path, name: str = "latency", **manifest) -> Path:
     with run_directory.new_run(results, name, 1) as directory:
-        directory.write_json(run_directory.MANIFEST, manifest)
+        directory.write_json(run_directory.MANIFEST, {"format": FORMAT, **manifest})
         return directory.finish()
 
 
 def test_latest_follows_validations_until_the_user_has_a_result(tmp_path: Path) -> None:
     latest = tmp_path / "latency/latest"
     store(tmp_path, "validation", runs=[str(store(tmp_path))])  # as older versions did
-    with _inner_runs.mark_runs_as_inner():
+    with inner_runs.mark_runs_as_inner():
         for _ in range(2):
             assert store(tmp_path) == latest.resolve()
             assert store(tmp_path, "validation") == run_directory.find("validation", tmp_path)
     own = store(tmp_path)
-    with _inner_runs.mark_runs_as_inner():
+    with inner_runs.mark_runs_as_inner():
         store(tmp_path)
     assert latest.resolve() == own
     latest.unlink()  # as on a drive without links

@@ -5,11 +5,10 @@ from dataclasses import replace
 import pytest
 
 import testbed
-from testbed import experiment
-from testbed.analysis import claims
-from testbed.analysis.verdicts.verdict import VERIFIED
+from testbed import claims, experiment
 from testbed.errors import Notice, UsageError
-from testbed.reports import text_tables
+from testbed.reports.terminal import text_tables
+from testbed.verdicts.verdict import VERIFIED
 from tests import meshes
 from topologies import catalog
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from testbed.errors import Notice, UsageError
-from testbed.records._named_result import find_result
+from testbed.records.named_result import find_result
 
 
 def store(folder: Path, file: str = "manifest.json") -> Path:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from testbed import commit
+from testbed.install import commit
 from testbed.records import provenance
 
 

@@ -12,15 +12,15 @@ import pytest
 import testbed
 from agents import groups
 from testbed.analysis.queries import cell_conditions, streams
-from testbed.analysis.summaries import network_line
-from testbed.analysis.summaries._hierarchy_line import describe_hierarchies
-from testbed.analysis.theory._network_load import network_load
-from testbed.analysis.verdicts._predicted_load import predicted_load
-from testbed.emulator.counters import _copies
+from testbed.analysis.theory.network_load import network_load
+from testbed.emulator.counters import copies
 from testbed.records.fidelity.packet_counts import Count, select_leaving_core
 from testbed.records.loads import sum_amounts
-from testbed.reports.plots._view import View
+from testbed.reports.plots.view import View
 from testbed.simulator.events import unicast_paths
+from testbed.summary.answer import network_line
+from testbed.summary.answer.hierarchy_line import describe_hierarchies
+from testbed.verdicts.predicted_load import predicted_load
 from tests import meshes
 from tests.tiers import first_seeds
 from tests.unit.testbed.reports.plots.test_loads import drawn
@@ -131,8 +131,8 @@ def test_each_copy_of_a_multicast_counts_where_it_leaves_the_core():
 def test_only_the_unicast_part_of_a_count_returns_to_the_core():
     graph = meshes.plain([(hub, leaf) for hub in ("hub1", "hub2") for leaf in "abcd"], hosts=6)
     sides = {"eth0": "hub1", "eth1": "hub2"}
-    rows = [("eth0", "eth1", 1, 2, 80), (_copies.name_input(1), "eth1", 1, 3, 300)]
-    counts = _copies.make_counts("a", sides, rows)
+    rows = [("eth0", "eth1", 1, 2, 80), (copies.name_input(1), "eth1", 1, 3, 300)]
+    counts = copies.make_counts("a", sides, rows)
     assert select_leaving_core(graph, counts) == [Count("a", "hub1", "hub2", 1, -2, -80)]
     amounts = sum_amounts(graph, counts, {1}, with_own=True)
     assert amounts[graph.numbers["a"]].tolist() == [5, 380, 0, 0, 2, 80]

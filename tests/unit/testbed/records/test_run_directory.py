@@ -19,6 +19,7 @@ from testbed.records.atomic_files import PARTIAL, ResultsError
 from testbed.records.run_directory import RunDirectory
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import COLUMNS
+from testbed.records.upgrade import FORMAT
 
 
 def write_whole(folder: Path, experiment: str = "latency", seed: int = 7) -> Path:
@@ -26,7 +27,7 @@ def write_whole(folder: Path, experiment: str = "latency", seed: int = 7) -> Pat
         for name in run_directory.TABLES:
             directory.write_table(name, pd.DataFrame(columns=list(COLUMNS[name])))
         named = {"experiment": {"name": experiment, "cells": []}, "seed": seed}
-        directory.write_json("manifest.json", {"format": run_directory.FORMAT, **named})
+        directory.write_json("manifest.json", {"format": FORMAT, **named})
         directory.write_json("health.json", {"ok": True, "reasons": [], "unexplained": []})
         return directory.finish()
 
@@ -126,7 +127,7 @@ def test_without_a_link_to_it_the_newest_run_is_found(tmp_path: Path, dangling: 
 
 
 def fill(directory: RunDirectory) -> None:
-    directory.write_json("manifest.json", {"format": run_directory.FORMAT})
+    directory.write_json("manifest.json", {"format": FORMAT})
 
 
 def test_a_results_folder_that_disappears_during_a_run_is_made_again(tmp_path: Path) -> None:
@@ -209,7 +210,7 @@ def test_a_run_that_is_broken_off_leaves_nothing(
 def test_a_partial_run_is_not_read(tmp_path: Path) -> None:
     partial = tmp_path / "latency" / f"{PARTIAL}x"
     partial.mkdir(parents=True)
-    (partial / "manifest.json").write_text(json.dumps({"format": run_directory.FORMAT}))
+    (partial / "manifest.json").write_text(json.dumps({"format": FORMAT}))
     with pytest.raises(RunError, match="never finished"):
         run_directory.load(partial)
     assert run_directory.complete_runs(tmp_path) == []
@@ -236,7 +237,7 @@ def test_the_run_under_way_is_not_taken_for_an_abandoned_one(tmp_path: Path) -> 
 def test_another_format_is_refused_by_number(tmp_path: Path) -> None:
     run = write_whole(tmp_path)
     (run / "manifest.json").write_text('{"format": 99}')
-    with pytest.raises(RunError, match=r"format 99, this version reads 2"):
+    with pytest.raises(RunError, match=r"newer version wrote this result in format 99, .* upgrade"):
         run_directory.load(run)
 
 
@@ -333,7 +334,7 @@ def test_runs_that_begin_and_clear_up_at_once_do_no_harm(tmp_path: Path) -> None
     try:
         for seed in range(100):
             with run_directory.new_run(tmp_path, "latency", seed) as directory:
-                directory.write_json("manifest.json", {"format": run_directory.FORMAT})
+                directory.write_json("manifest.json", {"format": FORMAT})
                 directory.finish()
     finally:
         end.set()

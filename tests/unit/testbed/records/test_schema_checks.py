@@ -21,9 +21,10 @@ from testbed.progress import Progress
 from testbed.records import run_directory, schema_checks
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import RunTables
+from testbed.records.upgrade import FORMAT
 from testbed.reports import plots, redraw
-from testbed.reports.docs import claims as claims_page
 from testbed.runner import simulation
+from tools.manual import claims as claims_page
 
 SETTINGS = ("nodes=8", "protocol=push")
 Damage = Callable[[Path], object]
@@ -86,7 +87,7 @@ def column(name: str, column: str, values: str | None) -> Damage:
 
 
 DAMAGES: dict[str, tuple[Damage, str]] = {
-    "newer format": (manifest(format=run_directory.FORMAT + 1), "this version reads"),
+    "newer format": (manifest(format=FORMAT + 1), "this version reads"),
     "older format": (manifest(format=1), "this version reads"),
     "no format": (manifest(format=None), "format None"),
     "no experiment": (manifest(experiment=[]), "names no experiment"),
@@ -177,8 +178,8 @@ def test_runs_of_a_second_directory_are_drawn_with_those_of_the_first(
     [
         (None, "missing"),
         (b"{", "not JSON"),
-        (b'{"verdicts": 1}', "not verdicts"),
-        (b'{"verdicts": [{}]}', "not verdicts"),
+        (b'{"verdicts": 1}', "verdicts is 1, not a JSON list"),
+        (b'{"verdicts": [{}]}', "verdicts[0].claim is missing"),
     ],
 )
 def test_invalid_verdict_files_leave_the_page_unchanged(
@@ -229,7 +230,7 @@ def test_a_tables_path_is_literal(
 ) -> None:
     shutil.copytree(whole, tmp_path / folder)
     monkeypatch.chdir(tmp_path)
-    assert len(schema_checks.read_table(Path(folder, "runs.parquet"), "runs")) == 2
+    assert len(run_directory.read_table(Path(folder), "runs")) == 2
 
 
 def test_an_unreadable_table_is_not_called_damaged(
@@ -240,4 +241,4 @@ def test_an_unreadable_table_is_not_called_damaged(
 
     monkeypatch.setattr(pa, "OSFile", refuse)
     with pytest.raises(RunError, match=r"runs\.parquet: Permission denied; specify a readable run"):
-        schema_checks.read_table(whole / "runs.parquet", "runs")
+        run_directory.read_table(whole, "runs")

@@ -112,7 +112,7 @@ def test_a_resumed_run_has_the_same_files_as_an_uninterrupted_one(
 def test_finished_runs_of_a_long_cell_are_not_simulated_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("testbed.runner.simulation._events.PART_EVENTS", 0)  # each run is a part
+    monkeypatch.setattr("testbed.runner.simulation.events.PART_EVENTS", 0)  # each run is a part
     begun: list[int] = []
     start = simulation.EventSimulation._start_simulation
 

@@ -1,4 +1,4 @@
-"""Tests of testbed.reports.redraw: of which runs, and what is said when plots cannot be written."""
+"""Which runs `redraw` plots, and what it says when plots cannot be written."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from testbed.analysis import claims
+from testbed import claims
 from testbed.records.atomic_files import ResultsError
 from testbed.reports import plots, redraw
 

@@ -9,8 +9,8 @@ from matplotlib.text import Text
 import testbed
 from testbed.cli.commands.report import plot
 from testbed.errors import Notice, UsageError
-from testbed.records._code_changes import describe_code_changes
-from testbed.reports.plots import _style
+from testbed.records.code_changes import describe_code_changes
+from testbed.reports.plots.style import theme
 
 pytestmark = pytest.mark.long
 
@@ -88,7 +88,7 @@ def test_a_plot_of_the_largest_size_names_the_only_result_that_has_it(versions):
     with pytest.warns(Notice, match="The code of mine differs"):
         figure = versions[0].plot("infection_curve", beside=versions[2], where={"protocol": "mine"})
     assert "N = 10: _$v_2$ only" in figure.get_suptitle()
-    assert "Only runs from _$v_2$ are drawn." in _style.captions[figure]
+    assert "Only runs from _$v_2$ are drawn." in theme.captions[figure]
 
 
 def invoke(result, *words):

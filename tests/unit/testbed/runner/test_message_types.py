@@ -9,7 +9,7 @@ from testbed.analysis import metrics
 from testbed.progress import Progress
 from testbed.records.tables import RunTables
 from testbed.runner import simulation
-from testbed.runner._manifest import describe_message_types
+from testbed.runner.manifest_entries import describe_message_types
 
 PROTOCOL = """
 from dataclasses import dataclass

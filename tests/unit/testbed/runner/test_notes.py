@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from testbed.runner._notes import describe_user_networks
+from testbed.runner.notes import describe_user_networks
 from topologies import catalog
 from topologies.formats import manifest_json
 

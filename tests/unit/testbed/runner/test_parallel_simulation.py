@@ -14,11 +14,11 @@ from rich.file_proxy import FileProxy
 
 from agents import registry
 from testbed import experiment
-from testbed.emulator.kernel._child_process import ChildProcess
+from testbed.emulator.kernel.child_process import ChildProcess
 from testbed.progress import Progress
 from testbed.runner import simulation
-from testbed.runner.simulation import _costs, _events, _shared_state
-from testbed.runner.simulation._parallel import OrderedWork
+from testbed.runner.simulation import costs, events, shared_state
+from testbed.runner.workers.parallel import OrderedWork
 
 pytestmark = pytest.mark.long
 
@@ -40,15 +40,15 @@ class Own(push.Push):
 @pytest.fixture(autouse=True)
 def simulated_here(monkeypatch):
     """Makes tiny experiments fork. Gives the runs that this process has simulated itself."""
-    monkeypatch.setattr(_events, "_SMALL_S", 0)
-    monkeypatch.setattr(_events, "PART_EVENTS", 300)
-    runs, end = [], _events.EventSimulation._finish_run
+    monkeypatch.setattr(events, "_SMALL_S", 0)
+    monkeypatch.setattr(events, "PART_EVENTS", 300)
+    runs, end = [], events.EventSimulation._finish_run
 
     def noted(self, replicate, *rest):
         runs.append(replicate.order.run)
         end(self, replicate, *rest)
 
-    monkeypatch.setattr(_events.EventSimulation, "_finish_run", noted)
+    monkeypatch.setattr(events.EventSimulation, "_finish_run", noted)
     return runs
 
 
@@ -135,7 +135,7 @@ def test_copies_of_shipped_protocols_have_only_state_that_can_be_seen(tmp_path):
         copy = shutil.copy(registry.FOLDER / f"{name}.py", tmp_path / f"my_{name}.py")
         registry.load(str(copy))
         assert (
-            _shared_state.take_snapshot([copy]) == _shared_state.take_snapshot([copy]) is not None
+            shared_state.take_snapshot([copy]) == shared_state.take_snapshot([copy]) is not None
         ), name
 
 
@@ -148,7 +148,7 @@ def test_a_child_writes_past_the_progress_bar(monkeypatch, capfd):
 
 
 def test_little_memory_means_one_process(tmp_path, monkeypatch, simulated_here):
-    monkeypatch.setattr(_costs, "free_bytes", lambda: 300_000)
+    monkeypatch.setattr(costs, "free_bytes", lambda: 300_000)
     files(small(), tmp_path, 2)
     assert simulated_here == [*range(1, 9)]
 

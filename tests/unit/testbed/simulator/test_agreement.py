@@ -30,6 +30,7 @@ from testbed.simulator.events.trace_recorder import DELIVER, DUPLICATE, RECEIVE,
 from testbed.simulator.events.unicast_paths import Network
 from testbed.simulator.oracles.reference import sample
 from testbed.simulator.rounds import rumor as rounds
+from tests.formulas import sd_sends
 from tests.tiers import further
 from topologies import two_subnets
 
@@ -176,7 +177,7 @@ def test_sends_to_the_last_infection_are_a_coupon_collectors(
     if timing in ("free", "poisson"):
         counts.append((drawn.sends, loss_ratio))
     for count, loss in counts:
-        sd = coupon_collector.sd_sends(NODES, loss)
+        sd = sd_sends(NODES, loss)
         assert abs(count.mean() - coupon_collector.mean_sends(NODES, loss)) < 4 * sd / runs**0.5
         assert count.std() == pytest.approx(sd, rel=0.25)
 

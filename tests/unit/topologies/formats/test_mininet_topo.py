@@ -14,14 +14,14 @@ from mininet.topo import Topo
 from testbed.emulator import network
 from testbed.emulator.shell import script_topology
 from testbed.errors import Notice
-from tests.unit.topologies.trees import campus
+from tests.unit.topologies.trees import campus, read
 from topologies.formats import manifest_json
-from topologies.formats.mininet_topo import extract_wiring, read
+from topologies.formats.mininet_topo import extract_wiring
 from topologies.formats.wiring import End, Wire, Wiring
 from topologies.formats.wiring_graph import convert
 from topologies.graph import Graph, Impairment
-from topologies.parts.errors import GraphError
-from topologies.parts.parameters import describe
+from topologies.model.errors import GraphError
+from topologies.parameters.signature import describe
 
 
 def test_names_addresses_and_the_core_are_those_of_the_topo() -> None:
@@ -137,7 +137,7 @@ RING = "h1-s2 h2-s3 s1-s2:0.5 s2-s3 s3-s1"
 def test_any_shape_keeps_its_loss_and_reports_the_omitted_parts(
     links: str, hosts: int, cores: str, lost: float, left_out: str
 ) -> None:
-    graph, _, remarks = convert(wired(links), "mine")
+    graph, _, remarks, _ = convert(wired(links), "mine")
     assert (graph.nodes, "".join(graph.cores), loss(graph)) == (hosts, cores, lost)
     assert remarks[0].startswith(left_out or "its addresses")
     assert manifest_json.from_text(manifest_json.to_text(graph)) == graph
@@ -153,7 +153,7 @@ def test_any_shape_keeps_its_loss_and_reports_the_omitted_parts(
 def test_a_host_that_only_routers_depend_on_stays_a_host(
     links: str, hosts: int, left_out: str
 ) -> None:
-    graph, _, remarks = convert(wired(links), "mine")
+    graph, _, remarks, _ = convert(wired(links), "mine")
     assert (graph.nodes, [*graph.numbers], loss(graph)) == (hosts, ["r1"], 0.5)
     assert left_out in "; ".join(remarks)
 
@@ -182,7 +182,7 @@ def test_no_host_of_a_random_network_vanishes_unnamed() -> None:
         pairs = [(node, rng.choice(nodes[:at])) for at, node in enumerate(nodes) if at]
         pairs += [tuple(rng.sample(nodes, 2)) for _ in range(rng.randrange(4))]
         links = " ".join(f"{a}-{b}:{rng.choice((0, 0, 0.5))}" for a, b in pairs)
-        graph, _, remarks = convert(wired(links), "mine", spanning_tree=rng.random() < 0.5)
+        graph, _, remarks, _ = convert(wired(links), "mine", spanning_tree=rng.random() < 0.5)
         kept = {each.name for each in (*graph.hosts, *graph.routers)}
         named = re.findall(r"r\d", "".join(r for r in remarks if r.startswith("routers behind")))
         assert kept.isdisjoint(named), links

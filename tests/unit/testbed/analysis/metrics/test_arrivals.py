@@ -9,11 +9,12 @@ from typing import Any
 import pytest
 
 from testbed import experiment
-from testbed.analysis.summaries import cell_summary, headline
 from testbed.progress import Progress
 from testbed.records import run_directory
-from testbed.reports import text_tables
+from testbed.reports.terminal import text_tables
 from testbed.runner import simulation
+from testbed.summary.answer import headline
+from testbed.summary.rows import cell_summary
 
 pytestmark = pytest.mark.long
 
@@ -43,7 +44,7 @@ def test_half_of_the_hosts_are_100_ms_farther(tmp_path: Path, kind: list[str]) -
     assert found == pytest.approx([0.01, 0.11, 0.11, (19 * 0.01 + 20 * 0.11) / 40])
     assert "all 40 hosts in a mean of 110 ms" in headline.make_headline(rows)
     table = {column.head: column.cells for column in text_tables.make_summary_columns(rows)}
-    times = {"ms to 50%": ["10"], "ms to 95%": ["110"], "ms to all": ["110"]}
+    times = {"mean ms to 50%": ["10"], "mean ms to 95%": ["110"], "ms to all": ["110"]}
     times = {"mean ms to last": ["110"], "max ms to last": ["110"]} if kind else times
     assert {head: cells for head, cells in table.items() if "ms" in head} == times
 

@@ -134,7 +134,7 @@ def test_a_skipped_metric_would_have_been_nan_anyway(made: RunTables, computed: 
     for name, metric in skipped.items():
         assert metric.compute(made).isna().all(), name
         frame = (metrics.per_run if metric.OF == "run" else metrics.per_batch)(made)
-        assert frame[name].isna().all(), name
+        assert metric.OF == "cell" or frame[name].isna().all(), name
 
 
 def test_a_metric_is_not_computed_for_runs_that_it_does_not_apply_to(
@@ -203,4 +203,4 @@ def test_a_multicast_of_a_program_adds_packets_to_those_of_an_idle_group() -> No
     tables = synthetic.program((8,), 3)
     packets = [80, 80, 80]
     tables.batches["core_packets"] = [20, *packets]
-    assert metrics.added_core_packets.compute(tables).tolist()[1:] == [60, 60, 60]
+    assert metrics.load("added_core_packets").compute(tables).tolist()[1:] == [60, 60, 60]

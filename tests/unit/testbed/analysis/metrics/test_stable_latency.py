@@ -12,12 +12,12 @@ import pytest
 from testbed import experiment
 from testbed.analysis import metrics
 from testbed.analysis.queries import notes
-from testbed.analysis.verdicts import bounds
-from testbed.emulator.programs._maelstrom import list_neighbours
+from testbed.emulator.programs.maelstrom import list_neighbours
 from testbed.experiment.programs.note_names import TRANSIT
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner import simulation
+from testbed.verdicts.bounds import thresholds
 
 pytestmark = pytest.mark.long
 
@@ -84,7 +84,7 @@ def test_a_bound_is_open_within_our_lateness_but_not_within_a_wait(
     share = 0.01 if above_s < 0 else 0.99  # so that one run decides
     bound = {"metric": "median_stable_latency", "most": figures(late)[0] - above_s, "share": share}
     manifest = {**late.manifest, "experiment": {**late.manifest["experiment"], "expect": [bound]}}
-    (judged,) = bounds.judge(replace(late, manifest=manifest))
+    (judged,) = thresholds.judge(replace(late, manifest=manifest))
     assert judged.verdict == verdict
     assert ("delay of up to 2 ms" in str(judged.reasons)) == (verdict == "inconclusive")
 

@@ -5,7 +5,7 @@ import math
 import pytest
 
 from testbed.analysis import metrics
-from testbed.analysis.metrics import _registry
+from testbed.analysis.metrics import registry
 
 
 @pytest.mark.parametrize(
@@ -20,8 +20,8 @@ from testbed.analysis.metrics import _registry
     ],
 )
 def test_the_unit_gives_the_traits_that_are_not_declared(monkeypatch, arguments, expected):
-    monkeypatch.setitem(_registry._METRICS, "mine", metrics.metric(**arguments)(lambda _: None))
-    traits = _registry.traits("mine")
+    monkeypatch.setitem(registry._METRICS, "mine", metrics.metric(**arguments)(lambda _: None))
+    traits = registry.traits("mine")
     assert (traits.kind, traits.range, traits.better) == expected
 
 
@@ -33,7 +33,6 @@ def test_the_unit_gives_the_traits_that_are_not_declared(monkeypatch, arguments,
         ("if_missed", True),
         ("range", (1, 0)),
         ("range", 1),
-        ("waits_for", 50),
         ("mean_over", "hosts"),
     ],
 )

@@ -8,18 +8,20 @@ import pytest
 import scipy.stats
 
 import testbed
-from testbed import experiment
-from testbed.analysis import claims, metrics
-from testbed.analysis.queries import _fault_draws
-from testbed.analysis.stats._clustered import ClusteredProportion
+from testbed import claims, experiment
+from testbed.analysis import metrics
+from testbed.analysis.queries import fault_draws
+from testbed.analysis.stats.clustered import ClusteredProportion
 from testbed.analysis.stats.estimates import Proportion
-from testbed.analysis.summaries import cell_summary, differences, figures
-from testbed.analysis.verdicts import bounds
 from testbed.errors import Notice
-from testbed.experiment.batches import batches
+from testbed.experiment.plan.batches import batches
+from testbed.records import run_directory
 from testbed.records.tables import RunTables
-from testbed.runner._stored_result import StoredResult
-from testbed.runner.simulation import _events
+from testbed.runner.simulation import events
+from testbed.runner.stored.stored_result import StoredResult
+from testbed.summary.answer import differences
+from testbed.summary.rows import cell_summary, figures
+from testbed.verdicts.bounds import thresholds
 
 LOAD = "core_packets_per_round"
 FILE = f"""
@@ -53,7 +55,7 @@ def simulate(folder: Path, **keywords):
 
 def simulate_with_batches_of_real_time(folder: Path, concurrent: int, **keywords):
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(_events, "batches", lambda *arguments, simulated: batches(*arguments))
+        patch.setattr(events, "batches", lambda *arguments, simulated: batches(*arguments))
         return simulate(folder, concurrent=concurrent, **keywords)
 
 
@@ -80,46 +82,44 @@ def test_table_and_compare_have_the_scatter_of_draws(four_draws: RunTables) -> N
         estimate = figures.figure(name).mean(row).estimate
         assert (estimate.se, estimate.df) == pytest.approx((scipy.stats.sem(means), 3))
         group = differences.Group("all", four_draws)
-        assert differences._collect_samples(group, [name])[0, name] == pytest.approx(means)
+        compared = differences._collect_samples(group, [name])[0, name].estimate
+        expected = means.mean(), scipy.stats.sem(means), 3
+        assert (compared.value, compared.se, compared.df) == pytest.approx(expected)
 
 
 def test_the_binomial_interval_counts_draws(four_draws: RunTables) -> None:
     (row,) = cell_summary.summarize_cells(four_draws)
     assert row["reached_all"]["low"] == pytest.approx(0.025 ** (1 / 4))
-    assert row["residue"]["high"] == pytest.approx(1 - 0.025 ** (1 / 4))
+    assert row["reached_all"]["binomial_trials"] == 4
 
 
 def test_four_draws_keep_no_bound_on_a_share_of_runs(four_draws: RunTables) -> None:
-    share, load = bounds.judge(four_draws)
+    share, load = thresholds.judge(four_draws)
     assert (share.measured, share.verdict) == (1, "inconclusive")
     assert "4 draws" in str(share.reasons)
     assert load.verdict != "inconclusive"
 
 
-@pytest.mark.parametrize("is_numbered", [True, False])
-def test_the_parts_of_a_batch_are_one_draw(four_draws: RunTables, is_numbered: bool) -> None:
+def test_the_parts_of_a_batch_are_one_draw(four_draws: RunTables) -> None:
     parts = [
-        {key: value for key, value in each.items() if is_numbered or key != "draw"}
-        | {"runs": [run]}
-        for each in four_draws.manifest["timelines"]
-        for run in each["runs"]
+        each | {"runs": [run]} for each in four_draws.manifest["timelines"] for run in each["runs"]
     ]
     tables = replace(four_draws, manifest={**four_draws.manifest, "timelines": parts})
-    assert _fault_draws.count_shared(tables, tables.runs["run"]) == 4
+    assert fault_draws.count_shared(tables, tables.runs["run"]) == 4
 
 
 def test_named_hosts_are_no_draw(four_draws: RunTables) -> None:
     (cell,) = four_draws.manifest["experiment"]["cells"]
     named = {**cell, "faults": [{**cell["faults"][0], "nodes": [1, 2]}]}
     tables = replace(four_draws, manifest={**four_draws.manifest, "experiment": {"cells": [named]}})
-    assert _fault_draws.count_shared(tables, tables.runs["run"]) == 0
+    assert fault_draws.count_shared(tables, tables.runs["run"]) == 0
 
 
 @pytest.mark.long
 def test_a_single_draw_has_no_interval_and_keeps_no_bound(tmp_path: Path) -> None:
     result = simulate_with_batches_of_real_time(tmp_path, 24)
     assert [result.summary[0][name]["low"] for name in ("rounds_to_all", LOAD)] == [None, None]
-    assert {each.verdict for each in bounds.judge(result.tables)} == {"inconclusive"}
+    assert {each.verdict for each in thresholds.judge(result.tables)} == {"inconclusive"}
     assert "shared their random faults" in str(result.remarks)
 
 
@@ -132,22 +132,25 @@ def test_a_protocol_with_leaders_fails_as_often_as_one_of_them_is_dead(tmp_path:
     (row,) = result.summary
     assert row["reached_all"]["mean"] == pytest.approx(6 * 5 / (8 * 7), abs=0.15)  # 3 sigma
     assert "interval_omits" not in row
-    assert bounds.judge(result.tables)[0].verdict == "refuted"
+    assert thresholds.judge(result.tables)[0].verdict == "refuted"
 
 
 @pytest.mark.long
 def test_an_older_result_keeps_no_bound_by_shared_faults_and_has_no_repeat(tmp_path: Path) -> None:
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(_fault_draws, "are_shared", lambda _: False)
+        patch.setattr(fault_draws, "are_shared", lambda _: False)
         old = simulate_with_batches_of_real_time(tmp_path, 24)
     assert "inconclusive" not in {each.verdict for each in old.verdicts}
     manifest = json.loads((old.run_dir / "manifest.json").read_text()) | {"testbed_code": "older"}
+    manifest["format"] = 2
     del manifest["timelines"][0]["draw"]
     (old.run_dir / "manifest.json").write_text(json.dumps(manifest))
     assert {each.verdict for each in testbed.load(old.run_dir).verdicts} == {"inconclusive"}
     loaded = experiment.load(str(tmp_path / "case.toml"), settings=["concurrent=24"])
     with pytest.warns(Notice, match="fewer runs now share the same random choice"):
-        StoredResult(old.run_dir, manifest).as_repeat(loaded, "simulated")
+        StoredResult(old.run_dir, run_directory.read_manifest(old.run_dir)).as_repeat(
+            loaded, "simulated"
+        )
 
 
 @pytest.mark.long

@@ -12,14 +12,16 @@ import pytest
 
 import testbed
 from testbed.analysis import metrics
-from testbed.analysis.queries import loads, outcomes
-from testbed.analysis.summaries import cell_summary, headline
+from testbed.analysis.queries import outcomes
+from testbed.analysis.queries.load import loads
 from testbed.errors import Notice
 from testbed.experiment import load
 from testbed.progress import Progress
 from testbed.records.tables import RunTables
-from testbed.runner import _manifest
-from testbed.runner.simulation._events import EventSimulation
+from testbed.runner import manifest_entries
+from testbed.runner.simulation.events import EventSimulation
+from testbed.summary.answer import headline
+from testbed.summary.rows import cell_summary
 
 pytestmark = pytest.mark.long
 
@@ -38,7 +40,7 @@ def simulate(tmp_path: Path) -> Simulate:
         experiment = load(str(path))
         simulation = EventSimulation(experiment, 1, Progress(), thin=thin)
         simulation.run()
-        manifest = _manifest.describe_message_types(experiment) | {"evidence": "simulated"}
+        manifest = manifest_entries.describe_message_types(experiment) | {"evidence": "simulated"}
         manifest |= {"experiment": experiment.manifest()}
         manifest |= {"timelines": simulation.checkpoints.joined("timelines")}
         return RunTables(manifest=manifest, health={}, **simulation.tables())

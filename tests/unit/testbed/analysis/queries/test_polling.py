@@ -8,15 +8,16 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
-from testbed.analysis import claims
-from testbed.analysis.queries import _polling, notes
-from testbed.analysis.summaries import _answer, cell_summary, differences
-from testbed.analysis.verdicts import bounds
-from testbed.experiment._bound import Bound
+from testbed import claims
+from testbed.analysis.queries import notes, polling
+from testbed.experiment.expect.bound import Bound
 from testbed.records.tables import RunTables
-from testbed.reports import _table_csv
+from testbed.reports.export import table_csv
+from testbed.summary.answer import assembly, differences
+from testbed.summary.rows import cell_summary
+from testbed.verdicts.bounds import thresholds
 from tests import synthetic
-from tests.unit.testbed.analysis.summaries.test_headline import row
+from tests.unit.testbed.summary.answer.test_headline import row
 
 
 def polled(tables: RunTables, ask_s: float, **manifest: object) -> RunTables:
@@ -30,7 +31,7 @@ def test_a_run_has_its_longest_wait_and_one_without_notes_has_ask_s() -> None:
         for run, wait_s in ((1, 0.0), (2, 0.0), (2, 0.6), (2, 0.4))
     ]
     tables = replace(polled(synthetic.program((8,), 3), 0.5), events=pd.DataFrame(noted))
-    waits = _polling.tabulate_waits(tables)
+    waits = polling.tabulate_waits(tables)
     assert waits["seconds_to_all"].tolist() == [0, 0.6, 0.5]
     assert waits["rounds_to_all"][2] == pytest.approx(0.6 / synthetic.ROUND_S)
 
@@ -42,7 +43,7 @@ def test_a_run_has_its_longest_wait_and_one_without_notes_has_ask_s() -> None:
 def test_a_factor_needs_a_wait_that_is_small_beside_time_and_gap(time, wait, change) -> None:
     late = {"late_by_polling": {"rounds_to_all": wait}, "ask_s": 0.5} if wait else {}
     rows = [row("push", 9, 0.05, rounds_to_all=4), row("mine", 9, 0.05, rounds_to_all=time) | late]
-    answer = _answer.make_answer(rows)
+    answer = assembly.make_answer(rows)
     assert answer.effects[0]["text"].endswith(change or "not comparable")
     assert ("of mine are overestimated by up to ask_s = 0.5 s" in answer.headline) == bool(wait)
     assert differences._assess_comparability("rounds_to_all", rows)["comparable"] == bool(change)
@@ -51,7 +52,7 @@ def test_a_factor_needs_a_wait_that_is_small_beside_time_and_gap(time, wait, cha
 def test_the_csv_file_keeps_the_warnings_on_its_figures(tmp_path: Path) -> None:
     doubts = {"late_by_polling": {"rounds_to_all": 2.5}, "interval_omits": ["links"]}
     rows = [row("push", 9, rounds_to_all=4), row("mine", 9, rounds_to_all=12) | doubts]
-    _table_csv.store(tmp_path, rows)
+    table_csv.store(tmp_path, rows)
     push, mine = pd.read_csv(tmp_path / "table.csv").fillna("").itertuples()
     mismatch = "not comparable: the times include polling delay"
     assert mine.rounds_to_all_note == (
@@ -77,7 +78,7 @@ def test_a_bound_is_decided_only_if_the_wait_does_not_matter(least, most, ask_s,
     expect = [asdict(Bound("seconds_to_all", least=least, most=most, share=0.5))]
     experiment = {**tables.manifest.get("experiment", {}), "expect": expect}
     tables = polled(tables, ask_s, experiment=experiment)
-    assert [each.verdict for each in bounds.judge(tables)] == [verdict]
+    assert [each.verdict for each in thresholds.judge(tables)] == [verdict]
     assert cell_summary.summarize_cells(tables)[0]["late_by_polling"][
         "seconds_to_all"
     ] == pytest.approx(ask_s)

@@ -17,7 +17,7 @@ def stored(*settings: str, first_rule: bool = False) -> dict[str, Any]:
     loaded = experiment.load("latency", settings=["nodes=4", "loss_ratio=0.5", *settings])
     cell: dict[str, Any] = loaded.manifest()["cells"][0]
     if first_rule:
-        del cell["impairment_rule"], cell["run"]["max_horizon_rounds"]
+        cell["impairment_rule"] = 1
     return cell
 
 

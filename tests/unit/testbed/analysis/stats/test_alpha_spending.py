@@ -7,10 +7,10 @@ from collections.abc import Sequence
 import numpy as np
 import pytest
 
-from testbed.analysis import claims
+from testbed import claims
 from testbed.analysis.stats import estimates
-from testbed.analysis.stats.alpha_spending import EARLY, allocate_error_rate, count_new_runs
-from testbed.analysis.verdicts.verdict import ALPHA
+from testbed.analysis.stats.alpha_spending import allocate_error_rate, count_new_runs
+from testbed.verdicts.verdict import ALPHA
 
 LOOKS = (0.3, 0.6, 1.0)
 
@@ -62,7 +62,6 @@ def test_alpha_spending_matches_worked_examples() -> None:
     assert allocate_error_rate([1 / 3, 2 / 3, 1], 0.05) == pytest.approx(
         [0.0019, 0.0130, 0.0352], abs=6e-5
     )
-    assert allocate_error_rate([1 / 2, 1], 0.05, EARLY) == pytest.approx([0.0397, 0.0103], abs=6e-5)
     assert count_new_runs(100, [0.25, 0.5, 1.0], 2) == 50
 
 

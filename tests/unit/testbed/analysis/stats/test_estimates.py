@@ -7,6 +7,7 @@ from functools import partial
 
 import numpy as np
 import pytest
+import scipy.stats
 from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 from scipy.stats import binomtest
@@ -147,12 +148,14 @@ def test_interval_of_an_exponent_covers_the_truth_as_often_as_it_says() -> None:
 
 def test_delta_method_agrees_with_the_bootstrap() -> None:
     sample = np.random.default_rng(3).gamma(9, 1 / 9, 60)
-    bootstrap = estimates.bootstrap_mean(sample, 0.9)
+    bootstrap = scipy.stats.bootstrap(
+        (sample,),
+        np.mean,
+        confidence_level=0.9,
+        n_resamples=5000,
+        random_state=np.random.default_rng(1),
+    ).confidence_interval
     assert estimates.mean(sample).interval(0.9) == pytest.approx(bootstrap, abs=0.02)
-
-
-def test_bootstrap_of_equal_runs_is_a_point() -> None:
-    assert estimates.bootstrap_mean([2.0, 2.0, 2.0]) == (2.0, 2.0)
 
 
 def test_welchs_degrees_of_freedom_for_two_equal_arms() -> None:
@@ -254,10 +257,6 @@ def test_infinite_times_count_as_the_largest() -> None:
     whole, broken = np.arange(100.0), np.where(np.arange(100) < 60, np.arange(100.0), math.inf)
     assert estimates.compare_distributions(whole, whole) > 0.9
     assert estimates.compare_distributions(whole, broken) < 0.01
-
-
-def test_runs_for_a_half_width_match_the_docstring() -> None:
-    assert estimates.count_runs_for_precision(1.33, 0.25) == 109
 
 
 def test_one_size_has_no_exponent() -> None:

@@ -8,18 +8,31 @@ from math import ceil, log
 import numpy as np
 import pytest
 
-from testbed.analysis.theory import asymptotics, branching, demers_1987, mean_field, rumor, srm_star
+from testbed.analysis.theory import asymptotics, branching, demers_1987, rumor, srm_star
 from testbed.analysis.theory.chain import mean
 from testbed.analysis.theory.pull_chain import pull_chain
 from testbed.analysis.theory.push_chain import push_chain
 from testbed.analysis.theory.push_pull_chain import push_pull_chain
+from tests.formulas import (
+    infective_fraction,
+    mean_field,
+    pull_slope,
+    pull_step,
+    push_counter_residue,
+    push_pull_slope,
+    push_residue,
+    push_slope,
+    residue_of_limited_traffic,
+    residue_of_traffic,
+    topology_aware_slope,
+)
 from tests.tiers import further
 
 WORKED = [
-    (mean_field.mean_field("push", 64, 6)[-1], 36.97),
+    (mean_field("push", 64, 6)[-1], 36.97),
     (push_chain(64).mean_infected(6)[-1], 36.82),
-    (mean_field.pull_step(0.1, fan_out=2, success_ratio=0.5), 0.03025),
-    (asymptotics.topology_aware_slope() / asymptotics.push_slope(), 1.59),
+    (pull_step(0.1, fan_out=2, success_ratio=0.5), 0.03025),
+    (topology_aware_slope() / push_slope(), 1.59),
     (push_chain(256, 2).mean_missing(11)[-1], 0.00217),
     (branching.reach(4, loss_ratio=0.5), 0.7968),
 ]
@@ -44,7 +57,7 @@ def test_mean_field_takes_the_mean_step_of_the_exact_chain(
         **keywords,  # type: ignore[arg-type]
     )
     for infected in (1, 7, 25):
-        step = mean_field.mean_field(
+        step = mean_field(
             protocol,
             30,
             1,
@@ -56,29 +69,29 @@ def test_mean_field_takes_the_mean_step_of_the_exact_chain(
 
 
 def test_lossless_pull_raises_the_fraction_to_the_power_of_the_pulls_plus_one() -> None:
-    curve = mean_field.mean_field("pull", 10**9, 1, 3, sources=0.7e9)
-    assert 1 - curve[1] / 1e9 == pytest.approx(mean_field.pull_step(0.3, 3), rel=1e-6)
+    curve = mean_field("pull", 10**9, 1, 3, sources=0.7e9)
+    assert 1 - curve[1] / 1e9 == pytest.approx(pull_step(0.3, 3), rel=1e-6)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("slope", "times"),
     [
-        (asymptotics.push_slope(2), lambda n: mean(push_chain(n, 2).rounds_to_all())),
+        (push_slope(2), lambda n: mean(push_chain(n, 2).rounds_to_all())),
         (
-            asymptotics.push_slope(1, 0.5),
+            push_slope(1, 0.5),
             lambda n: mean(push_chain(n, loss_ratio=0.5).rounds_to_all()),
         ),
         (
-            asymptotics.pull_slope(1, 0.5, legs=1),
+            pull_slope(1, 0.5, legs=1),
             lambda n: mean(pull_chain(n, loss_ratio=0.5, legs=1).rounds_to_all()),
         ),
         (
-            asymptotics.pull_slope(1, 0.3),
+            pull_slope(1, 0.3),
             lambda n: mean(pull_chain(n, loss_ratio=0.3).rounds_to_all()),
         ),
         (
-            asymptotics.push_pull_slope(0.5),
+            push_pull_slope(0.5),
             lambda n: mean(push_pull_chain(n, loss_ratio=0.5).rounds_to_all()),
         ),
     ],
@@ -101,17 +114,17 @@ def test_exact_mean_lies_within_the_published_bounds(nodes: int) -> None:
 def test_residue_formula_is_off_by_the_factor_that_its_docstring_states(
     nodes: int, fan_out: int, low: float, high: float
 ) -> None:
-    rounds = ceil(asymptotics.push_slope(fan_out) * log(nodes)) + 2
+    rounds = ceil(push_slope(fan_out) * log(nodes)) + 2
     chain = push_chain(nodes, fan_out, replacement=True)
     exact = chain.mean_missing(rounds)[-1]
-    assert low <= exact / asymptotics.push_residue(nodes, rounds, fan_out) <= high
+    assert low <= exact / push_residue(nodes, rounds, fan_out) <= high
 
 
 def test_total_loss_gives_infinite_slopes_and_full_residue() -> None:
-    assert asymptotics.push_slope(1, 1.0) == float("inf")
-    assert asymptotics.pull_slope(1, 1.0) == float("inf")
-    assert asymptotics.push_pull_slope(1.0) == float("inf")
-    assert asymptotics.push_residue(100, 50, 1, 1.0) == 99
+    assert push_slope(1, 1.0) == float("inf")
+    assert pull_slope(1, 1.0) == float("inf")
+    assert push_pull_slope(1.0) == float("inf")
+    assert push_residue(100, 50, 1, 1.0) == 99
 
 
 def generations(offspring: np.ndarray, depth: int, cap: int) -> float:
@@ -156,8 +169,8 @@ def test_a_critical_or_subcritical_rumour_dies_out() -> None:
 @pytest.mark.parametrize("k", [1, 2, 3])
 def test_feedback_residue_is_where_the_infective_fraction_comes_back_to_zero(k: int) -> None:
     residue = rumor.feedback_coin_residue(k)
-    assert rumor.infective_fraction(residue, k) == pytest.approx(0.0, abs=1e-12)
-    assert rumor.infective_fraction(residue * 1.01, k) > 0.0
+    assert infective_fraction(residue, k) == pytest.approx(0.0, abs=1e-12)
+    assert infective_fraction(residue * 1.01, k) > 0.0
 
 
 def test_feedback_residue_is_the_end_of_the_differential_equations() -> None:
@@ -194,17 +207,17 @@ def test_short_timers_suppress_nothing() -> None:
 @pytest.mark.parametrize(
     "call",
     [
-        lambda: mean_field.mean_field("pusj", 8, 1),
-        lambda: mean_field.mean_field("push", 8, 1, 8),
-        lambda: mean_field.pull_step(1.5),
+        lambda: mean_field("pusj", 8, 1),
+        lambda: mean_field("push", 8, 1, 8),
+        lambda: pull_step(1.5),
         lambda: branching.reach(-1),
         lambda: branching.infect_and_die_extinction(0),
         lambda: branching.crash_extinction(2, 1.1),
         lambda: rumor.feedback_coin_residue(0),
-        lambda: rumor.infective_fraction(0.0, 1),
-        lambda: rumor.residue_of_traffic(-1),
-        lambda: rumor.residue_of_limited_traffic(-1),
-        lambda: rumor.push_counter_residue(1, 1),
+        lambda: infective_fraction(0.0, 1),
+        lambda: residue_of_traffic(-1),
+        lambda: residue_of_limited_traffic(-1),
+        lambda: push_counter_residue(1, 1),
         lambda: demers_1987.get_table_rows(4),
         lambda: srm_star.expected_requests(1, 2),
         lambda: srm_star.expected_requests(5, 0),

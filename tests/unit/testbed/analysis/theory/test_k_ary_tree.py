@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from testbed.analysis.theory import k_ary_tree
+from tests.formulas import count_cut_off
 
 
 def below(children: dict[int, list[int]], node: int) -> set[int]:
@@ -32,7 +33,7 @@ def test_a_tree_that_is_filled_level_by_level_agrees(nodes: int, arity: int) -> 
         assert set(k_ary_tree.list_descendants(nodes, arity, node)) == below(children, node) - {
             node
         }
-        assert k_ary_tree.count_cut_off(nodes, arity, node) == len(below(children, node))
+        assert count_cut_off(nodes, arity, node) == len(below(children, node))
 
 
 @pytest.mark.parametrize(
@@ -40,4 +41,4 @@ def test_a_tree_that_is_filled_level_by_level_agrees(nodes: int, arity: int) -> 
 )
 def test_invalid_tree_parameters_are_refused(nodes: int, arity: int, failed: int) -> None:
     with pytest.raises(ValueError):
-        k_ary_tree.count_cut_off(nodes, arity, failed)
+        count_cut_off(nodes, arity, failed)

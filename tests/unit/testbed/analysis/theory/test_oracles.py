@@ -12,7 +12,8 @@ from scipy.integrate import solve_ivp
 
 from testbed.analysis.theory import coupon_collector, logistic
 from testbed.analysis.theory.topology_aware_crossings import topology_aware_crossings
-from testbed.analysis.theory.uniform_crossings import uniform_crossings, uniform_exponent
+from testbed.analysis.theory.uniform_crossings import uniform_crossings
+from tests.formulas import sd_sends, uniform_exponent
 
 
 @pytest.mark.parametrize(("nodes", "loss"), [(2, 0.0), (3, 0.0), (4, 0.25)])
@@ -25,7 +26,7 @@ def test_coupon_collector_by_the_distribution_of_sends(nodes: int, loss: float) 
         done, left[0] = left[0], 0.0
         mean, square = mean + send * done, square + send**2 * done
     assert coupon_collector.mean_sends(nodes, loss) == pytest.approx(mean)
-    assert coupon_collector.sd_sends(nodes, loss) == pytest.approx(math.sqrt(square - mean**2))
+    assert sd_sends(nodes, loss) == pytest.approx(math.sqrt(square - mean**2))
 
 
 @pytest.mark.parametrize("loss", [1.0, -0.1, math.nan])

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from agents import registry
-from testbed.analysis import claims
+from testbed import claims
 from testbed.cli.commands import doctor
 from testbed.cli.commands.doctor import Check
 from testbed.emulator import abilities, lab
@@ -16,7 +16,7 @@ from testbed.emulator.kernel.nft import NftError
 from testbed.emulator.lab.init_process import complete_environment
 from testbed.emulator.shaping.backend import nondefault_fields, ports
 from testbed.errors import TestbedError
-from testbed.runner.validation import _plans
+from testbed.runner.validation import plans
 
 
 def check(ok: bool, *, needed: bool) -> Check:
@@ -32,14 +32,6 @@ def test_the_document_holds_every_check() -> None:
     document = doctor.make_json_document([check(False, needed=True)])
     assert document["ok"] is False
     assert document["checks"][0]["remedy"] == "install it"
-
-
-def test_the_document_has_a_check_by_its_former_name_too() -> None:
-    found = doctor.make_json_document([Check("IP multicast", "srm", False, True, "works")])[
-        "checks"
-    ]
-    assert [each["name"] for each in found] == ["IP multicast", "IP_MROUTE"]
-    assert found[0]["ok"] and found[1]["ok"]
 
 
 def test_a_failed_check_is_shown_with_its_remedy(capsys: pytest.CaptureFixture[str]) -> None:
@@ -103,7 +95,7 @@ def test_a_trial_error_is_reported_with_its_own_or_the_default_remedy(
 
 def needs(variant: str) -> set[str]:
     """The abilities that validating all claims asks of the kernel, beside what every run does."""
-    plan = _plans.make(sorted(claims.files([])), variant, [], {})
+    plan = plans.make(sorted(claims.files([])), variant, [], {})
     cells = [cell for step in plan.steps if not step.simulated for cell in step.experiment.cells]
     # One size of each network tells what all of them ask.
     networks = {repr((c.topology, c.parameters, c.loss_ratio)): c for c in cells}.values()

@@ -1,6 +1,7 @@
 """`testbed show` prints stored results, and tests claims that are stated after the runs."""
 
 import json
+import re
 import shlex
 import shutil
 import subprocess
@@ -12,7 +13,7 @@ import pytest
 
 import testbed
 from testbed.cli import main
-from testbed.errors import Notice, UsageError
+from testbed.errors import UsageError
 
 pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
 
@@ -41,7 +42,7 @@ CLAIMS = {
     ),
     "growth": (
         "latency",
-        {"nodes": [3, 6, 12, 24, 48], "repeats": 6, "protocols": "push"},
+        {"nodes": [3, 6, 12, 24, 48], "repeats": 10, "protocols": "push"},
         ["rounds_to_all = O(1)", "seconds_to_all = O(N)", "traffic = O(log N)"],
     ),
     "load": (
@@ -101,7 +102,7 @@ def edit_cells(run_dir: Path, edit) -> None:
 @pytest.mark.parametrize("case", CLAIMS)
 def test_a_later_claim_gets_the_same_verdict_as_one_stated_in_advance(case, monkeypatch) -> None:
     # Built-in claims take most of the time, and do not affect the user's claims.
-    monkeypatch.setattr("testbed.runner._finish.judge_claims", lambda _: [])
+    monkeypatch.setattr("testbed.runner.finish.judge_claims", lambda _: [])
     experiment, settings, claims = CLAIMS[case]
     stated = testbed.simulate(experiment, expect=claims, **settings, **QUIET)
     plain = testbed.simulate(experiment, **settings, **QUIET)
@@ -132,7 +133,7 @@ def test_show_repeats_the_output_and_status_of_the_command(line: str, command) -
 def test_show_tests_a_claim_on_a_stored_result(released, command) -> None:
     show = f"show {released / OLD_SIMULATION}"
     assert command(show)[0] == 0
-    assert command(f"{show} --expect 'mean rounds_to_all >= 1000'")[0] == 3
+    assert command(f"{show} --expect 'mean rounds_to_all <= 0.01'")[0] == 3
 
 
 def test_new_claims_replace_the_stored_ones_for_one_call(command) -> None:
@@ -186,27 +187,42 @@ def test_a_wrong_stored_verdict_does_not_decide_the_exit_status(command) -> None
     file.write_text(file.read_text().replace('"refuted"', '"verified (model)"'))
     status, text, _ = command("show")
     assert status == 3 and "stored different verdicts" in text
+    stored = file.read_bytes()
+    result = testbed.load()
+    assert {each.verdict for each in result.verdicts if each.claim == "expect"} == {"refuted"}
+    for name in ("page.html", "table.md"):
+        assert "refuted" in re.sub(
+            r"(?s)<(style|script).*?</\1>", "", result.report(name).read_text()
+        )
+    assert file.read_bytes() == stored
+
+
+@pytest.mark.parametrize("name", ["page.html", "table.md"])
+def test_a_report_shows_the_claims_that_were_stated_later(command, name) -> None:
+    command(f"simulate {SMALL} --expect 'median rounds_to_all <= 54.5'")
+    text = testbed.load().expect("median rounds_to_all <= 0.125").report(name).read_text()
+    assert "= 0.125" in text and "= 54.5, in" not in text and "stated after the runs" in text
 
 
 def test_the_claims_of_an_interrupted_run_stay_open(command, monkeypatch) -> None:
     def interrupt(*_) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("testbed.runner._saving._complete_sources", interrupt)
+    monkeypatch.setattr("testbed.runner.saving._complete_sources", interrupt)
     claim = "rounds_to_all <= 9 * push"
     with pytest.raises(KeyboardInterrupt):
         testbed.simulate("latency", nodes=4, repeats=5, expect=claim, name="cut", **QUIET)
     for line in ("show cut", "show cut --expect 'rounds_to_all <= 50 in 10% of the runs'"):
         status, text, _ = command(line)
         assert status == 4 and "the result is unfinished" in " ".join(text.split())
+    assert {each.verdict for each in testbed.load("cut").verdicts} == {"inconclusive"}
 
 
 def test_a_sweep_decides_claims_only_if_it_is_finished(released, command) -> None:
     claim = "rounds_to_all <= 50 in 10% of the runs"
     sweep = testbed.load(OLD_SWEEP).expect(claim)
     assert [each.verdict for each in sweep.verdicts] == ["verified (model)"] * 2
-    with pytest.warns(Notice, match="shows the stored claims"):
-        sweep.report("table.txt")
+    assert "holds" in sweep.report("table.txt").read_text()
     with pytest.raises(UsageError, match="at least one claim"):
         sweep.expect([])
     assert command(f"show {OLD_SWEEP} --expect 'rounds_to_all > 50' --junit report.xml")[0] == 3
@@ -260,7 +276,7 @@ def test_a_dash_is_a_file_name_if_json_uses_standard_output(line: str, released,
 
 def test_a_result_as_baseline_is_rejected_with_commands_that_work(command):
     for name in ("before", "after"):
-        command(f"simulate {SMALL} --protocol push --name {name}")
+        command(f"simulate {SMALL} --repeats 20 --protocol push --name {name}")
     status, _, error = command("show after --expect 'rounds_to_all <= 1.1 * before'")
     assert status == 2 and "within one result" in error and "--extend" not in error
     compare, test = (part.partition("`")[0] for part in error.split("`testbed ")[1:])

@@ -7,8 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from testbed import cli
-from testbed.analysis import claims
+from testbed import claims, cli
 from testbed.emulator import abilities, lab
 from testbed.errors import LabRefused
 

@@ -19,7 +19,7 @@ from testbed.emulator.counters.routers import (
     table_text,
 )
 from tests.unit.testbed.emulator.shaping.fakes import graph_of
-from topologies.parts.elements import PERFECT
+from topologies.links.impairments import PERFECT
 
 RECORDED = Path(__file__).parents[4] / "recorded" / "nftables"
 """Listed by libnftables 1.0.6 after 30 datagrams of three types."""

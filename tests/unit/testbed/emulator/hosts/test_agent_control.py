@@ -6,15 +6,15 @@ from pathlib import Path
 
 import pytest
 
-from testbed.emulator.hosts import _agent_control
-from testbed.emulator.hosts._agent_control import AgentControl, SessionError
+from testbed.emulator.hosts import agent_control
+from testbed.emulator.hosts.agent_control import AgentControl, SessionError
 
 
 @pytest.fixture
 def deaf(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AgentControl:
     """A session whose agents say nothing, and whose patience is over at once."""
     (tmp_path / "agents.log").write_text("starting\nMemoryError\n")
-    monkeypatch.setattr(_agent_control, "READY_S", -1.0)
+    monkeypatch.setattr(agent_control, "READY_S", -1.0)
     monkeypatch.setattr(AgentControl, "listen", lambda self, timeout_s: None)
     return AgentControl(
         None, ["h1", "h2", "h3", "h4"], [], tmp_path, None, ready_nodes=set(), on_infection=print

@@ -11,7 +11,7 @@ from typing import Any, cast
 
 import pytest
 
-from testbed.emulator.hosts import _kernel_counts
+from testbed.emulator.hosts import kernel_counts
 from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
 from testbed.experiment.faults import Fault
@@ -132,7 +132,7 @@ def test_a_full_socket_is_excused_while_its_agent_is_stopped_and_no_longer(
     session: Any = FakeSession(graph)
     overflows = 3
     session.net = SimpleNamespace(hosts=[SimpleNamespace(netns=0)])
-    monkeypatch.setattr(_kernel_counts, "count_overflows", lambda netns: overflows)
+    monkeypatch.setattr(kernel_counts, "count_overflows", lambda netns: overflows)
     now_ns = 0
     monkeypatch.setattr(time, "monotonic_ns", lambda: now_ns)
     player = FaultInjector(session, [fault], FaultSampler([fault], graph, 0.4, 10).draw(1), 0.4)

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from testbed.emulator.hosts._hang_detector import EXIT, SILENT_S, STILL_S, HangDetector
+from testbed.emulator.hosts.hang_detector import EXIT, SILENT_S, STILL_S, HangDetector
 
 
 @pytest.fixture

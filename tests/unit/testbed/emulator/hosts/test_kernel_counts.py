@@ -1,4 +1,4 @@
-"""Tests of testbed.emulator.hosts._kernel_counts on recorded files of /proc."""
+"""Tests of testbed.emulator.hosts.kernel_counts on recorded files of /proc."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import socket
 from pathlib import Path
 
 from testbed.emulator.counters.routers import Offered
-from testbed.emulator.hosts._kernel_counts import (
+from testbed.emulator.hosts.kernel_counts import (
     Device,
     Namespace,
     host_counts,
@@ -16,7 +16,7 @@ from testbed.emulator.hosts._kernel_counts import (
 from testbed.emulator.shaping import ShapingCounts
 from testbed.records.fidelity.packet_counts import HostCounts, Loss
 from tests.unit.testbed.emulator.shaping.fakes import graph_of
-from topologies.parts.elements import PERFECT
+from topologies.links.impairments import PERFECT
 
 RECORDED = Path(__file__).parents[4] / "recorded" / "proc"
 

@@ -6,9 +6,9 @@ from threading import Thread
 
 import pytest
 
-from testbed.emulator.hosts._program_findings import ProgramFindings
+from testbed.emulator.hosts.program_findings import ProgramFindings
 from testbed.errors import Notice
-from testbed.reports import text_tables
+from testbed.reports.terminal import text_tables
 
 STALLED = {"kind": "stalled", "text": "program p: why", "is_certain": True, "packets_arrive": True}
 

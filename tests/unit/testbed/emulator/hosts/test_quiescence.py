@@ -1,4 +1,4 @@
-"""Tests of testbed.emulator.hosts._quiescence: how long a network is waited for."""
+"""Tests of testbed.emulator.hosts.quiescence: how long a network is waited for."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 import pytest
 
-from testbed.emulator.hosts._quiescence import QuiescenceWait
+from testbed.emulator.hosts.quiescence import QuiescenceWait
 
 Look = tuple[int, int]
 """Packets that links hold, and datagrams so far."""

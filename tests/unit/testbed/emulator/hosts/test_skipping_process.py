@@ -2,7 +2,7 @@
 
 import pytest
 
-from testbed.emulator.hosts._skipping_process import has_backlog
+from testbed.emulator.hosts.skipping_process import has_backlog
 
 
 def line(*columns: int) -> bytes:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from testbed.emulator.kernel._closed_connections import choose_states
+from testbed.emulator.kernel.closed_connections import choose_states
 
 
 @pytest.mark.parametrize(

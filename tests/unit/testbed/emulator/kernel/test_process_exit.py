@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from testbed.emulator.kernel import _process_exit
+from testbed.emulator.kernel import process_exit
 
 
 @pytest.mark.parametrize(
@@ -22,9 +22,9 @@ from testbed.emulator.kernel import _process_exit
 def test_waiting_for_a_cpu_does_not_count(monkeypatch, is_busy, cpu_s_per_poll, polls):
     clock = SimpleNamespace(monotonic=itertools.count().__next__)
     cpu_s = itertools.count(step=cpu_s_per_poll)
-    monkeypatch.setattr(_process_exit, "time", clock)
-    monkeypatch.setattr(_process_exit, "_read_activity", lambda _: (is_busy, next(cpu_s)))
-    timeout = _process_exit.ExitTimeout([1], limit_s=4)
+    monkeypatch.setattr(process_exit, "time", clock)
+    monkeypatch.setattr(process_exit, "_read_activity", lambda _: (is_busy, next(cpu_s)))
+    timeout = process_exit.ExitTimeout([1], limit_s=4)
     assert [timeout.has_expired() for _ in range(polls)] == [False] * (polls - 1) + [True]
 
 
@@ -35,11 +35,11 @@ def test_a_busy_child_counts_and_is_awaited_after_its_parent_is_gone():
     ) as parent:
         try:
             parent.stdout.readline()
-            (child,) = _process_exit.list_children(parent.pid)
-            is_busy, _ = _process_exit._read_activity([parent.pid])
+            (child,) = process_exit.list_children(parent.pid)
+            is_busy, _ = process_exit._read_activity([parent.pid])
             parent.kill()
             parent.wait()
         finally:
-            _process_exit.kill_group(parent.pid)
+            process_exit.kill_group(parent.pid)
     assert is_busy
-    assert _process_exit._read_stat(str(child))[:1] in ([], ["Z"], ["X"])
+    assert process_exit._read_stat(str(child))[:1] in ([], ["Z"], ["X"])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from testbed.emulator.programs._commands import Result
+from testbed.emulator.programs.commands import Result
 
 
 @pytest.mark.parametrize(

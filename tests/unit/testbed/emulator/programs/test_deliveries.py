@@ -11,10 +11,10 @@ import pytest
 
 from agents.runtime.shared_trace import DTYPE, SharedTrace
 from agents.trace import Event
-from testbed.emulator.programs._deliveries import Multicast, Runs
+from testbed.emulator.programs.deliveries import Multicast, Runs
 from testbed.records import collector
-from testbed.runner.emulation._program_sessions import explain_missing_reports
-from testbed.runner.emulation._tables import has_reports
+from testbed.runner.emulation.program_sessions import explain_missing_reports
+from testbed.runner.emulation.tables import has_reports
 
 ORDER = {
     "run": 1,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from testbed.emulator.programs._log import LOG_BYTES, TAIL_BYTES, HostLog
+from testbed.emulator.programs.log import LOG_BYTES, TAIL_BYTES, HostLog
 
 
 def test_no_line_has_text_from_two_sources(tmp_path):

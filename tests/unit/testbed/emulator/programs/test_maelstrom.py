@@ -10,9 +10,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from testbed.emulator.programs._maelstrom import Bridge, Cluster, list_neighbours
-from testbed.emulator.programs._maelstrom_client import IDLE_NS, TIMEOUT_NS, ProtocolError
-from testbed.emulator.programs._transport import WIRES, TooLong
+from testbed.emulator.programs.maelstrom import Bridge, Cluster, list_neighbours
+from testbed.emulator.programs.maelstrom_client import IDLE_NS, TIMEOUT_NS, ProtocolError
+from testbed.emulator.programs.transport import WIRES, TooLong
 from testbed.errors import UsageError
 from testbed.experiment.programs import catalog, description
 

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from testbed.emulator.programs._base_port_advice import propose_lines
-from testbed.emulator.programs._node import Group, HostProgram
-from testbed.emulator.programs._node_ports import NodePorts
+from testbed.emulator.programs.base_port_advice import propose_lines
+from testbed.emulator.programs.node import Group, HostProgram
+from testbed.emulator.programs.node_ports import NodePorts
 from testbed.experiment.programs.description import Program
 
 

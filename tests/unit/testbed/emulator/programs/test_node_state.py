@@ -6,7 +6,7 @@ from itertools import product
 
 import pytest
 
-from testbed.emulator.programs._node_state import Change, NodeState, Phase
+from testbed.emulator.programs.node_state import Change, NodeState, Phase
 
 
 def state_after(*changes: Change) -> NodeState:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from testbed.emulator.programs._output_parser import (
+from testbed.emulator.programs.output_parser import (
     LONGEST,
     Lines,
     OutputParser,

@@ -9,8 +9,8 @@ from select import select
 
 import pytest
 
-from testbed.emulator.programs._output_parser import ProgramEvent
-from testbed.emulator.programs._polling import Answers, Get
+from testbed.emulator.programs.output_parser import ProgramEvent
+from testbed.emulator.programs.polling import Answers, Get
 
 LONG = "x" * 300_000
 

@@ -7,7 +7,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from testbed.emulator.programs._start_order import StartOrder
+from testbed.emulator.programs.start_order import StartOrder
 from testbed.experiment.programs.description import Program
 
 

@@ -7,8 +7,9 @@ from collections.abc import Iterable, Sequence
 
 from testbed.emulator.shaping.backend import Backend, Nodes, Port, ShapingCounts
 from topologies.graph import Graph
-from topologies.parts.elements import PERFECT, Impairment, Router
-from topologies.parts.layout import lay_out
+from topologies.links.impairments import PERFECT, Impairment
+from topologies.model.elements import Router
+from topologies.model.layout import lay_out
 
 
 class Fake(Backend):

@@ -7,7 +7,7 @@ import dataclasses
 from testbed.emulator.shaping.backend import Backend, group_by_router, nondefault_fields, ports
 from tests.unit.testbed.emulator.shaping.fakes import graph_of
 from topologies.graph import Graph
-from topologies.parts.elements import PERFECT, Impairment
+from topologies.links.impairments import PERFECT, Impairment
 
 
 def loss(ratio: float) -> Impairment:

@@ -13,7 +13,7 @@ from testbed.emulator.shaping import backend_choice
 from testbed.emulator.shaping.backend import Backend, Port
 from testbed.errors import ShapingError, UsageError
 from tests.unit.testbed.emulator.shaping.fakes import Fake, graph_of
-from topologies.parts.elements import Impairment
+from topologies.links.impairments import Impairment
 
 LOSS = Impairment(loss_ratio=0.1)
 
@@ -95,7 +95,7 @@ def test_an_unknown_backend_is_a_usage_error(monkeypatch: pytest.MonkeyPatch) ->
         backend_choice.choose(graph_of(LOSS), "nettem")
 
 
-def test_netem_corrupts_packets_only_where_nfqueue_is_missing(
+def test_netem_corrupts_packets_only_on_request(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     _, netem, nfqueue = backend_choice.BACKENDS
@@ -105,7 +105,9 @@ def test_netem_corrupts_packets_only_where_nfqueue_is_missing(
     assert backend_choice.choose(graph_of(Impairment(delay_ms=1))) is netem
     assert backend_choice.choose(corrupting) is nfqueue
     missing[nfqueue] = "no module"
-    assert backend_choice.choose(corrupting) is netem
+    with pytest.raises(ShapingError, match=r"corrupt_ratio incorrectly .*; nfqueue: no module"):
+        backend_choice.choose(corrupting)
+    assert backend_choice.choose(corrupting, "netem") is netem
 
 
 def test_netem_neither_reorders_at_a_rate_nor_changes_a_link_with_bursts(

@@ -24,7 +24,7 @@ from testbed.emulator.shaping.netem import (
 )
 from testbed.emulator.shaping.shaper import compare
 from testbed.errors import ShapingError
-from topologies.parts.elements import Impairment
+from topologies.links.impairments import Impairment
 
 NETEM = bytes.fromhex(
     "000000000300000000000180ffffffff020000000a0001006e6574656d000000700002000000000040420f00"

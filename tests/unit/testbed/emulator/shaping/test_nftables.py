@@ -19,7 +19,7 @@ from testbed.emulator.shaping.nftables import (
     table_text,
     threshold,
 )
-from topologies.parts.elements import Impairment
+from topologies.links.impairments import Impairment
 
 RECORDED = Path(__file__).parents[4] / "recorded" / "nftables" / "loss.json"
 """`list table bridge testbed_loss` of libnftables 1.0.6: p0 loses 0.3 and p1 everything."""

@@ -7,10 +7,10 @@ from typing import Any, cast
 
 import pytest
 
-from testbed.emulator.kernel.nfqueue import HeaderQueue
-from testbed.emulator.shaping._path_queue_process import Paths
-from testbed.emulator.shaping._path_queues import supports
+from testbed.emulator.kernel.nfqueue import FORWARD, PREROUTING, HeaderQueue
 from testbed.emulator.shaping.backend import ports
+from testbed.emulator.shaping.path_queue_process import Paths, find_throttled_subnets
+from testbed.emulator.shaping.path_queues import supports
 from topologies import two_subnets
 
 MS = 1_000_000
@@ -25,19 +25,43 @@ class Arrivals(list[int]):
         self.extend(id[0] for id in ids)
 
 
-def arrivals_ms(sends: list[tuple[int, int, int]], **links: Any) -> list[int]:
-    """`sends` are (ms, sender, receiver). A packet takes 10 ms at 1 Mbit/s."""
+def play(sends: list[tuple[int, int, int]], **links: Any) -> tuple[list[int], list[int]]:
+    """Returns when each packet passes the routers, and when it arrives, in ms. `sends` are
+    (ms, sender, receiver). A packet takes 10 ms at 1 Mbit/s."""
     graph = two_subnets.build(hosts=4, **links)
-    paths, queue = Paths(graph, 1), Arrivals()
-    for number, (ms, *ends) in enumerate(sends):
+    paths, entrance, last = Paths(graph, 1), Arrivals(), Arrivals()
+    routed: dict[int, int] = {}
+    arrived: dict[int, int] = {}
+
+    def enter(number: int, hook: int, queue: Arrivals) -> None:
+        sent_ms, *ends = sends[number]
         header = (1236).to_bytes(4, "big") + bytes(8)
         header += b"".join(graph.host(node).address.packed for node in ends)
-        paths.enter(ms * MS, (cast(HeaderQueue, queue), bytes([number]), header))
-    found: dict[int, int] = {}
+        paths.enter(sent_ms * MS, hook, (cast(HeaderQueue, queue), bytes([number]), header))
+
+    for number, (ms, _, _) in enumerate(sends):
+        if find_throttled_subnets(graph):
+            enter(number, PREROUTING, entrance)
+        else:
+            routed[number] = ms
+            enter(number, FORWARD, last)
     for ms in range(100):
         paths.advance(ms * MS)
-        found = dict.fromkeys(queue, ms) | found
-    return [found[number] for number in range(len(sends))]
+        while entrance:
+            routed[entrance[0]] = ms
+            enter(entrance.pop(0), FORWARD, last)
+        paths.advance(ms * MS)
+        arrived = dict.fromkeys(last, ms) | arrived
+    return [routed[each] for each in sorted(routed)], [arrived[each] for each in sorted(arrived)]
+
+
+def arrivals_ms(sends: list[tuple[int, int, int]], **links: Any) -> list[int]:
+    return play(sends, **links)[1]
+
+
+def test_routers_see_a_packet_when_its_senders_link_has_carried_it() -> None:
+    times = play([(0, 0, 2)] * 3, access="rate_mbit=1", core_delay_ms=2)
+    assert times == ([10, 20, 30], [24, 34, 44])
 
 
 def test_delays_add_up_along_the_path() -> None:

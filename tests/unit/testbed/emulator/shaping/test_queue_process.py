@@ -18,7 +18,7 @@ from testbed.emulator.kernel.nfqueue import POSTROUTING, PREROUTING, Packet, pac
 from testbed.emulator.shaping.backend import Port
 from testbed.emulator.shaping.nfqueue import WHOLE, Nfqueue
 from testbed.emulator.shaping.queue_process import Link, QueuedNamespace, Queues
-from topologies.parts.impairments import PERFECT, Impairment
+from topologies.links.impairments import PERFECT, Impairment
 
 MS = 1_000_000
 HEADER = bytes.fromhex("450000280000400040110000") + bytes(8)

@@ -12,8 +12,7 @@ from testbed.emulator.shaping.shaper import MOST_LINKS, Shaper
 from testbed.errors import ShapingError
 from tests.unit.testbed.emulator.shaping.fakes import Fake, FakeNet, graph_of
 from topologies.graph import Graph
-from topologies.parts.elements import Impairment
-from topologies.parts.impairments import parse
+from topologies.links.impairments import Impairment, parse
 
 R0, R1, R2 = 0, 1, 2  # the descriptors that FakeNet gives
 GRAPH = graph_of(Impairment(loss_ratio=0.3), across=Impairment(loss_ratio=0.1))

@@ -20,7 +20,7 @@ from testbed.experiment.faults.weather import (
     map_port_impairments,
 )
 from topologies import two_subnets
-from topologies.parts.impairments import PERFECT, Impairment
+from topologies.links.impairments import PERFECT, Impairment
 
 GRAPH = two_subnets.build(hosts=2, access_delay_ms=1)
 CSV = "time_s,link,delay_ms,loss_ratio\n2.5,core,80,\n0,core,20,0.01\n4,access_up,,0.2\n"

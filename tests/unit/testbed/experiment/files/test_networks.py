@@ -7,11 +7,13 @@ import warnings
 from itertools import pairwise, permutations
 
 import networkx as nx
+import pandas as pd
 import pytest
 
 import testbed
 from testbed import experiment
 from testbed.errors import UsageError
+from testbed.experiment.files import networks
 from topologies import GraphError, catalog
 
 MATRIX = "rtt_ms,north,east,south\nnorth,2,40.5,100\neast,42,4,40\nsouth,100,40,\n"
@@ -74,11 +76,15 @@ def test_one_way_is_half_an_entry_even_if_a_detour_is_faster(read):
         "\ufeff" + MATRIX.replace(",", "\t").replace("\n", "\r\n"),
         "Measured in May, by ping\n\n" + MATRIX + "\nSource: us\n",
         MATRIX.replace("100", "100 ms").replace(",\n", ",n/a\n").replace("\neast", "\n EAST "),
-        MATRIX.replace("rtt_ms", "Tom's US RTT"),
+        MATRIX.replace("rtt_ms", "Tom's US RTT (ms)"),
         MATRIX.replace("\n", ",remark\n"),
         "rtt_ms,from,to\n2,north,north\n40.5,north,east\n42,east,north\n4,east,\uff45ast\n"
         "100,north,south\n40,south,east",
-        MATRIX.removeprefix("rtt_ms,"),
+        "Round trips in ms\n" + MATRIX.removeprefix("rtt_ms,"),
+        "# " + MATRIX,
+        MATRIX.replace("\n", ",2 cables\n").replace("2 cables", "", 1),
+        "Regions: north, east, south\n" + MATRIX,
+        MATRIX.replace("\n", ",2 cables\n").replace("2 cables", "Notes", 1),
         "".join(f"{at or ''},{line}\n" for at, line in enumerate(MATRIX.splitlines())),
         "one way (us),north,east,south\nsouth\neast,21e3,2e3,2e4\nnorth,1e3,20250,5e4",
         "From,To,RTT (ms)\nnorth,north,2\nnorth,east,40.5\neast,north,42\neast,east,4\n"
@@ -124,10 +130,9 @@ def test_a_value_that_misses_all_links_or_one_direction_is_named(read):
     )
 
 
-def test_near_regions_keep_their_distance(read):
-    graph, notes = read("csv", "rtt_ms,a,b\na,20,8\nb,8,20")
-    assert between(graph, "a", "b") == (4, 0)
-    assert "reduced for a (4 ms" in notes
+def test_an_assumed_delay_within_a_region_changes_no_given_one(read):
+    graph, _ = read("csv", "rtt_ms,a,b\na,10,8\nb,8,")
+    assert [between(graph, *ends) for ends in ("aa", "ab", "bb")] == [(5, 0), (4, 0), (3, 0)]
 
 
 def test_each_flaw_of_a_real_backbone_is_named(read):
@@ -135,16 +140,10 @@ def test_each_flaw_of_a_real_backbone_is_named(read):
     assert between(graph, "London", "New_York") == (5570.2 / 200, 0)
     assert between(graph, "London", "London_2") == (5570.2 / 400, 0)
     for words in (
-        *("numbered: London_2", "routers: Atlantis", "neighbours: London_2"),
+        *("numbered: London_2", "ignored: Atlantis", "neighbours: London_2"),
         *("parallel: London-New_York", "ignored: linkspeed", "ignored: New_York"),
     ):
         assert words in notes
-
-
-def test_the_impairments_of_a_node_are_named(read):
-    more = '"middle" loss_ratio 0.3 delay_ms 5 jitter_ms 0 rate_mbit 9 asn 7'
-    _, notes = read("gml", SHADOW.replace('"middle"', more))
-    assert "node attributes are ignored: delay_ms, loss_ratio;" in notes
 
 
 def test_the_defaults_of_graphml_hold(read):
@@ -170,11 +169,25 @@ def test_the_defaults_of_graphml_hold(read):
         ("csv", "from,to,delay_ms,loss\na,b,5,1", "line 2: loss = '1': .* ratio or a percentage"),
         ("csv", "from,to,bandwidth\na,b,100", "bandwidth = '100': give a rate with its unit"),
         ("csv", "from,to,rtt_day,rtt_night\na,b,5,1", "2 columns of times"),
-        ("csv", "destination,a,b\na,1,10\nb,90,1", "could mean the rows or the columns"),
+        ("csv", "destination (RTT ms),a,b\na,1,10\nb,90,1", "could mean the rows or the columns"),
         ("json", '{"nodes": [{"id": 1}], "links": [{"source": 1, "target": 2}]}', "target = '2'"),
         ("csv", "from,to,bandwidth\na,b,10 MBps", "give a rate with its unit"),
         ("csv", "from,to,Packet loss\na,b,0.5", "ratio or a percentage"),
         ("csv", "from,to,Latenz (ms)\na,b,5", "could be delay_ms or rtt_ms"),
+        ("csv", "from,to,latency_ms\na,b,10\nb,c,10", "ambiguous; .* delay_ms .* rtt_ms"),
+        ("csv", "from,to,latency_ms\na,b,10\nb,c,10\na,c,90", "ambiguous; .* delay_ms .* rtt_ms"),
+        ("csv", "from,to,delay_ms\na,b,10\na,a,1", "from a to itself; .* one_way_ms or rtt_ms"),
+        ("csv", "from,to,one_way_ms,loss_ratio\na,b,10,0.1\na,a,1,0", "to itself; .* as rtt_ms"),
+        ("csv", "from,to,latency_ms,loss_percent\na,b,10,1", "ambiguous"),
+        ("csv", "from,to,rtt\na,b,0.08", "rename it to rtt_ms"),
+        ("csv", MATRIX.replace("rtt_ms", "delay_ms"), "add rtt_ms or one_way_ms"),
+        ("csv", MATRIX.replace("rtt_ms", "rtt"), "add rtt_ms to"),
+        ("csv", "rtt_ms,a,b\na,20,8\nb,8,20", "from a to b, 4 ms, is below .* 10 and 10 ms"),
+        ("csv", "from,to,rtt_ms,loss_ratio\na,a,1,0.1\na,b,9,0", "below that within a"),
+        ("csv", "from,to,rtt_ms,rate_mbit\na,a,1,5\na,b,9,5", "only a delay and a loss"),
+        ("csv", 'from,to,note\na,b,"5 inch\nb,c,', "line 2: .* quotation marks"),
+        ("gml", SHADOW.replace('"middle"', '"middle" delay_ms 5'), "node middle: delay_ms"),
+        ("gml", SHADOW.replace("graph [", "graph [ loss_ratio 0.3"), "the graph: loss_ratio"),
         ("json", "[]", "node_link_data"),
         ("json", "[" * 100_000, "not valid JSON"),
         ("gml.gz", gzip.compress(ZOO.encode(), mtime=0)[:-9], "cannot be unpacked"),
@@ -244,13 +257,18 @@ def test_a_list_of_links_is_a_network_of_routers(read):
         LINKS.replace(",", ";").replace(".", ","),
         LINKS.replace("delay_ms", "one_way_delay_ms"),
         "# " + LINKS,
+        "Links of a, b, c\n" + LINKS,
+        '# the "new, "old links 1;2;3;4;5;6;7;8;9\n' + LINKS,
+        LINKS.replace("\n", ",Bandwidth notes\n", 1).replace("1000", "1000,shared"),
+        LINKS.replace("\n", ",\n", 1).replace("1000", "1000,see 1;2;3;4;5;6;7;8"),
+        LINKS.replace("\n", ",\n", 1).replace("1000", "1000,10G leased"),
         "# Measured in May\n#" + LINKS.replace("\n", "\n# from the plan\n", 1),
         "#,source,target,delay_ms,loss_ratio,rate_mbit\n1,a,b,10.5,0.3,1000\n2,b,c,20,0,",
         "# from,to,rtt_ms\n" + LINKS,
         "Checked with ping\n" + LINKS + "a,a,1,0,5",
         "From;To;Latency;Loss;Bandwidth\na;b;10,5 ms;30,0%;1 Gbps\nb;c;20 ms;0;",
         "node1,node2,Delay (us),Loss (%),Capacity (Gbit/s)\na,b,10500,30,1\nb,c,20000,,",
-        ",src_router,dst_router,km,packet_loss,bw\n0,a,b,2100,0.3,1000\n1,b,c,4000,0,",
+        ",src_router,dst_router,km,packet_loss_ratio,bw_mbps\n0,a,b,2100,0.3,1000\n1,b,c,4000,0,",
     ],
 )
 def test_links_are_read_as_people_save_them(read, saved):
@@ -260,20 +278,20 @@ def test_links_are_read_as_people_save_them(read, saved):
 @pytest.mark.parametrize(
     ("table", "delay_ms", "note"),
     [
-        ("from,to,avg_ms,rtt_stddev_ms\na,b,120,3", 60, "ignored: rtt_stddev_ms"),
+        ("from,to,avg_rtt_ms,rtt_stddev_ms\na,b,120,3", 60, "ignored: rtt_stddev_ms"),
         (
-            "src,dst,min,avg\na,b,1,20\na,b,1,900\na,b,1,22",
+            "Ping times in ms\nsrc,dst,min,avg\na,b,1,20\na,b,1,900\na,b,1,22",
             11,
             "median is used for pairs that are listed more than once: a to b",
         ),
         ("to \\ from (one way ms),a,b\na,1,10\nb,90,1", 90, "rows are interpreted as receivers"),
         ("to \u2192 from \u2193 (one way ms),a,b\na,1,10\nb,90,1", 10, ""),
         ("rtt_ms,a,b,Grand Total\na,2,40,21\nb,40,2,21\nAverage,21,21,21", 20, "summary rows"),
-        ("from,to,latency_ms,jitter\na,b,100,2\nb,a,100,2", 50, "round trips"),
+        ("from,to,rtt_ms,jitter\na,b,100,2\nb,a,100,2", 50, "ignored: jitter"),
         ("from,to,pings,avgRttUs\na,b,10,80000", 40, "ignored: pings"),
         ("src_port,dst_port,src_node,dst_node,rtt_ms\n1,2,a,b,8", 4, "ignored: src_port"),
-        ("from,to,rtt_worst,rtt_avg\na,b,90,10", 5, "ignored: rtt_worst"),
-        ("source / destination (columns),a,b\na,1,10\nb,90,1", 5, ""),
+        ("from,to,rtt_worst,rtt_avg_ms\na,b,90,10", 5, "ignored: rtt_worst"),
+        ("Round trips in ms\nsource / destination (columns),a,b\na,1,10\nb,90,1", 5, ""),
         ("# from,to,rtt_ms\na,b,10", 5, ""),
         ("# from,to,rtt_ms\nrtt_ms,a,b\na,2,40\nb,40,2", 20, ""),
         ("from,to,rtt_ms\na,b,10\nb,A,10", 5, "same name: 'a' and 'A'"),
@@ -286,7 +304,7 @@ def test_the_time_between_two_regions(read, table, delay_ms, note):
     assert note in notes
 
 
-@pytest.mark.parametrize("corner", ["rtt_ms", "region", ""])
+@pytest.mark.parametrize("corner", ["rtt_ms", "RTT in ms\nregion", "RTT in ms\n"])
 def test_a_comment_does_not_turn_a_numbered_matrix_into_a_list(read, corner):
     graph, _ = read("csv", f"# from,to,rtt_ms\n{corner},1,2\n1,2,40\n2,40,2")
     assert len(graph.routers) == 2 and between(graph, "r1", "r2") == (20, 0)
@@ -298,28 +316,6 @@ def test_a_comment_does_not_turn_a_numbered_matrix_into_a_list(read, corner):
 def test_no_link_below_a_commented_heading_is_taken_for_the_heading(read, rows):
     heading = "# source,target,delay_ms" if "4" in rows else "# source,target"
     assert len(read("csv", f"{heading}\n{rows}")[0].links) == 2
-
-
-@pytest.mark.parametrize(
-    ("heading", "value", "loss_ratio", "is_assumed"),
-    [
-        ("packet_loss", "0.3", 0.3, True),
-        ("packet_loss", "0.3%", 0.003, False),
-        ("packet_loss", "0", 0, False),
-        ("loss_percent", "0.3", 0.003, False),
-        ("loss_ratio", "0.3", 0.3, False),
-    ],
-)
-def test_the_assumed_unit_of_a_loss_is_stated(read, heading, value, loss_ratio, is_assumed):
-    graph, notes = read("csv", f"source,target,delay_ms,{heading}\na,b,1,{value}")
-    assert between(graph, "a", "b") == (1, loss_ratio)
-    assert ("loss_percent" in notes) == is_assumed
-
-
-def test_latencies_of_all_pairs_are_round_trips(read):
-    graph, notes = read("csv", "from,to,latency_ms\na,b,10\nb,c,10\na,c,90")
-    assert between(graph, "a", "c") == (45, 0) and "round trips" in notes
-    assert between(read("csv", "from,to,latency_ms\na,b,10\nb,c,10")[0], "a", "c") == (20, 0)
 
 
 @pytest.mark.parametrize(("suffix", "pack"), [("gz", gzip.compress), ("xz", lzma.compress)])
@@ -348,15 +344,14 @@ def test_plane_coordinates_only_serve_the_map(read):
 def test_the_long_units_and_old_names_of_shadow(read):
     long = SHADOW.replace(" ms", " milliseconds").replace("Mbit", "megabit")
     assert read("gml", long.replace("Kibit", "kibibits"))[0] == read("gml", SHADOW)[0]
-    old = SHADOW.replace(' ms"', '"').replace("packet_loss", "packetloss")
-    graph, notes = read(
-        "gml", old.replace('host_bandwidth_up "50 Mbit"', "bandwidthup 125 packetloss 0.2")
+    old = SHADOW.replace(' ms"', '"').replace("1e-2", "0").replace("packet_loss", "packetloss")
+    graph, _ = read(
+        "gml", old.replace('host_bandwidth_up "50 Mbit"', "bandwidthup 125 packetloss 0.0")
     )
     assert [between(graph, "west", to) for to in ("middle", "east")] == [(30, 0.1), (90, 0)]
     assert graph.hosts_of(graph.subnets_of("west")[0].name)[0].send.rate_mbit == pytest.approx(
         1.024
     )
-    assert "node attributes are ignored: packetloss;" in notes
 
 
 @pytest.mark.parametrize(
@@ -404,22 +399,23 @@ def test_a_setting_accepts_the_label_and_the_name_of_a_router(read, setting, val
     assert by_label == by_name != read("csv", OFFICES)[0]
 
 
-def test_a_note_tells_a_generated_host_from_the_node_of_that_name(read):
-    _, notes = read("csv", OFFICES, links="h4 delay_ms=500")
-    assert "h4 means the generated host h4" in notes
-    graph, notes = read("csv", OFFICES, links=f"{notes.split()[-1]} delay_ms=500")
-    assert between(graph, "r_h4", "r_s3") == (500, 0) and "generated" not in notes
+def test_a_link_named_like_a_generated_host_and_a_node_is_rejected(read):
+    with pytest.raises(GraphError, match=r"h4 is both .* generated host; write r_h4"):
+        read("csv", OFFICES, links="h4 delay_ms=500")
+    assert between(read("csv", OFFICES, links="r_h4 delay_ms=500")[0], "r_h4", "r_s3") == (500, 0)
 
 
-def test_a_warning_tells_a_generated_subnet_from_the_node_of_that_name(tmp_path):
+def test_a_fault_named_like_a_generated_subnet_and_a_node_is_rejected(tmp_path):
     (tmp_path / "net.csv").write_text(OFFICES)
     file = tmp_path / "outage.toml"
     file.write_text(
         '[grid]\nprotocol = "push"\ntopology = "./net.csv"\nnodes = 14\n'
-        '[[faults]]\nkind = "kill"\nnodes = "s2"\nat_round = 1\n'
+        '[[faults]]\nkind = "kill"\nnodes = "s3"\nat_round = 1\n'
     )
-    with pytest.warns(match="s2 means the generated subnet s2 .* is the router r_s2"):
+    with pytest.raises(UsageError, match=r"s3 is both .* generated subnet; write r_s3"):
         experiment.load(str(file))
+    file.write_text(file.read_text().replace('"s3"', '"r_s3"'))
+    experiment.load(str(file))
 
 
 @pytest.mark.parametrize("columns", ["rtt1,rtt2", "port1,port2"])
@@ -428,3 +424,157 @@ def test_numbered_properties_of_a_link_are_not_its_ends(read, columns):
     assert between(graph, "x", "z") == (12, 0)
     with pytest.raises(GraphError, match="from,to"):
         read("csv", f"site,peer,{columns},delay_ms\nx,y,1,2,5\nx,z,3,4,7")
+
+
+FORMATS = ("csv", "gml", "graphml", "json")
+
+
+def write_links(suffix, *links):
+    """The text of a file with these links, each of them (source, target, attributes)."""
+    if suffix == "csv":
+        return pd.DataFrame({"source": a, "target": b, **own} for a, b, own in links).to_csv()
+    graph = nx.MultiGraph()
+    graph.add_edges_from(links)
+    if suffix == "json":
+        return json.dumps(nx.node_link_data(graph, edges="links"))
+    return "\n".join(nx.generate_gml(graph) if suffix == "gml" else nx.generate_graphml(graph))
+
+
+@pytest.mark.parametrize("suffix", FORMATS)
+@pytest.mark.parametrize(
+    ("name", "value", "field", "expected"),
+    [
+        ("packet_loss", "0.3%", "loss_ratio", 0.003),
+        ("loss_percent", 0.3, "loss_ratio", 0.003),
+        ("lossRatio", 0.3, "loss_ratio", 0.3),
+        ("loss", 0, "loss_ratio", 0),
+        ("loss_ratio", float("nan"), "loss_ratio", 0),
+        ("bandwidth", "1 Gbps", "rate_mbit", 1000),
+        ("bandwidthKbps", 500, "rate_mbit", 0.5),
+        ("bw", 0, "rate_mbit", None),
+        ("delay_us", 1500, "delay_ms", 1.5),
+        ("jitter", "2 ms", "jitter_ms", 2),
+    ],
+)
+def test_a_value_with_a_unit_is_applied_in_every_format(read, suffix, name, value, field, expected):
+    delay = {} if field == "delay_ms" else {"delay_ms": 10}
+    graph, _ = read(suffix, write_links(suffix, ("a", "b", {**delay, name: value})))
+    assert getattr(graph.link("a", "b").up, field) == pytest.approx(expected)
+
+
+@pytest.mark.parametrize("suffix", FORMATS)
+@pytest.mark.parametrize("name", ["loss", "packet_loss", "bw", "capacity", "delay", "LinkDelay"])
+def test_a_value_without_a_unit_is_rejected_in_every_format(read, suffix, name):
+    with pytest.raises(GraphError, match=rf"{name} = '0.5': .* rename it to"):
+        read(suffix, write_links(suffix, ("a", "b", {name: 0.5})))
+
+
+def test_the_name_of_a_field_takes_precedence_over_its_synonyms(read):
+    text = write_links("gml", ("a", "b", {"capacity": 7, "rate_mbit": 5}))
+    assert read("gml", text)[0].link("a", "b").up.rate_mbit == 5
+    with pytest.raises(GraphError, match="capacity and bw_mbps both give rate_mbit"):
+        read("gml", text.replace("rate_mbit", "bw_mbps"))
+
+
+def test_the_delay_of_an_edge_is_half_its_round_trip(read):
+    graph, _ = read("json", write_links("json", ("a", "b", {"rtt_ms": 9})))
+    assert between(graph, "a", "b") == (4.5, 0)
+
+
+@pytest.mark.parametrize("domain", ['for="all"', ""])
+def test_a_graphml_default_for_all_elements_applies_to_edges(read, domain):
+    key = f'<key id="l" {domain} attr.name="loss_ratio"><default>0.3</default></key>'
+    graph, _ = read("graphml", GRAPHML.replace("<graph ", f"{key}<graph "))
+    assert between(graph, "A", "B") == (7, 0.3)
+
+
+def test_a_graphml_key_needs_no_name_or_type(read):
+    bare = GRAPHML.replace('"d" for="edge" attr.name="delay_ms" attr.type="double"', '"delay_ms"')
+    assert read("graphml", bare)[0] == read("graphml", GRAPHML)[0]
+
+
+def test_the_defaults_of_graphml_survive_in_json(read):
+    data = nx.node_link_data(nx.parse_graphml(GRAPHML), edges="links")
+    assert read("json", json.dumps(data))[0] == read("graphml", GRAPHML)[0]
+
+
+@pytest.mark.parametrize("suffix", ["gml", "json"])
+def test_nested_values_are_applied_unless_they_conflict(read, suffix):
+    own = {"delay_ms": 10, "properties": {"qos": {"loss_ratio": 0.3}}}
+    assert between(read(suffix, write_links(suffix, ("a", "b", own)))[0], "a", "b") == (10, 0.3)
+    with pytest.raises(GraphError, match="loss_ratio is given twice"):
+        read(suffix, write_links(suffix, ("a", "b", {**own, "loss_ratio": 0.1})))
+
+
+def test_a_missing_value_of_pandas_is_no_attribute():
+    table = pd.DataFrame({"source": ["a", "b"], "target": ["b", "c"], "loss_ratio": [0.1, None]})
+    network = nx.from_pandas_edgelist(table.assign(delay_ms=5), edge_attr=True)
+    network.nodes["a"]["weight"] = float("nan")
+    assert between(networks.make_networkx_builder(network)(), "a", "c") == (10, 0.1)
+
+
+def test_the_loss_and_rate_between_regions_are_applied(read):
+    rows = "a,b,20,0,5\na,b,20,0,5\na,b,90,30,5\nb,c,20,0,9"
+    graph, _ = read("csv", f"from,to,rtt_ms,loss_percent,rate_mbit\n{rows}")
+    assert [between(graph, "a", to) for to in "bc"] == [(10, 0.1), (20, 0.1)]
+    assert graph.link("a", "c").up.rate_mbit == 5
+
+
+@pytest.mark.parametrize(
+    ("suffix", "text"),
+    [
+        ("csv", "source,target,delay_ms\n1,2.0,10\n2,3.0,20"),
+        ("csv", "from,to,rtt_ms\n1.0,2,20\n2.0,3,40"),
+        ("csv", "rtt_ms,1,2,3\n1.0,1,20,60\n2.0,20,1,40\n3.0,60,40,1"),
+        (
+            "json",
+            '{"nodes": [{"id": 1}, {"id": 2.0}, {"id": 3}], "links": [{"source": 1.0, '
+            '"target": 2, "delay_ms": 10}, {"source": 2, "target": 3.0, "delay_ms": 20}]}',
+        ),
+    ],
+)
+def test_a_whole_number_with_a_point_names_the_same_router(read, suffix, text):
+    graph, _ = read(suffix, text)
+    assert len(graph.routers) == 3 and between(graph, "r1", "r3") == (30, 0)
+
+
+def test_a_negative_number_names_another_router(read):
+    assert len(read("csv", "source,target\n-1,0\n0,1")[0].routers) == 3
+
+
+@pytest.mark.parametrize("suffix", FORMATS)
+def test_a_detached_part_is_omitted_only_on_request(read, suffix):
+    text = write_links(suffix, ("a", "b", {}), ("b", "c", {}), ("d", "e", {}))
+    with pytest.raises(GraphError, match=r"d, e have no path .* component=largest"):
+        read(suffix, text)
+    graph, _ = read(suffix, text, component="largest")
+    assert {router.name for router in graph.routers} == {"a", "b", "c"}
+
+
+@pytest.mark.parametrize("suffix", FORMATS)
+def test_parallel_links_may_differ_only_in_their_delay(read, suffix):
+    slow = "a", "b", {"delay_ms": 20, "loss_ratio": 0.5, "rate_mbit": 10}
+    fast = {**slow[2], "delay_ms": 10}
+    graph, _ = read(suffix, write_links(suffix, slow, ("a", "b", fast)))
+    assert between(graph, "a", "b") == (10, 0.5)
+    for field in ("loss_ratio", "rate_mbit"):
+        with pytest.raises(GraphError, match=f"a-b is given twice, with {field}"):
+            read(suffix, write_links(suffix, slow, ("a", "b", {**fast, field: 0.1})))
+
+
+@pytest.mark.long
+@pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+def test_a_result_keeps_the_assumptions_and_needs_no_file(tmp_path):
+    (tmp_path / "zoo.gml").write_text(ZOO)
+    asked = {"protocols": "push", "nodes": 6, "repeats": 2, "results": tmp_path, "seed": 1}
+    path = testbed.simulate("latency", topology=tmp_path / "zoo.gml", **asked).run_dir
+    for copy in tmp_path.rglob("zoo.gml"):
+        copy.write_text("rejected")
+    assert (
+        "zoo: nodes without links are ignored: Atlantis" in testbed.load(path).report().read_text()
+    )
+
+
+def test_an_unused_component_leaves_a_cell_as_older_results_stored_it(tmp_path):
+    (tmp_path / "net.csv").write_text(LINKS)
+    assert "component" not in catalog.fill(str(tmp_path / "net.csv"), {}, only_used=True)

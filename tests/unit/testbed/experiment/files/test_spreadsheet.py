@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import csv
-
 import pytest
 
 from testbed.experiment.files import spreadsheet
@@ -31,6 +29,9 @@ TABLE = [
         ",,,\n\n" + PLAIN,
         PLAIN.replace("\n", ",,\n"),
         PLAIN.replace(",", " , "),
+        PLAIN.replace(",", ",\t"),
+        PLAIN.replace(",", "\t,"),
+        PLAIN.replace("core", '"core" ').replace("loss_ratio", '"loss_ratio" '),
         PLAIN.replace("time_s", "Time (s)").replace("delay_ms", "DELAY_MS"),
         ",time_s,link,delay_ms,loss_ratio\n0,0,core,20.5,0.01\n1,2.5,h1,80,\n",
         PLAIN.removesuffix(",\n"),
@@ -38,6 +39,15 @@ TABLE = [
 )
 def test_a_table_is_the_same_however_it_was_saved(text: str) -> None:
     assert spreadsheet.parse(text, NEEDED) == TABLE
+
+
+@pytest.mark.parametrize("separator", ";\t|")
+def test_commas_within_values_do_not_outvote_the_separator(separator: str) -> None:
+    text = "time_s;link\n0,5;Austin, TX\n1,5;Reno, NV\n".replace(";", separator)
+    assert spreadsheet.parse(text, NEEDED) == [
+        (1, {"time_s": "0.5", "link": "Austin, TX"}),
+        (2, {"time_s": "1.5", "link": "Reno, NV"}),
+    ]
 
 
 def test_rows_keep_their_numbers_behind_empty_ones() -> None:
@@ -70,5 +80,5 @@ def test_an_ambiguous_spreadsheet_is_refused(text: str, message: str) -> None:
 
 
 def test_a_quotation_mark_left_open_is_no_long_value() -> None:
-    with pytest.raises(csv.Error):
+    with pytest.raises(ValueError, match=r"line 2: .* quotation marks"):
         spreadsheet.parse('time_s,link\n0,"core\n1,core\n', NEEDED)

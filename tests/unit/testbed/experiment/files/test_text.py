@@ -11,8 +11,8 @@ from testbed.experiment.files import text
 WORDS = "[experiment]\nname = 'Größe'\n"
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-32"])
-def test_a_text_is_the_same_in_each_encoding_that_it_marks(encoding: str) -> None:
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-32"])
+def test_a_text_is_the_same_in_each_unicode_encoding(encoding: str) -> None:
     assert text.decode(WORDS.encode(encoding)) == WORDS
 
 
@@ -25,8 +25,8 @@ def test_utf_16_of_either_byte_order_is_read() -> None:
     ("data", "message"),
     [
         (WORDS.encode("cp1252"), "byte 0xf6 in line 2 is not UTF-8; save the file as UTF-8"),
-        (WORDS.encode("utf-16")[:-1], "is not UTF-16; save"),
-        ("a = 1".encode("utf-16-le"), "UTF-16 without a byte-order mark; save it as UTF-8"),
+        (WORDS.encode("utf-16")[:-1], "is not UTF-16-.E; save"),
+        (b"PK\3\4\0\0", "is not text; save it as UTF-8"),
     ],
 )
 def test_undecodable_bytes_are_refused_with_a_remedy(data: bytes, message: str) -> None:

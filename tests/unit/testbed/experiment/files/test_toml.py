@@ -55,3 +55,10 @@ def test_letters_of_any_language_are_no_mistake() -> None:
     assert toml.loads('a = "\u00a0\u4e2d \u2013"') == {"a": "\u00a0\u4e2d \u2013"}
     with pytest.raises(ValueError, match=r"\)$"):
         toml.loads("\u00e9 = 1")
+
+
+@pytest.mark.parametrize(
+    "value", [True, 3, 1e-9, float("inf"), 'a "b"\n\U0001f600', [[1], ["x"]], {"a b": {"c": [0.5]}}]
+)
+def test_a_written_value_is_read_back(value):
+    assert toml.loads(f"value = {toml.format_value(value)}") == {"value": value}

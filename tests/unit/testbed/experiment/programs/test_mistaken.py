@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from testbed.cli import main
-from testbed.experiment.programs import _mistaken, description
+from testbed.experiment.programs import description, mistaken
 
 
 def test_a_program_is_not_run_and_gets_a_valid_description(tmp_path: Path, capsys) -> None:
@@ -30,4 +30,4 @@ def test_a_program_is_not_run_and_gets_a_valid_description(tmp_path: Path, capsy
 )
 def test_a_file_that_may_hold_a_protocol_is_no_program(tmp_path, source, is_program) -> None:
     (file := tmp_path / "mine.py").write_text(source)
-    assert _mistaken.is_program(str(file)) == is_program
+    assert mistaken.is_program(str(file)) == is_program

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from testbed import experiment
-from testbed.experiment.programs._program_files import choose_files_to_send
+from testbed.experiment.programs.program_files import choose_files_to_send
 
 
 def chosen(folder: Path, word: str, files: dict[str, str]) -> tuple[set[Path], str]:

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from agents.trace import DTYPE, Event
-from testbed.records.fidelity._agent_datagrams import DatagramTally
+from testbed.records.fidelity.agent_datagrams import DatagramTally
 
 
 @pytest.mark.parametrize("read", [Event.receive, Event.duplicate, Event.drop])

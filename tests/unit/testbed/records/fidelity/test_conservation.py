@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from testbed.records.fidelity._balance import DROPPED, REFUSED, Balance
+from testbed.records.fidelity.balance import DROPPED, REFUSED, Balance
 from testbed.records.fidelity.conservation import compute_balances, imbalances, unplanned_losses
 from testbed.records.fidelity.packet_counts import (
     AgentCounts,
@@ -19,7 +19,7 @@ from testbed.records.fidelity.packet_counts import (
 )
 from tests.unit.testbed.emulator.shaping.fakes import graph_of
 from topologies.graph import Graph
-from topologies.parts.elements import PERFECT
+from topologies.links.impairments import PERFECT
 
 GRAPH = graph_of(PERFECT)
 

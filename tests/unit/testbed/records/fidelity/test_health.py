@@ -10,8 +10,8 @@ import pandas as pd
 import pytest
 
 from agents.wire import Reason
-from testbed.emulator.hosts._hang_detector import STATES
-from testbed.experiment import void_reasons
+from testbed.emulator.hosts.hang_detector import STATES
+from testbed.experiment.plan import void_reasons
 from testbed.records.fidelity import health
 
 ON_TIME = dict.fromkeys(health.GATES, 0.001)

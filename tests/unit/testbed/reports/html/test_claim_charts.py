@@ -9,11 +9,12 @@ import pytest
 from matplotlib.image import imsave
 
 from testbed.analysis.stats.estimates import Estimate
-from testbed.analysis.verdicts._curves import make_curve
-from testbed.analysis.verdicts.verdict import Verdict
 from testbed.reports import html
-from testbed.reports.html import _claim_charts, content
-from testbed.reports.plots import _style
+from testbed.reports.html import claim_charts, content
+from testbed.reports.plots.style import theme
+from testbed.reports.plots.view import INK
+from testbed.verdicts.curves import make_curve
+from testbed.verdicts.verdict import Verdict
 from tests.unit.testbed.reports.html.test_report import EVIL, STORED, Page
 
 MODEL = {"evidence": "simulated", "from_model": True, "verdict": "verified (model)"}
@@ -49,7 +50,7 @@ def test_parts_without_a_verdict_are_counted_with_the_runs_that_they_need():
 
 def test_hosts_and_models_have_charts_of_their_own_and_conditions_name_the_curves():
     rows = [verdict(curves=through(8, 16), conditions={"fan_out": b}) for b in (2, 3)]
-    hosts, model = _claim_charts.make_charts([*rows, verdict(curves=through(8, 16), **MODEL)])
+    hosts, model = claim_charts.make_charts([*rows, verdict(curves=through(8, 16), **MODEL)])
     assert [each["name"] for each in hosts.curves] == [
         "measured (fan_out = 2)",
         "measured (fan_out = 3)",
@@ -59,16 +60,16 @@ def test_hosts_and_models_have_charts_of_their_own_and_conditions_name_the_curve
 
 @pytest.mark.parametrize("means", [(8,), (1e-9, 1e9), (math.inf, 4), (math.nan, 0.5, 2)])
 def test_every_finite_mean_lies_inside_the_axes_in_its_order(means):
-    (chart,) = _claim_charts.make_charts([verdict(curves=through(*means))])
+    (chart,) = claim_charts.make_charts([verdict(curves=through(*means))])
     heights = [chart.y.place(mean) for mean in means if math.isfinite(mean)]
     assert heights == sorted(set(heights), reverse=True)
-    assert all(_claim_charts.TOP < height < _claim_charts.BOTTOM for height in heights)
+    assert all(claim_charts.TOP < height < claim_charts.BOTTOM for height in heights)
 
 
 def test_a_mean_of_0_stands_at_the_edge_of_a_logarithmic_axis():
-    (chart,) = _claim_charts.make_charts([verdict(curves=through(3, 0))])
+    (chart,) = claim_charts.make_charts([verdict(curves=through(3, 0))])
     assert chart.y.log and chart.y.ticks[0] == "0"
-    assert chart.y.place(3) < chart.y.place(0) == _claim_charts.BOTTOM
+    assert chart.y.place(3) < chart.y.place(0) == claim_charts.BOTTOM
 
 
 def test_a_stored_claim_has_its_curves_or_else_its_numbers_as_a_picture(tmp_path):
@@ -110,7 +111,7 @@ def test_a_validation_opens_with_latency_and_load(tmp_path):
 
 
 def test_a_protocol_has_the_colour_that_it_has_in_plots():
-    curves = [*through(8, name="k = 2"), *(through(9, name=p)[0] for p in _style.PROTOCOL_ORDER)]
-    (chart,) = _claim_charts.make_charts([verdict(curves=curves, conditions={"protocol": "pull"})])
-    for colour, protocol in zip(chart.colours, ["pull", *_style.PROTOCOL_ORDER], strict=True):
-        assert colour.replace("var(--ink)", _style.INK) == _style.protocol_style(protocol).colour
+    curves = [*through(8, name="k = 2"), *(through(9, name=p)[0] for p in theme.PROTOCOL_ORDER)]
+    (chart,) = claim_charts.make_charts([verdict(curves=curves, conditions={"protocol": "pull"})])
+    for colour, protocol in zip(chart.colours, ["pull", *theme.PROTOCOL_ORDER], strict=True):
+        assert colour.replace("var(--ink)", INK) == theme.protocol_style(protocol).colour

@@ -16,12 +16,13 @@ import pytest
 from PIL import Image
 
 import testbed
-from testbed.analysis.verdicts.verdict import Verdict
 from testbed.cli import main
 from testbed.errors import Notice
 from testbed.records import run_directory
 from testbed.reports import html
 from testbed.reports.html import charts, epidemics, gif, network_layout
+from testbed.verdicts.upgrade import read_stored_verdicts
+from testbed.verdicts.verdict import Verdict
 from tests import chromium
 from topologies import catalog
 
@@ -83,7 +84,7 @@ def test_every_stored_run_makes_a_page_that_needs_nothing_else(stored: Path) -> 
         if manifest.parent == stored / SIMULATED:
             assert 'alt="Plot: How a multicast spreads, N = 16' in text
         assert all(address.startswith(("#", "data:image/webp")) for address in page.addresses)
-        rows = [*map(Verdict.of_row, run_directory.read_verdicts(manifest.parent))]
+        rows = read_stored_verdicts(manifest.parent)
         if manifest.parent.parent.name != "validation":  # nobody asked for its open claims
             assert not {row.claim for row in rows} & {*re.findall(r"\bC\d+\b", page.text)}
             continue

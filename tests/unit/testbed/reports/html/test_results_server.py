@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import os
+import re
 import shutil
 import threading
 import time
@@ -11,14 +13,16 @@ from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any, ClassVar
 from urllib.parse import quote
+from urllib.request import urlopen
 
 import pytest
 
+from agents import registry
 from testbed import experiment
 from testbed.cli import main
 from testbed.progress import Progress
 from testbed.records import run_directory
-from testbed.reports import html
+from testbed.reports import html, redraw
 from testbed.reports.html.results_server import LOOPBACK, ResultsServer
 from testbed.runner import simulation
 from tests.chromium import opened
@@ -28,6 +32,7 @@ pytestmark = pytest.mark.long
 
 RUN = "latency/20261217T211842.221491Z-7"
 OTHER = "latency/20261217T211919.312544Z-7"
+SWEEP = "sweeps/latency-c359827c1cfc"
 
 
 @pytest.fixture
@@ -40,7 +45,8 @@ def home(tmp_path: Path) -> Iterator[ResultsServer]:
         server.shutdown()
 
 
-def get(home: ResultsServer, address: str, host: str = "") -> tuple[int, str]:
+def get(home: ResultsServer, address: str, host: str = "", token=None) -> tuple[int, str]:
+    address += f"{'&' if '?' in address else '?'}token={home.token if token is None else token}"
     connection = HTTPConnection(LOOPBACK, home.server_port, timeout=60)
     connection.request("GET", address, headers={"Host": host} if host else {})
     answer = connection.getresponse()
@@ -57,7 +63,7 @@ def test_the_list_has_all_runs_with_their_answers(home: ResultsServer) -> None:
     assert "<strong>push  nodes=8  fan_out=1,2</strong>" in home.answer("/")[1]
     evidence = {run.path: run.evidence for run in home.runs()}
     assert evidence[RUN] == evidence["sweeps/latency-c359827c1cfc"] == "simulated"
-    assert evidence["latency/20261217T211919.312544Z-7"] == "on hosts"
+    assert evidence["latency/20261217T211919.312544Z-7"] == "emulated"
     assert "latency, emulated, 2026" in page.text
     news = json.loads(get(home, "/news")[1])
     assert news["runs"] == whole
@@ -89,13 +95,28 @@ def test_a_run_and_a_comparison_open_from_the_list(home: ResultsServer) -> None:
     assert text.count(RUN) == text.count(OTHER) == 1  # in the heads, they would widen the table
 
 
+def test_a_report_is_made_again_only_after_its_result_has_changed(
+    home: ResultsServer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    versions = iter(range(99))
+    monkeypatch.setattr(html, "text", lambda run_dir, home: f"version {next(versions)}")
+    validation = next(run.path for run in home.runs() if run.path.startswith("validation/"))
+    experiment_dir = redraw.list_judged_directories(home.folder / validation)[0]
+    assert [get(home, f"/run/{validation}")[1] for _ in range(2)] == ["version 0"] * 2
+    with (experiment_dir / "health.json").open("a") as file:
+        file.write(" ")
+    assert get(home, f"/run/{validation}")[1] == "version 1"
+    (home.folder / validation / "verdicts.json").unlink()
+    assert get(home, f"/run/{validation}")[1] == "version 2"
+
+
 def test_ctrl_c_waits_for_the_page_that_is_being_drawn(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Python aborts if it exits while another thread is inside matplotlib."""
     started, drawn = threading.Event(), threading.Event()
 
-    def draw(run_dir):
+    def draw(run_dir, home):
         started.set()
         time.sleep(0.5)
         drawn.set()
@@ -126,6 +147,95 @@ def test_nobody_else_can_read_and_nothing_else_can_be_read(home: ResultsServer) 
         "/run/",
     ):
         assert get(home, address)[0] == 404, address
+
+
+@pytest.mark.parametrize("token", ["", "wrong", "%C3%BC"])
+def test_no_page_is_served_without_the_token(home: ResultsServer, token: str) -> None:
+    for address in ("/", "/news", f"/run/{RUN}", f"/compare?run={RUN}&run={OTHER}"):
+        status, text = get(home, address, token=token)
+        assert status == 403 and home.token not in text
+
+
+def test_the_token_is_not_among_the_browsers_arguments(tmp_path, monkeypatch, capsys) -> None:
+    def open_browser(address):
+        with urlopen(address) as file:
+            seen.extend([address, file.read().decode(), os.fstat(file.fileno()).st_mode & 0o777])
+
+    seen = []
+    monkeypatch.setenv("DISPLAY", ":0")
+    monkeypatch.setattr("webbrowser.open", open_browser)
+    monkeypatch.setattr(ResultsServer, "serve_forever", lambda server: None)
+    assert main(["open", "--results", str(tmp_path)]) == 0
+    printed = capsys.readouterr().out.split()[0]
+    assert printed.partition("=")[2] not in seen[0] and printed in seen[1] and seen[2] == 0o600
+    assert not any(tmp_path.iterdir())
+
+
+def test_a_comparison_has_the_names_the_direction_and_the_changed_code(home, tmp_path) -> None:
+    mine = tmp_path / "mine.py"
+    shutil.copy(registry.FOLDER / "push.py", mine)
+    command = ["simulate", "latency", f"--protocol={mine}", "--set=nodes=8", "--repeats=3"]
+    for name in ("before", "after"):
+        main([*command, "--no-plots", f"--name={name}", f"--results={home.folder}"])
+        mine.write_text(f"{mine.read_text()}# edited\n")
+    paths = {run.given_name: run.path for run in home.runs()}
+    text = get(home, f"/compare?run={paths['after']}&run={paths['before']}")[1]
+    assert '<th scope="col">before</th><th scope="col">after</th>' in text
+    assert "Only the random choices" not in text
+    assert '<td colspan="2">The code of mine differs' in text
+    page = get(home, f"/run/{paths['before']}")[1]
+    assert "<title>before: " in page and f'<a href="{home.address}">' in page
+
+
+def test_only_runs_can_be_compared(home: ResultsServer) -> None:
+    boxes = re.findall(r'name="run" value="([^/]*)/[^>]*?( disabled)?>', get(home, "/")[1])
+    assert {folder for folder, disabled in boxes if disabled} == {"sweeps", "validation"}
+    assert ("latency", "") in boxes
+    assert "is a sweep; name a single run" in get(home, f"/compare?run={RUN}&run={SWEEP}")[1]
+
+
+def test_a_sweep_has_the_utc_time_of_its_first_trial(home: ResultsServer) -> None:
+    first = run_directory.complete_runs(home.folder / SWEEP)[0].parent.name
+    made = time.strftime("%Y-%m-%d %H:%M UTC", time.strptime(first[:13], "%Y%m%dT%H%M"))
+    (home.folder / SWEEP / run_directory.SWEEP).touch()
+    assert f"sweeps, simulated, {made}" in get(home, "/")[1]
+
+
+def test_the_list_and_the_page_follow_a_sweep(home: ResultsServer, tmp_path: Path) -> None:
+    def read_news():
+        return json.loads(get(home, "/news")[1])
+
+    for run in home.runs():
+        run_directory.store_headline(home.folder / run.path, "known")
+    sweep, aside = home.folder / SWEEP, tmp_path / "aside"
+    trials = [manifest.parent for manifest in run_directory.complete_runs(sweep)]
+    aside.mkdir()
+    for trial in trials:
+        trial.rename(aside / trial.name)
+    (sweep / run_directory.HEADLINE).unlink()
+    for done, trial in enumerate(trials):
+        note, news = f"unfinished: {done} of {len(trials)} trials are complete", read_news()
+        assert news["changing"][SWEEP] == note and note in get(home, "/")[1]
+        assert [(each["done"], each["cells"]) for each in news["under_way"]] == [
+            (done, len(trials))
+        ]
+        assert done != 1 or note in get(home, f"/run/{SWEEP}")[1]
+        (aside / trial.name).rename(trial)
+    assert not run_directory.read_headline(sweep)
+    run_directory.store_headline(sweep, "complete")
+    assert (read_news()["changing"][SWEEP], read_news()["under_way"]) == ("complete", [])
+
+
+@pytest.mark.browser
+def test_a_click_shows_a_plot_in_its_full_size(home: ResultsServer) -> None:
+    address = home.address.replace("/?", f"/run/{RUN}?")
+    with opened(address, home.folder.parent / "browser") as page:
+        small, large, again, full = page.do("""
+            const image = document.querySelector("main > .plot img");
+            const widths = [];
+            for (let clicks = 0; clicks < 3; clicks++, image.click()) widths.push(image.width);
+            return [...widths, image.naturalWidth];""")
+    assert small == again < large == full
 
 
 def test_text_of_users_stays_text(home: ResultsServer) -> None:

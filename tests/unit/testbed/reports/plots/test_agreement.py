@@ -11,9 +11,9 @@ import pandas as pd
 import pytest
 
 import testbed
-from testbed.analysis.summaries import figures
 from testbed.experiment import load, names
-from testbed.reports.plots import _numbers
+from testbed.reports.plots import plotted_values
+from testbed.summary.rows import figures
 from tests.tiers import further
 
 pytestmark = pytest.mark.long
@@ -28,7 +28,7 @@ def list_disagreements(result: testbed.Result) -> list[str]:
     metrics = [name.removesuffix("_mean") for name in table if name.endswith("_mean")]
     metrics = [name for name in metrics if f"{name}_mean" in result.cells]
     assert metrics
-    drawn = _numbers.read_table(result.plot(y=metrics))
+    drawn = plotted_values.read_table(result.plot(y=metrics))
     problems = []
     for metric in metrics:
         points = drawn[drawn["metric"] == metric].to_dict("records")
@@ -47,8 +47,6 @@ def agrees(stated: list[float], note: str, point: dict[Any, Any]) -> bool:
         return math.isnan(point["mean"])
     if "a lower bound" in note or point["unfinished"]:
         return bool(point["at_least"] == pytest.approx(stated[0]))
-    if stated[1] == stated[2] == 0:  # an event that no run had is drawn without a bar
-        stated = [stated[0], math.nan, math.nan]
     return [point["mean"], point["low"], point["high"]] == pytest.approx(stated, nan_ok=True)
 
 

@@ -7,16 +7,16 @@ from matplotlib.text import Text
 
 import testbed
 from testbed.reports import plots
-from testbed.reports.plots import (
+from testbed.reports.plots.lecture import (
     ack_implosion,
     core_load,
     dissemination_time,
     early_death,
-    infection_curve,
     reliability,
 )
-from testbed.simulator.oracles.reference import Epidemic
+from testbed.reports.plots.standard import infection_curve
 from tests import synthetic
+from tests.plain_epidemic import Epidemic
 
 pytestmark = pytest.mark.long
 

@@ -15,8 +15,10 @@ from matplotlib.figure import Figure
 import testbed
 from testbed.cli import main
 from testbed.errors import Notice, UsageError
-from testbed.reports.plots import _general, _numbers, _style
-from testbed.reports.plots._general import PlotCell, View
+from testbed.reports.plots import general, plotted_values
+from testbed.reports.plots.general import PlotCell, View
+from testbed.reports.plots.style import theme
+from testbed.reports.plots.view import make_file_name
 from tests.unit.testbed.reports.plots import legibility
 
 LOAD, TIME = "core_packets_per_round", "rounds_to_all"
@@ -37,7 +39,7 @@ def draw_growth(
     result: testbed.Result, sizes: Sequence[int], laws: Sequence[Callable[..., float]], **view: Any
 ) -> Figure:
     """Draws a line of loads for each law, which is a function of the size."""
-    model, cells = _general.cells_of([result.tables])[0], []
+    model, cells = general.cells_of([result.tables])[0], []
     for number, law in enumerate(laws):
         for nodes in sizes:
             mean = float(law(nodes))
@@ -49,7 +51,7 @@ def draw_growth(
                 settings |= {"nodes": 8, "subnets": 2, "loss_ratio": nodes / 200}
             cells.append(PlotCell(model.conditions, row, settings, {}, is_users=False))
     view = replace(View(x="nodes", y=(LOAD,)), **view)
-    return _general.draw(cells, view, predict=lambda cell, metric: np.nan)
+    return general.draw(cells, view, predict=lambda cell, metric: np.nan)
 
 
 @pytest.mark.parametrize(
@@ -81,9 +83,9 @@ def test_growth_is_a_straight_line_unless_the_user_sets_the_scales(
 @pytest.mark.long
 @pytest.mark.parametrize("sizes", [[2**k for k in range(3, 14)], [*range(100, 1300, 100)], EVEN])
 def test_every_size_has_a_label_in_one_column(result: testbed.Result, sizes: list[int]) -> None:
-    with _style.use_size("column"):
+    with theme.use_size("column"):
         figure = draw_growth(result, sizes, [float])
-        _style.render(figure, ["svg"])
+        theme.render(figure, ["svg"])
     labels = [text.get_text() for text in figure.axes[0].get_xticklabels()]
     assert labels == [f"{size:,}" for size in sizes]
     assert legibility.faults(figure) == []
@@ -124,7 +126,7 @@ def test_a_narrow_logarithmic_axis_has_round_ticks(result: testbed.Result) -> No
 def test_a_logarithmic_axis_reports_zero_and_rejects_less(result: testbed.Result) -> None:
     with pytest.warns(Notice, match="cannot show 0.*packet loss is linear from 0 to 10%"):
         figure = result.plot(y=TIME, xscale="log")
-    assert figure.axes[0].get_xlim()[0] < 0 and "cannot show 0" in _style.captions[figure]
+    assert figure.axes[0].get_xlim()[0] < 0 and "cannot show 0" in theme.captions[figure]
     with pytest.raises(UsageError, match="cannot show the value -12 of"):
         draw_growth(result, DOUBLING, [lambda n: n - 20], yscale="log")
 
@@ -143,8 +145,8 @@ def test_each_kind_of_plot_takes_scales_and_literal_labels(
     axes = figure.axes[0]
     assert (axes.get_xscale(), axes.get_yscale()) == ("log", "log")
     assert {"xlabel": axes.get_xlabel(), "ylabel": axes.get_ylabel()} == texts
-    assert "log scale" in _style.captions[figure]
-    assert "cost in" not in _numbers.read_table(figure).to_csv()
+    assert "log scale" in theme.captions[figure]
+    assert "cost in" not in plotted_values.read_table(figure).to_csv()
     assert legibility.faults(figure) == []
 
 
@@ -201,28 +203,28 @@ def test_other_results_and_scales_get_files_of_their_own(tmp_path: Path) -> None
 
 
 @pytest.mark.long
-def test_a_comparison_is_also_saved_under_its_released_file_name(
+def test_a_comparison_is_also_saved_under_its_short_file_name(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     for seed, name in enumerate(("a", "b", None)):
         simulate(tmp_path, name=name, protocols="pull", nodes=4, repeats=1, seed=seed)
     command = ["plot", "a", "--y", TIME, "--where", "nodes=4", "--results", str(tmp_path)]
     command += ["--size", "column", "--format", "svg", "--json"]
-    released, contents = f"{TIME}_with_latency_where_nodes_4", {}
+    short, contents = f"{TIME}_with_latency_where_nodes_4", {}
     for other in ("latency", "b"):
         capsys.readouterr()
         assert main([*command, "--with", other]) == 0
         ((key, path),) = json.loads(capsys.readouterr().out)["plots"].items()
-        assert key == released
+        assert key == short
         for ending in (".svg", ".csv", ".txt"):
             file = Path(path).with_suffix(ending)
             contents[file] = file.read_bytes()
-            assert file.with_stem(f"{released}_column").read_bytes() == contents[file]
+            assert file.with_stem(f"{short}_column").read_bytes() == contents[file]
     assert len(contents) == 6 and all(file.read_bytes() == old for file, old in contents.items())
 
 
 @pytest.mark.long
-def test_a_named_plot_of_several_results_keeps_its_released_file_name(
+def test_a_named_plot_of_several_results_keeps_its_short_file_name(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     for name in "ab":
@@ -236,5 +238,5 @@ def test_a_named_plot_of_several_results_keeps_its_released_file_name(
 
 
 def test_file_names_that_are_cut_still_differ() -> None:
-    first, second = (View(beside=("a" * 300, last)).file_name for last in "bc")
+    first, second = (make_file_name(["a" * 300, last], 200) for last in "bc")
     assert first != second and len(first) == 200

@@ -13,26 +13,25 @@ import pytest
 from matplotlib.colors import to_hex
 from pytest import approx
 
-from testbed.analysis.claims import node_failure
-from testbed.records._derived_tables import label_cells
+from testbed.claims.lecture import node_failure
+from testbed.records.derived_tables import label_cells
 from testbed.reports import plots
-from testbed.reports.plots import (
-    View,
-    _numbers,
-    _style,
+from testbed.reports.plots import View, plotted_values
+from testbed.reports.plots.lecture import (
     core_load,
     dissemination_time,
     half_the_nodes_die,
     half_the_packets_die,
-    infection_curve,
     interior_node_dies,
-    overview,
 )
-from testbed.simulator.oracles.reference import Epidemic
+from testbed.reports.plots.standard import infection_curve, overview
+from testbed.reports.plots.style import theme
+from testbed.summary.rows import cell_summary
 from tests import synthetic
+from tests.plain_epidemic import Epidemic
 from tests.unit.testbed.reports.plots.small_runs import Runs, on_hosts
 
-STUDENT_T = {3: 4.30265273, 12: 2.20098516, 30: 2.04522964}
+STUDENT_T = {3: 4.30265273, 6: 2.57058184, 12: 2.20098516, 30: 2.04522964}
 """For a 95% interval, by the number of runs."""
 HALF_WIDTH = STUDENT_T[3] / math.sqrt(3)
 """Of the runs m - 1, m and m + 1, whose standard deviation is 1."""
@@ -42,37 +41,30 @@ deviation is at most 0.73 rounds here."""
 
 
 def panels(plot, *tables):
-    with _style.style_context():
+    with theme.style_context():
         return plot.draw(tables).axes
 
 
 def bars(axes):
     """For each series, a row (x, low, mean, high) for each point."""
-    return [
-        np.array(
-            [
-                (x, low, mean, high)
-                for (x, mean), ((_, low), (_, high)) in zip(
-                    points.get_xydata(), intervals.get_segments(), strict=True
-                )
-            ]
-        )
-        for points, _, (intervals,) in axes.containers
-    ]
+    all_series = []
+    for means, intervals in zip(lines(axes, "means"), axes.collections, strict=True):
+        (x, mean), (low, high) = means.T, np.array(intervals.get_segments())[..., 1].T
+        all_series.append(np.transpose([x, low, mean, high]))
+    return all_series
 
 
-def lines(axes):
-    """The points of each line that belongs to no error bar."""
-    in_bars = {artist for series in axes.containers for artist in series.get_children()}
-    return [line.get_xydata() for line in axes.lines if line not in in_bars]
+def lines(axes, kind=None):
+    """The points of each line, or of each line of one kind."""
+    return [line.get_xydata() for line in axes.lines if kind in (None, line.get_gid())]
 
 
 def legend(axes):
-    return [text.get_text() for text in axes.get_legend().get_texts()]
+    return [text.get_text() for text in axes.figure.legends[0].get_texts()]
 
 
-def expected_bars(means, shift=1.0):
-    rows = [(x * shift, mean - HALF_WIDTH, mean, mean + HALF_WIDTH) for x, mean in means.items()]
+def expected_bars(means):
+    rows = [(x, mean - HALF_WIDTH, mean, mean + HALF_WIDTH) for x, mean in means.items()]
     return approx(np.array(rows))
 
 
@@ -88,7 +80,7 @@ def three_runs(means, **columns):
 
 def interval_of(values):
     mean, half = np.mean(values), STUDENT_T[len(values)] * pd.Series(values).sem()
-    return [mean - half, mean, mean + half]
+    return [max(mean - half, 0), mean, mean + half]
 
 
 def last_deliveries(tables):
@@ -98,23 +90,18 @@ def last_deliveries(tables):
     return [group for _, group in rounds.groupby(runs["cell"])]
 
 
-def test_dissemination_time_draws_runs_means_and_prediction_and_exports_the_fit() -> None:
+def test_dissemination_time_draws_runs_means_and_prediction() -> None:
     """The source first sends after 1/2 round. Of three hosts, it misses one half of the time. Two
     hosts then try in turn, every 1/2 round with the chance 3/4: 1/2 + 1/2 x 1/2 x 4/3 = 5/6."""
     means = {nodes: 3 + 2 * math.log(nodes) for nodes in (2, 3, 4)}
     (axes,) = panels(dissemination_time, three_runs(means))
-    predicted, *dots = lines(axes)
+    (predicted,), dots = lines(axes, "predicted"), lines(axes, "runs")
     assert bars(axes) == [expected_bars(means)]
     assert [[*each[:, 1]] for each in dots] == [approx([m - 1, m, m + 1]) for m in means.values()]
-    with _style.use_size("column"):
+    with theme.use_size("column"):
         (axes,) = panels(dissemination_time, three_runs(means))
-    assert len(lines(axes)) == 1
-    table = _numbers.read_table(axes.figure)
-    fit = table.query("series == 'fitted: 2.00 ln N + 3.00'")
-    assert len(fit) == 50 and [*fit["y"]] == approx([*(3 + 2 * np.log(fit["x"]))])
-    runs = table.query("series == 'push, runs'")
-    assert [*runs["y"]] == approx([mean + step for mean in means.values() for step in (-1, 0, 1)])
-    assert "fitted" not in _style.captions[axes.figure]  # three sizes are too few
+    assert not lines(axes, "runs")
+    assert "fitted" not in theme.captions[axes.figure]  # three sizes are too few
     assert predicted[:2] == approx(np.array([(2, 1 / 2), (3, 5 / 6)]), abs=SAMPLED)
 
 
@@ -124,14 +111,11 @@ def test_simulated_means_are_drawn_only_beyond_the_emulated_sizes(tmp_path) -> N
     emulated = on_hosts(simulate("latency", *settings, "nodes=4,6,8"))
     (axes,) = panels(dissemination_time, emulated, simulate("latency", *settings, "nodes=4,6,8,12"))
     assert [[*each[:, 0]] for each in bars(axes)] == [[4, 6, 8], [12]]
-    assert axes.containers[1].lines[0].get_markerfacecolor() == "white"
-    assert legend(axes) == ["push", "lines: predicted"]
-    rows = _numbers.read_table(axes.figure).query("series == 'push (simulated), measured mean'")
-    assert [*rows["x"]] == [4, 6, 8, 12]
-    assert [*_numbers.read_table(axes.figure)["series"].unique()][-2:] == [
-        "predicted mean (independent reference)",
-        "13",  # as in version 0.7.0: after 2 series of means, 7 of runs, 2 fits and a prediction
-    ]
+    faces = [line.get_markerfacecolor() for line in axes.lines if line.get_gid() == "means"]
+    assert [face == "white" for face in faces] == [False, True]
+    assert legend(axes) == ["push", "hollow: simulated", "prediction"]
+    rows = plotted_values.read_table(axes.figure).query("evidence == 'simulated'")
+    assert [*rows["nodes"]] == [4, 6, 8, 12]
 
     before, after = (label_cells(emulated, name) for name in ("before", "after"))
     (axes,) = panels(
@@ -142,12 +126,6 @@ def test_simulated_means_are_drawn_only_beyond_the_emulated_sizes(tmp_path) -> N
     lossy = simulate("latency", *settings, "nodes=4,6,8", "loss_ratio=0.2")
     (axes,) = panels(dissemination_time, emulated, lossy)
     assert [len(each) for each in bars(axes)] == [3, 3]  # other conditions are another series
-
-    other = simulate("latency", "protocol=topology_aware", "repeats=3", "nodes=4,6,8")
-    (axes,) = panels(dissemination_time, emulated, lossy, other)
-    first, second, *_ = axes.get_legend().legend_handles
-    assert first.get_color() == second.get_color()  # so only dashes identify their predictions
-    assert first.get_linestyle() != second.get_linestyle()
 
 
 @pytest.mark.long
@@ -174,9 +152,31 @@ def test_the_legend_states_the_measured_growth_rate(law, entry) -> None:
 def test_the_file_of_core_loads_has_the_prediction_for_each_kind_of_evidence(tmp_path) -> None:
     simulated = Runs(tmp_path)("core_load", "protocol=push", "nodes=4,8", "repeats=2")
     (axes,) = panels(core_load, on_hosts(simulated), simulated)
-    table = _numbers.read_table(axes.figure)
-    assert [*table["x"]] == [4, 8] * 4
-    assert [*table["series"].str.startswith("predicted")] == [False] * 4 + [True] * 4
+    table = plotted_values.read_table(axes.figure)
+    assert [*table["evidence"]] == ["emulated"] * 2 + ["simulated"] * 2
+    assert [*table["predicted"]] == approx([16 / 3, 64 / 7] * 2)
+
+
+def test_a_size_that_ran_twice_is_one_point_with_the_interval_of_all_runs() -> None:
+    first, second = three_runs({2: 3, 3: 4, 4: 5}), three_runs({4: 9})
+    (axes,) = panels(dissemination_time, first, second)
+    (series,) = bars(axes)
+    assert series[:2] == expected_bars({2: 3, 3: 4})
+    assert series[2] == approx([4, *interval_of([4, 5, 6, 8, 9, 10])])
+    assert [*plotted_values.read_table(axes.figure)["n"]] == [3, 3, 6]
+
+
+@pytest.mark.long
+def test_stopped_runs_of_one_directory_make_the_pooled_point_a_lower_bound(tmp_path) -> None:
+    settings = "protocol=push", "nodes=4,6,16", "repeats=10", "horizon_rounds=3"
+    one = Runs(tmp_path)("latency", *settings)
+    alone, twice = (
+        plotted_values.read_table(dissemination_time.draw(tables)).iloc[-1]
+        for tables in ([one], [one, one])
+    )
+    assert 0 < alone["unfinished"] < 10 and math.isnan(twice["mean"])
+    assert (twice["n"], twice["unfinished"]) == (20, 2 * alone["unfinished"])
+    assert twice["at_least"] == approx(alone["at_least"])
 
 
 def test_infection_curve_draws_median_band_and_predictions() -> None:
@@ -196,7 +196,7 @@ def test_infection_curve_draws_median_band_and_predictions() -> None:
 
 def test_infection_curve_overlays_the_values_of_a_setting() -> None:
     """In the median run, the last host is infected after 2 rounds, and after 4."""
-    with _style.style_context():
+    with theme.style_context():
         (axes,) = infection_curve.draw([three_runs({2: 2, 3: 4})], View(hue="nodes")).axes
     ends = {line.get_label(): min(x for x, y in line.get_xydata() if y == 1) for line in axes.lines}
     assert ends == {"2 hosts": approx(2, abs=0.02), "3 hosts": approx(4, abs=0.02)}
@@ -210,12 +210,8 @@ def test_half_the_packets_die_draws_means_and_twice_the_time_without_loss() -> N
         three_runs(lossy, loss_ratio=0.5),
         three_runs(doubled, loss_ratio=0.5, fan_out=4),
     )
-    assert bars(axes) == [
-        expected_bars(lossy),
-        expected_bars(doubled, shift=2**0.1),
-        expected_bars(clean),
-    ]
-    assert lines(axes) == [approx(np.array([(4, 6), (8, 8)]))]
+    assert bars(axes) == [*map(expected_bars, (clean, lossy, doubled))]
+    assert lines(axes, "curve") == [approx(np.array([(4, 6), (8, 8)]))]
 
 
 @pytest.mark.long
@@ -227,26 +223,19 @@ def test_half_the_nodes_die_draws_means_and_half_the_group_with_loss(tmp_path) -
     (axes,) = panels(half_the_nodes_die, dead)
     small, large = map(interval_of, last_deliveries(dead))
     assert bars(axes) == [approx(np.array([(4, *small), (8, *large)]))]
-    assert lines(axes)[0][0] == approx([4, 5 / 6], abs=SAMPLED)
+    assert lines(axes, "curve")[0][0] == approx([4, 5 / 6], abs=SAMPLED)
     assert legend(axes)[1:] == ["predicted: N/2 hosts, 50% loss", "predicted: N hosts, no failures"]
 
     lossy = simulate("half_the_packets_die", *settings, "loss_ratio=0.5")
     (axes,) = panels(half_the_nodes_die, dead, lossy)
     small, large = map(interval_of, last_deliveries(lossy))
     _, halved = bars(axes)
-    assert halved == approx(np.array([(8 * 2**0.05, *small)]))
+    assert halved == approx(np.array([(8, *small)]))
     assert legend(axes)[1] == "N/2 hosts, 50% loss"  # these are measured
-    assert [*_numbers.read_table(axes.figure)["series"].unique()] == [
-        "N hosts, 50% of the packets lost",  # these are the series of version 0.7.0
-        "N hosts, half of them dead",
-        "the lecture's prediction: like N/2 hosts with 50% loss",
-    ]
     plots.draw([dead, lossy], tmp_path, ["half_the_nodes_die"], formats=["svg"])
     clean = pd.read_csv(tmp_path / "half_the_nodes_die_no_failures.csv")
-    assert {*clean["series"]} == {"N hosts, no failures (simulated)"}
-    assert clean[["x", "y"]].to_numpy() == approx(lines(axes)[-1])
-    whole = _numbers.read_table(axes.figure).query("series.str.endswith('packets lost')")
-    assert whole[["low", "y", "high"]].to_numpy() == approx(np.array([small, large]))
+    assert {*clean["series"]} == {"predicted: N hosts, no failures"}
+    assert clean[["nodes", "predicted"]].to_numpy() == approx(lines(axes, "curve")[-1])
 
 
 @pytest.mark.long
@@ -259,10 +248,10 @@ def test_half_the_nodes_die_draws_the_runs_without_failures_and_states_the_claim
     lossy = simulate("half_the_packets_die", *settings, "loss_ratio=0.5")
     (axes,) = panels(half_the_nodes_die, dead, clean, lossy)
     small, large = map(interval_of, last_deliveries(clean))
-    assert bars(axes)[-1] == approx(np.array([(8, *small), (16, *large)]))
+    assert bars(axes)[0] == approx(np.array([(8, *small), (16, *large)]))
     findings = {each.part: each for each in node_failure.judge([dead, clean, lossy], {})}
     factor = findings[node_failure.RELIABILITY].measured.value
-    assert f"takes {factor:.1f} times as many rounds" in _style.captions[axes.figure]
+    assert f"takes {factor:.1f} times as many rounds" in theme.captions[axes.figure]
 
 
 @pytest.mark.long
@@ -299,7 +288,11 @@ def test_overview_draws_means_intervals_and_predictions(tmp_path) -> None:
         low, mean, high = np.transpose([interval_of(each) for each in cells])
         (intervals,) = axes.collections
         assert approx(np.array([(0.1, 0.2), mean])) == lines(axes)[0].T
-        assert approx(np.array([low, high])) == np.array(intervals.get_segments())[..., 1].T
+        drawn_low, drawn_high = np.array(intervals.get_segments())[..., 1].T
+        assert approx(low) == drawn_low and (drawn_high > high - 1e-9).all()  # skewed to the right
+    rows = [row["rounds_to_all"] for row in cell_summary.summarize_cells(tables)]
+    drawn_high = np.array(time.collections[0].get_segments())[:, 1, 1]
+    assert approx([row["high"] for row in rows]) == drawn_high
     assert lines(time)[1][:, 1] == approx([1 / 2 + 1 / 9, 1 / 2 + 1 / 4], abs=SAMPLED)
 
 
@@ -326,7 +319,7 @@ def test_topology_aware_gossip_is_drawn_with_its_own_prediction(tmp_path) -> Non
     *_, rounds = last_deliveries(tables)
     mean = approx(rounds.mean(), abs=4 * rounds.sem())
     (axes,) = panels(dissemination_time, tables)
-    assert lines(axes)[0][-1, 1] == mean
+    assert lines(axes, "predicted")[0][-1, 1] == mean
     time, *_ = panels(overview, tables)
     assert lines(time)[-1][-1, 1] == mean
 
@@ -347,4 +340,4 @@ def test_core_load_draws_the_means_of_runs_and_the_loads_of_theory(tmp_path) -> 
     expected = [(n, *interval_of(loads.get_group(cell))) for (_, n), cell in cells.items()]
     assert np.concatenate(bars(axes)) == approx(np.array(expected))
     theory = [[(8, 64 / 7), (16, 256 / 15)], [(8, 4), (16, 4)]]
-    assert np.array(lines(axes)) == approx(np.array(theory))
+    assert np.array(lines(axes, "predicted")) == approx(np.array(theory))

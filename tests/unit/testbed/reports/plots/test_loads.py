@@ -9,15 +9,16 @@ import pytest
 
 import testbed
 from testbed.errors import UsageError
-from testbed.reports.plots import View, _numbers, overview
-from tests.unit.testbed.analysis.summaries.test_run_loads import CHAIN, LOAD
+from testbed.reports.plots import View, plotted_values
+from testbed.reports.plots.standard import overview
+from tests.unit.testbed.summary.rows.test_run_loads import CHAIN, LOAD
 
 
 def drawn(result: testbed.Result, view: View) -> tuple[pd.DataFrame, str]:
     """The numbers of the plot, and the label of its first y axis."""
     figure = overview.draw([result.tables], view)
     assert figure is not None
-    return _numbers.read_table(figure), " ".join(figure.axes[0].get_ylabel().split())
+    return plotted_values.read_table(figure), " ".join(figure.axes[0].get_ylabel().split())
 
 
 def assert_predicted(points: pd.DataFrame) -> None:

@@ -10,10 +10,7 @@ from matplotlib.figure import Figure
 
 import testbed
 
-pytestmark = [
-    pytest.mark.long,
-    pytest.mark.filterwarnings("ignore:.*each row is interpreted as a link"),
-]
+pytestmark = pytest.mark.long
 
 LINE = "source,target,delay_ms\na,b,5\nb,c,5\n"
 

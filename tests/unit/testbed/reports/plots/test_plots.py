@@ -16,10 +16,13 @@ from matplotlib.text import Text
 from testbed.errors import UsageError
 from testbed.records.tables import RunTables
 from testbed.reports import plots
-from testbed.reports.plots import _lines, _renaming, _selection, _style, beliefs
-from testbed.simulator.oracles.reference import draw
+from testbed.reports.plots import plotted_values, selection
+from testbed.reports.plots.general import scales
+from testbed.reports.plots.studies import beliefs
+from testbed.reports.plots.style import named_lines, renaming, theme
 from tests import synthetic
-from tests.unit.testbed.analysis.claims import test_naks as naks
+from tests.plain_epidemic import draw
+from tests.unit.testbed.claims import test_naks as naks
 from tests.unit.testbed.reports.plots import legibility
 from tests.unit.testbed.reports.plots.small_runs import Runs, on_hosts
 
@@ -49,6 +52,7 @@ SMALL: dict[str, tuple[str, ...]] = {
         "faults.0.share=0.6,0.1",
     ),
     "interior_node_dies": ("nodes=8,16", "repeats=1"),
+    "nak_implosion": ("nodes=6,12", "repeats=2", "concurrent=2"),
     "rmtp_status": ("nodes=8,16", "repeats=2", "concurrent=2", "messages=6"),
     "sender_dies_midway": ("nodes=8", "protocol=push,tree", "messages=12", "repeats=1"),
     "ack_implosion": ("nodes=8,16", "repeats=1"),
@@ -61,6 +65,7 @@ SMALL: dict[str, tuple[str, ...]] = {
 
 
 OF_LATENCY = {
+    "box": ("nodes=8",),
     "choice": ("nodes=8", "protocol=push,pull,push_pull"),
     "arrival_times": ("nodes=8", "protocol=push,gossipsub", "access_delay_ms=20"),
     "network_map": ("nodes=16", "topology=leaf_spine"),
@@ -74,7 +79,6 @@ SYNTHETIC = {
     "core_traffic": lambda: [synthetic.program(repeats=4)],
     "news_check": lambda: [synthetic.news()],
     "news": lambda: [synthetic.news((4,)), synthetic.lossy(synthetic.news((4,)))],
-    "nak_implosion": lambda: [naks.run(naks.srm, losses=5)],
     "nak_backoff": lambda: [
         naks.run(naks.srm, (16,), losses=5, d1=60.0),
         naks.run(naks.stormy, (16,), losses=5, d1=60.0, backoff=False),
@@ -140,7 +144,7 @@ def words_of(figure: Figure) -> str:
 
 
 def figures_of(name: str, tables: list[RunTables]) -> list[Figure]:
-    with _style.style_context():
+    with theme.style_context():
         found = plots.load(name).draw(tables)
     return list(found.values()) if isinstance(found, dict) else [found]
 
@@ -158,8 +162,8 @@ def figure_of(name: str, tables: list[RunTables]) -> Figure:
 @pytest.mark.parametrize(
     ("name", "said"),
     [
-        ("core_load", ["C11, C12", "Rounds measured", "95% CI", "predicted", "a = ", "per round"]),
-        ("dissemination_time", ["C1, C12", "12 runs", "95% CI", "predicted"]),
+        ("core_load", ["C11, C12", "rounds in which", "95% CI", "predicted", "a = ", "per round"]),
+        ("dissemination_time", ["C1, C12", "12 runs", "95% CI", "prediction"]),
         ("infection_curve", ["C1, C12", "N = 32", "n = 12", "80% of", "lecture's model"]),
         ("reliability", ["12 runs", "95% CI", "prediction", "3 at N = 16", "loss 50%"]),
     ],
@@ -176,7 +180,7 @@ def test_a_curve_under_faults_names_them_and_no_model_that_knows_none(
     simulated: dict[str, list[RunTables]],
 ) -> None:
     words = words_of(figure_of("infection_curve", simulated["partition_heals"]))
-    assert "Faults: partition" in words
+    assert re.search(r"Faults: .* cut off from the rest", words)
     assert "lecture's model" not in words and "reference" not in words and "C1" not in words
 
 
@@ -201,16 +205,14 @@ def drawn(
     tmp_path_factory: pytest.TempPathFactory,
 ) -> dict[Path, Figure]:
     """The figures of each plot, with all texts in their places, by their files."""
-    figures, save = [], _style.save
+    figures, save = [], theme.save
 
-    def kept(
-        figure: Figure, path: Path, start_task: _style.Begun, formats: list[str]
-    ) -> list[Path]:
+    def kept(figure: Figure, path: Path, start_task: theme.Begun, formats: list[str]) -> list[Path]:
         figures.append(figure)
         return save(figure, path, start_task, formats)
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(_style, "save", kept)
+        patch.setattr(theme, "save", kept)
         runs, folder = simulated[request.param] or tables, tmp_path_factory.mktemp("plots")
         files = plots.draw(runs, folder, [request.param]).values()
     return dict(zip(files, figures, strict=True))
@@ -224,7 +226,7 @@ def test_plots_are_written_as_png_and_svg_and_all_text_can_be_read(
         assert b"<svg" in path.with_suffix(".svg").read_bytes()[:500]
     names = {path.stem for path in drawn}
     assert ("third_approach" in names) == ("third_approach_core" in names)
-    with _style.style_context():
+    with theme.style_context():
         assert [fault for figure in drawn.values() for fault in legibility.faults(figure)] == []
 
 
@@ -239,10 +241,10 @@ def test_an_axis_of_sizes_names_each_size_and_is_not_linear_below_a_logarithmic_
 
 @pytest.mark.parametrize("sizes", [(*(2**n for n in range(3, 11)), 4096), (10, 100, 128, 160, 200)])
 def test_each_size_keeps_its_label_in_a_column(sizes: tuple[int, ...]) -> None:
-    with _style.use_size("column"), _style.style_context():
-        figure, axes = _style.make_canvas()
-        _style.set_up_size_axis(axes, sizes)
-        _style.render(figure, ["svg"])
+    with theme.use_size("column"), theme.style_context():
+        figure, axes = theme.make_canvas()
+        scales.set_up_size_axis(axes, sizes)
+        theme.render(figure, ["svg"])
         assert [label.get_text() for label in axes.get_xticklabels()] == [f"{n:,}" for n in sizes]
         assert legibility.faults(figure) == []
 
@@ -252,9 +254,9 @@ def test_labels_leave_no_line_or_panel_with_the_name_of_a_protocol(
     name: str, tables: list[RunTables], simulated: dict[str, list[RunTables]]
 ) -> None:
     runs = simulated[name] or tables
-    protocols = _selection.list_protocols(runs)
-    labels = {_renaming.Label(old, "Ours"): [old] for old in protocols}
-    with suppress(UsageError), _renaming.apply_labels(labels):  # a plot may name no protocol
+    protocols = selection.list_protocols(runs)
+    labels = {renaming.Label(old, "Ours"): [old] for old in protocols}
+    with suppress(UsageError), renaming.apply_labels(labels):  # a plot may name no protocol
         figures = figures_of(name, runs)
     texts = [text.get_text() for figure in figures for text in figure.findobj(Text)]
     assert [text for text in texts if re.split(r"[,:\n]| \(", text)[0] in protocols] == []
@@ -264,17 +266,17 @@ def test_lines_are_named_where_they_end_and_the_seventh_is_grey() -> None:
     protocols = ["pull", "push_pull", "pbcast", "srm", "rmtp", "tree", "centralized", "mine"]
     arms = [(protocol, "") for protocol in protocols]
     lines = [
-        _lines.NamedLine(arm, "simulated", [8, 16], [1.0, 1.0 + 0.01 * n])
+        named_lines.NamedLine(arm, "simulated", [8, 16], [1.0, 1.0 + 0.01 * n])
         for n, arm in enumerate(arms)
     ]
-    _, axes = _style.make_canvas()
+    _, axes = theme.make_canvas()
     axes.set_ylim(0, 2)
-    assert _lines.draw(axes, lines, _style.variant_styles(arms)) == "Grey: push_pull, pbcast."
+    assert named_lines.draw(axes, lines, theme.variant_styles(arms)) == "Grey: push_pull, pbcast."
     names = {text.get_text(): text.get_position()[1] for text in axes.texts}
     assert list(names) == ["pull", "srm", "rmtp", "tree", "centralized", "mine"]
     heights = list(names.values())
-    assert min(np.diff(heights)) == pytest.approx(_lines.GAP)
-    assert sum(line.get_color() == _lines.PALE for line in axes.get_lines()) == 2
+    assert min(np.diff(heights)) == pytest.approx(named_lines.GAP)
+    assert sum(line.get_color() == named_lines.PALE for line in axes.get_lines()) == 2
 
 
 def test_the_same_runs_give_the_same_svg(tables: list[RunTables], tmp_path: Path) -> None:
@@ -297,24 +299,22 @@ def test_an_unknown_plot_names_the_near_ones(tables: list[RunTables], tmp_path: 
 
 
 def test_protocols_differ_in_more_than_colour() -> None:
-    looks = [
-        _style.protocol_style(p, ["mine", "other"]) for p in ("push", "topology_aware", "mine")
-    ]
+    looks = [theme.protocol_style(p, ["mine", "other"]) for p in ("push", "topology_aware", "mine")]
     assert len({look.marker for look in looks}) == 3
     assert len({look.line for look in looks}) == 3
 
 
 def test_every_protocol_of_a_comparison_has_a_look_of_its_own() -> None:
     ours = ["push", "pull", "push_pull", "centralized", "tree", "srm", "rmtp", "pbcast", "mine"]
-    looks = [_style.protocol_style(protocol, ours) for protocol in ours]
+    looks = [theme.protocol_style(protocol, ours) for protocol in ours]
     assert len({look.marker for look in looks}) == len({look.colour for look in looks}) == 9
 
 
 def test_unknown_protocols_get_distinct_colours_beside_all_known_ones() -> None:
-    arms = [(protocol, "") for protocol in (*_style.PROTOCOL_ORDER, "serf", "mine")]
-    looks = _style.variant_styles(arms)
-    bright = [looks[arm] for arm in _lines.choose_coloured_arms(arms)]
-    assert {("serf", ""), ("mine", "")} < {*_lines.choose_coloured_arms(arms)}
+    arms = [(protocol, "") for protocol in (*theme.PROTOCOL_ORDER, "serf", "mine")]
+    looks = theme.variant_styles(arms)
+    bright = [looks[arm] for arm in named_lines.choose_coloured_arms(arms)]
+    assert {("serf", ""), ("mine", "")} < {*named_lines.choose_coloured_arms(arms)}
     assert len({look.colour for look in bright}) == len(bright)
 
 
@@ -331,7 +331,7 @@ def test_the_numbers_of_a_plot_are_written_beside_it(
 def test_runs_that_never_reached_everyone_are_drawn_and_counted(tables: list[RunTables]) -> None:
     broken = synthetic.latency((8, 16, 32), 12, protocols={"push": synthetic.push_for_one_round})
     figure = plots.load("dissemination_time").draw([broken])
-    assert "missed a host" in words_of(figure)
+    assert "not all runs finished" in words_of(figure)
     assert plots.load("infection_curve").draw([broken]) is not None
 
 
@@ -361,18 +361,24 @@ def test_a_comparison_of_acknowledgements_is_no_comparison_of_protocols(
     }
 
 
+def test_an_axis_with_its_own_label_says_when_counting_ended(simulated):
+    replies, *_ = figures_of("ack_implosion", simulated["ack_implosion"])
+    assert "Protocols that had not stopped are counted until" in words_of(replies)
+
+
 def test_answers_at_the_source_are_those_of_the_theory(
     simulated: dict[str, list[RunTables]],
 ) -> None:
-    numbers = plots.load("ack_implosion").table(simulated["ack_implosion"])
-    assert numbers["way"].nunique() == 4
-    for column in ("source_data_per_message", "source_heard_control_per_message"):
-        assert numbers[column].to_list() == numbers[f"predicted_{column}"].to_list()
-    central = numbers[numbers["way"].str.startswith("centralized")].set_index("nodes")
+    replies, copies, times = map(
+        plotted_values.read_table, figures_of("ack_implosion", simulated["ack_implosion"])
+    )
+    for numbers in (replies, copies):
+        assert numbers["series"].nunique() == 4
+        assert numbers["mean"].to_list() == numbers["predicted"].to_list()
+    central = times[times["series"].str.startswith("central sender")]
     copy_ms = 8 * 136 / 0.5e3
-    steps = central["predicted_t_last_ms"].diff().dropna()
-    assert steps.to_list() == pytest.approx([8 * copy_ms])
-    assert central["t_last_ms"].diff().dropna().to_list() == pytest.approx(steps, rel=0.3)
+    assert np.diff(central["predicted"].dropna()) == pytest.approx([8 * copy_ms])
+    assert np.diff(central["mean"].dropna()) == pytest.approx([8 * copy_ms], rel=0.3)
 
 
 def test_the_sleeper_comes_from_the_timeline_and_a_host_without_deliveries_counts_as_zero(

@@ -11,10 +11,12 @@ from matplotlib.figure import Figure
 
 from agents.protocols.centralized import CentralizedData
 from testbed.analysis import metrics
-from testbed.analysis.summaries import cell_summary
+from testbed.analysis.queries import cell_conditions
 from testbed.records.tables import RunTables
 from testbed.reports import plots
-from testbed.reports.plots import _numbers, _style
+from testbed.reports.plots import plotted_values
+from testbed.reports.plots.style import captions, theme
+from testbed.summary.rows import cell_summary
 from tests.unit.testbed.reports.plots import legibility
 from tests.unit.testbed.reports.plots.small_runs import Runs, on_hosts
 
@@ -51,6 +53,8 @@ def footnote(name: str, *tables: RunTables) -> str:
 
 
 def table(name: str, *tables: RunTables) -> pd.DataFrame:
+    if name == "ack_implosion":
+        return plotted_values.read_table(drawn(name, *tables)).rename(columns={"n": "runs"})
     found = plots.load(name).table(tables)
     assert isinstance(found, pd.DataFrame)
     return found
@@ -135,13 +139,16 @@ def test_a_panel_is_of_one_tree_and_one_time_of_the_kill(runs: Runs) -> None:
 
 def test_each_arity_and_pace_has_a_line_and_a_theory_of_its_own(runs: Runs) -> None:
     one = runs("ack_implosion", *ACKS, "protocol.tree.k=2,3", "rate_mbit=0.5,1")
-    numbers = table("ack_implosion", one)
-    assert (numbers["runs"] == 1).all()
-    copies = numbers.set_index(["way", "variant"])["source_data_per_message"]
-    assert copies["tree, gathered on the way up", "k = 3"].to_list() == [3, 3]
-    assert copies["tree, gathered on the way up", "k = 2"].to_list() == [2, 2]
-    waits = numbers.groupby("variant")["predicted_t_last_ms"].agg(lambda times: times.diff().max())
-    assert waits["rate_mbit = 0.5"] == pytest.approx(2 * waits["rate_mbit = 1"])
+    _, copies, times = map(
+        plotted_values.read_table, plots.load("ack_implosion").draw([one]).values()
+    )
+    assert (copies["n"] == 1).all()
+    for k in (2, 3):
+        own = copies[copies["series"] == f"tree, aggregated (k = {k})"]
+        assert own["mean"].to_list() == own["predicted"].to_list() == [k, k]
+    predicted = times.dropna(subset="predicted").groupby("series")["predicted"]
+    slow, fast = predicted.max() - predicted.min()
+    assert slow == pytest.approx(2 * fast)
 
 
 def test_a_sleeper_in_a_larger_group_is_a_line_of_its_own(runs: Runs) -> None:
@@ -154,22 +161,22 @@ def test_a_sleeper_in_a_larger_group_is_a_line_of_its_own(runs: Runs) -> None:
 
 def test_points_of_several_retentions_stand_apart(runs: Runs) -> None:
     one = runs("reliability", *RELIABILITY, "c=1,2", "protocol.default.fan_out=2,3")
-    points = _numbers.read_table(drawn("reliability", one))
+    points = plotted_values.read_table(drawn("reliability", one))
     assert points.groupby(["c", "fan_out"])["n"].sum().to_list() == [2] * 4
 
 
 def test_arms_of_one_protocol_look_different(runs: Runs) -> None:
     one = runs("latency", "nodes=4,8,16", "repeats=3", "protocol=push", "core_delay_ms=0,5")
     (axes,) = drawn("dissemination_time", one).axes
-    means = [bars.lines[0] for bars in axes.containers]
+    means = [line for line in axes.lines if line.get_gid() == "means"]
     assert len({line.get_marker() for line in means}) == len({x.get_color() for x in means}) == 2
     assert any("core_delay_ms = 5" in text for text in labels(drawn("dissemination_time", one)))
 
 
 def test_a_plot_of_one_condition_says_how_many_more_there_were(runs: Runs) -> None:
     settings = ("nodes=8,16", "repeats=2", "messages=4", "loss_ratio=0,0.1,0.2")
-    figure = drawn("rmtp_status", runs("rmtp_status", *settings))
-    assert "Not drawn: 2 more groups of runs." in figure.get_supxlabel()
+    text = footnote("rmtp_status", runs("rmtp_status", *settings))
+    assert "Not drawn: 2 more groups of runs." in text
 
 
 @pytest.mark.parametrize(
@@ -276,7 +283,7 @@ def test_a_run_that_was_stopped_has_not_died_out(runs: Runs) -> None:
 def test_a_cell_whose_runs_are_void_keeps_its_place(runs: Runs) -> None:
     one = runs("fan_out", *FAN_OUT)
     void = dataclasses.replace(one, runs=one.runs.assign(voided=one.runs["fan_out"] == 3))
-    assert {*_numbers.read_table(drawn("fan_out", void))["fan_out"]} == {2, 3}
+    assert {*plotted_values.read_table(drawn("fan_out", void))["fan_out"]} == {2, 3}
     assert table("fan_out", void)["fan_out"].to_list() == [2]
 
 
@@ -299,23 +306,22 @@ def test_arrivals_have_their_protocols_colours_the_healing_and_no_flood_of_bands
     one = runs("partition_heals", "protocol=pull,tree", "nodes=8", "loss_ratio=0.3", "repeats=2")
     (axes,) = drawn("arrival_times", one).axes
     lines = {line.get_label().partition(":")[0]: line for line in axes.lines}
-    assert lines["tree"].get_color() == _style.protocol_style("tree").colour
+    assert lines["tree"].get_color() == theme.protocol_style("tree").colour
     ms = lines["the partition heals"].get_xdata()[0] * (1e3 if "(s)" in axes.get_xlabel() else 1)
     assert ms == pytest.approx(10 * 1e3 * one.runs["round_s"].iloc[0])
     text = footnote("arrival_times", one)
-    assert not axes.collections and "too wide" in text and "at round 0 for 10 rounds" in text
+    assert not axes.collections and "too wide" in text and "from the start for 10 rounds" in text
     assert "the partition heals" in labels(drawn("infection_curve", one))
 
 
 def test_dots_and_legend_have_the_time_at_which_each_curve_reaches_95_percent(runs: Runs) -> None:
     one = runs("latency", "nodes=4", "repeats=2", "core_delay_ms=5,50")
     (axes,) = drawn("arrival_times", one).axes
-    curves = [line for line in axes.lines if "95% after" in line.get_label()]
+    curves = [line for line in axes.lines if "p95 = " in line.get_label()]
     dots = [line.get_xdata()[0] for line in axes.lines if line.get_gid() == "marked"]
     assert len(dots) == 4 and axes.get_legend().handlelength > 3
-    for curve, dot in zip(curves, dots, strict=True):
-        times, shares = curve.get_xydata().T
-        assert shares[times < dot].max() < 0.95 <= shares[times >= dot].min()
+    for curve, dot, row in zip(curves, dots, cell_summary.summarize_cells(one), strict=True):
+        assert dot == pytest.approx(1000 * row["p95"]["mean"])
         stated = float(curve.get_label().split()[-2].replace(",", ""))
         assert stated == pytest.approx(dot, rel=0.005)
 
@@ -377,14 +383,16 @@ def test_legends_call_a_cell_as_the_table_does(runs: Runs, name: str) -> None:
 
 def test_a_footnote_names_a_setting_that_is_paired_with_the_sizes(runs: Runs) -> None:
     small = ("protocol=push", "nodes=4,8,16", "repeats=3")
-    paired = footnote("dissemination_time", runs("latency", *small, "payload_bytes=10,100,9000"))
+    tables = runs("latency", *small, "payload_bytes=10,100,9000")
+    assert "differ in payload (10 bytes to 9,000 bytes)" in footnote("dissemination_time", tables)
+    assert "differ in" not in footnote("dissemination_time", runs("latency", *small))
+    paired = captions.describe_conditions(cell_conditions.read_conditions(tables).values())
     assert "payload_bytes also varies with N: 10 at N = 4, 100 at N = 8, 9000 at N = 16." in paired
-    assert "also varies with N" not in footnote("dissemination_time", runs("latency", *small))
 
 
 def test_a_protocol_without_a_line_over_the_sizes_is_named(runs: Runs) -> None:
     both = runs("latency", "protocol=push,pull", "nodes=4,8,16", "repeats=3")
-    assert footnote("dissemination_time", both).endswith("Not drawn: pull.")
+    assert "Not drawn: pull." in footnote("dissemination_time", both)
 
 
 def test_a_title_names_a_setting_that_is_paired_with_the_x_axis(runs: Runs) -> None:
@@ -396,7 +404,7 @@ def test_a_title_names_a_setting_that_is_paired_with_the_x_axis(runs: Runs) -> N
 
 def test_no_load_is_predicted_for_messages_of_several_packets(runs: Runs) -> None:
     small = ("protocol=push", "nodes=4,8,16", "repeats=3", "payload_bytes=10,100,9000")
-    rows = _numbers.read_table(drawn("overview", runs("latency", *small)))
+    rows = plotted_values.read_table(drawn("overview", runs("latency", *small)))
     loads = rows[rows["metric"] == "core_packets_per_round"]
     assert [*loads["predicted"].notna()] == [True, True, False]
 
@@ -405,7 +413,7 @@ def test_no_load_is_predicted_for_messages_of_several_packets(runs: Runs) -> Non
     ("name", "column", "protocols"),
     [
         ("overview", "protocol", ("push", "topology_aware", "pull")),
-        ("dissemination_time", "series", ("push", "topology_aware", "predicted")),
+        ("dissemination_time", "series", ("push", "topology_aware")),
         ("infection_curve", "panel", ("push", "topology_aware", "pull")),
         ("network_map", "protocol", ("push", "topology_aware", "pull")),
     ],
@@ -420,7 +428,7 @@ def test_each_row_of_a_csv_file_has_its_own_clock(
     plots.draw([real, skip, simulated], tmp_path, [name], formats=["svg"])
     rows = pd.read_csv(tmp_path / f"{name}.csv", keep_default_na=False)
     clocks = [{*rows["clock"][rows[column].str.startswith(each)]} for each in protocols]
-    assert clocks == [{"real"}, {"skip"}, {""}]
+    assert clocks == [{"real"}, {"skip"}, {""}][: len(protocols)]
 
 
 def test_the_names_of_all_protocols_fit_into_the_plot_of_the_choice(runs: Runs) -> None:
@@ -431,7 +439,7 @@ def test_the_names_of_all_protocols_fit_into_the_plot_of_the_choice(runs: Runs) 
         "repeats=2",
         "protocol=push,pull,push_pull,topology_aware,pbcast,srm",
     )
-    with _style.style_context():
+    with theme.style_context():
         figure = drawn("choice", tables)
         assert legibility.faults(figure) == []
     assert "topology_aware" in [text.get_text() for text in figure.axes[0].texts]

@@ -13,16 +13,16 @@ from testbed import experiment
 from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
 from testbed.experiment import Cell
-from testbed.experiment.batches import Batch
 from testbed.experiment.faults.timeline import Timeline
-from testbed.experiment.orders import SessionReport
-from testbed.experiment.replicates import Replicate, replicates
+from testbed.experiment.plan.batches import Batch
+from testbed.experiment.plan.orders import SessionReport
+from testbed.experiment.plan.replicates import Replicate, replicates
 from testbed.progress import Plain, Progress
 from testbed.runner.emulation import networks
-from testbed.runner.emulation._workloads import Workloads
 from testbed.runner.emulation.duration import playing_s
 from testbed.runner.emulation.load_control import ATTEMPTS
 from testbed.runner.emulation.networks import Emulation
+from testbed.runner.emulation.workloads import Workloads
 
 LATENCY = experiment.load("latency", settings=["nodes=8", "protocol=push"])
 

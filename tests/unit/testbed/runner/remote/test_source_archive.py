@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from testbed import commit
+from testbed.install import commit
 from testbed.records import provenance
 from testbed.runner.remote import source_archive
 

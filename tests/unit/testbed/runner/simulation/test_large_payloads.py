@@ -8,13 +8,14 @@ from typing import Any
 import pytest
 
 from testbed import experiment
-from testbed.analysis.summaries import cell_summary, figures, headline
 from testbed.errors import Notice, UsageError
 from testbed.progress import Progress
 from testbed.records import run_directory
-from testbed.reports import text_tables
+from testbed.reports.terminal import text_tables
 from testbed.runner import simulation
-from tests.unit.testbed.analysis.summaries.test_headline import with_remarks
+from testbed.summary.answer import headline
+from testbed.summary.rows import cell_summary, figures
+from tests.unit.testbed.summary.answer.test_headline import with_remarks
 
 pytestmark = pytest.mark.long
 
@@ -38,7 +39,7 @@ def test_large_messages_are_compared_in_milliseconds_and_bytes(tmp_path: Path) -
     rows = summary(tmp_path, "wide_area", variant="quick", protocols=protocols)
     assert rows[0]["data_bytes"]["mean"] == 131_072 + 98 * (52 + 28)
     assert " ms (" in headline.make_headline(rows) and figures.of(rows).cost.metric == "sent_bytes"
-    assert {"ms to 95%", "kB sent per host"} <= {
+    assert {"mean ms to 95%", "kB sent per host"} <= {
         each.head for each in text_tables.make_summary_columns(rows)
     }
     assert "CPU" not in with_remarks(rows)

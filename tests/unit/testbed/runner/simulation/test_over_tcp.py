@@ -9,14 +9,15 @@ import pytest
 
 from testbed import experiment
 from testbed.analysis import metrics
-from testbed.analysis.claims import push_load
-from testbed.analysis.queries import cell_conditions, loads
-from testbed.analysis.summaries import network_line
+from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries.load import loads
+from testbed.claims.lecture import push_load
 from testbed.errors import Notice, UsageError
 from testbed.progress import Progress
-from testbed.records import run_directory
+from testbed.records import run_directory, upgrade
 from testbed.records.tables import RunTables
 from testbed.runner import emulation, simulation
+from testbed.summary.answer import network_line
 
 pytestmark = pytest.mark.long
 
@@ -97,7 +98,8 @@ def test_an_old_run_of_a_program_is_not_taken_for_cubic(tmp_path: Path) -> None:
     tables, cells = over_tcp(tmp_path, "latency"), []
     for run in {}, {"congestion_control": "cubic"}:
         cell = {"index": 0, "protocol": "serf", "timing": "", "run": run}
-        manifest = {"programs": {"serf": {}}, "experiment": {"cells": [cell]}}
+        manifest = {"format": 2, "programs": {"serf": {}}, "experiment": {"cells": [cell]}}
+        upgrade.upgrade_document(manifest, tmp_path)
         cells.append(cell_conditions.read_conditions(replace(tables, manifest=manifest))[0])
     assert cell_conditions.find_differences(cells) == {
         "congestion_control": ["unrecorded", "cubic"]

@@ -13,17 +13,18 @@ import pandas as pd
 import pytest
 
 from agents import registry
+from agents.seeds import derive_seed
 from testbed import experiment
 from testbed.analysis import metrics
-from testbed.analysis.verdicts.verdict import VERIFIED
 from testbed.cli import main
 from testbed.errors import PluginWarning, UsageError
-from testbed.experiment import Experiment, replicates
+from testbed.experiment import Experiment
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.tables import COLUMNS, RunTables
 from testbed.runner import simulation
 from testbed.simulator import memory_limit
+from testbed.verdicts.verdict import VERIFIED
 
 pytestmark = pytest.mark.long
 
@@ -119,8 +120,8 @@ def test_the_tables_are_those_of_an_emulated_run(tmp_path: Path) -> None:
 def test_seeds_and_sources_are_those_of_an_emulated_run(tmp_path: Path) -> None:
     tables = simulate(small(tmp_path), tmp_path, seed=5)
     row = tables.runs[(tables.runs["cell"] == 2)].iloc[1]
-    assert row["seed"] == replicates.derive_seed(5, "run", 2, 1)
-    source = Random(replicates.derive_seed(int(row["seed"]), "source")).randrange(8)
+    assert row["seed"] == derive_seed(5, "run", 2, 1)
+    source = Random(derive_seed(int(row["seed"]), "source")).randrange(8)
     first = tables.deliveries[tables.deliveries["run"] == row["run"]].iloc[0]
     assert (first["host"], first["time_ns"], first["parent"]) == (source, 0, -1)
 

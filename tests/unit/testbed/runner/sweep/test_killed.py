@@ -14,9 +14,9 @@ from testbed.progress import Progress
 from testbed.records import provenance, run_directory
 from testbed.records.atomic_files import PARTIAL
 from testbed.runner import sweep
-from testbed.runner._process_pool import Answer
 from testbed.runner.sweep import entry
 from testbed.runner.sweep.plan import Trial
+from testbed.runner.workers.process_pool import Answer
 from tests.crashes import states
 
 pytestmark = pytest.mark.long

@@ -12,6 +12,7 @@ from typing import Any
 import pandas as pd
 import pytest
 
+from testbed.cli import main
 from testbed.emulator import lab
 from testbed.emulator.shaping import backend_choice
 from testbed.errors import Notice, TestbedError, UsageError
@@ -20,10 +21,11 @@ from testbed.records import provenance, run_directory
 from testbed.records.atomic_files import PARTIAL, ResultsError
 from testbed.records.fidelity import health
 from testbed.runner import simulation, sweep
-from testbed.runner._process_pool import Answer
 from testbed.runner.sweep import Sweep, entry
 from testbed.runner.sweep import plan as plans
+from testbed.runner.sweep.entry import _TrialRunner
 from testbed.runner.sweep.plan import Plan, Trial
+from testbed.runner.workers.process_pool import Answer
 
 pytestmark = pytest.mark.long
 
@@ -291,7 +293,7 @@ def test_the_time_left_covers_all_remaining_trials(tmp_path: Path) -> None:
             notes.append(text)
 
     plan = planned("fan_out=2", "linger_rounds=0,1,2,3")
-    running = sweep._TrialRunner(plan, tmp_path, Noted(), workers=2)
+    running = _TrialRunner(plan, tmp_path, Noted(), workers=2)
     running._left_s = sum(map(running._estimate_trial_s, plan.trials))
     running._report_progress(Answer(plan.trials[0], {}, seconds=4.0, crowd=2), left=3)
     assert notes == ["3 trials to go, about 6 s"], "three of 4 s, two at once"
@@ -299,7 +301,7 @@ def test_the_time_left_covers_all_remaining_trials(tmp_path: Path) -> None:
 
 def test_the_estimated_time_of_a_simulated_trial_grows_with_its_nodes(tmp_path: Path) -> None:
     plan = planned("nodes=8,1024", settings=("protocol=push",))
-    running = sweep._TrialRunner(plan, tmp_path, Progress(), workers=1)
+    running = _TrialRunner(plan, tmp_path, Progress(), workers=1)
     small, large = sorted(map(running._estimate_trial_s, plan.trials))
     assert large > 10 * small
 
@@ -351,3 +353,16 @@ def test_a_trial_whose_seed_is_no_number_is_named(tmp_path: Path, seed: object) 
     file.write_text(json.dumps(json.loads(file.read_text()) | {"seed": seed}))
     with pytest.raises(UsageError, match=r"manifest\.json: has no seed; restore it, or remove"):
         swept(tmp_path)
+
+
+@pytest.mark.parametrize(("most", "status"), [(1, 3), (100, 0)])
+def test_the_thresholds_of_a_file_decide_the_exit_status(tmp_path, most, status) -> None:
+    file = tmp_path / "bound.toml"
+    file.write_text(f"grid.nodes = 8\nexpect.rounds_to_all = {{ most = {most}, share = 0.5 }}")
+    results = ["--results", str(tmp_path)]
+    assert (
+        main(["sweep", str(file), "--simulate", "--over=fan_out=1,2", "--no-plots", *results])
+        == status
+    )
+    [folder] = tmp_path.glob("sweeps/bound-*")
+    assert main(["show", str(folder), *results]) == status

@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from testbed.experiment import Experiment
-from testbed.runner import _work_queue, emulation, simulation
+from testbed.runner import emulation, simulation
+from testbed.runner.workers import work_queue
 
 
 @pytest.fixture
@@ -23,6 +24,6 @@ def ran(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     monkeypatch.setattr(emulation, "emulate", emulate)
     monkeypatch.setattr(emulation, "emulate_in_lab", simulation.simulate)
     monkeypatch.setattr(
-        _work_queue, "count_affordable_workers", lambda: 1
+        work_queue, "count_affordable_workers", lambda: 1
     )  # so they run in this process
     return names

@@ -6,19 +6,21 @@ from dataclasses import replace
 import pandas as pd
 import pytest
 
-from testbed import experiment
-from testbed.analysis import claims
+from testbed import claims, experiment
 from testbed.analysis.queries import cell_conditions
-from testbed.analysis.summaries import cell_summary, differences
-from testbed.analysis.verdicts import _real_time
+from testbed.claims.rules import real_time
 from testbed.errors import UsageError
 from testbed.experiment import experiment_file
 from testbed.progress import Progress
 from testbed.records import run_directory
-from testbed.reports import _clock_lines, frames, plots, text_tables
-from testbed.reports.plots import _captions
+from testbed.reports import plots
+from testbed.reports.export import frames
+from testbed.reports.plots.style import captions
+from testbed.reports.terminal import clock_lines, text_tables
 from testbed.runner import simulation
-from testbed.runner.validation import _clocks, _plans
+from testbed.runner.validation import clocks, plans
+from testbed.summary.answer import differences
+from testbed.summary.rows import cell_summary
 
 
 @pytest.mark.parametrize(
@@ -35,7 +37,7 @@ from testbed.runner.validation import _clocks, _plans
     ],
 )
 def test_a_validation_of_times_skips_unasked_only_if_it_is_quick(variant, setting, clock, why):
-    plan = _plans.make(["C1"], variant, ["nodes=8", setting], {})
+    plan = plans.make(["C1"], variant, ["nodes=8", setting], {})
     assert (plan.clock, plan.needs_real_time) == (clock, why)
     first, second = ([step.name for step in plan.steps_of(["latency"], look)] for look in (0, 1))
     assert ("real_time" in first) == (clock == "skip") and second == ["latency, look 2"]
@@ -43,12 +45,12 @@ def test_a_validation_of_times_skips_unasked_only_if_it_is_quick(variant, settin
 
 @pytest.mark.parametrize(("setting", "round_s"), [("loss_ratio=0", None), ("core_delay_ms=5", 0.5)])
 def test_the_check_in_real_time_keeps_the_round_if_its_length_matters(setting, round_s):
-    plan = _plans.make(["C1"], "quick", ["nodes=8", setting], {})
+    plan = plans.make(["C1"], "quick", ["nodes=8", setting], {})
     assert {cell.run.round_s for cell in plan.steps[-1].experiment.cells} == {round_s}
 
 
 def skipping_steps(claims, *settings):
-    plan = _plans.make(claims, "default", settings, {})
+    plan = plans.make(claims, "default", settings, {})
     assert "real_time" not in [step.name for step in plan.steps]
     return [step.name for step in plan.steps if step.skips], plan
 
@@ -63,7 +65,7 @@ def test_a_default_validation_skips_for_counts_and_measures_times_in_real_time()
 
 @pytest.mark.long
 def test_all_experiments_about_counts_can_skip():
-    assert not _clocks.find_skipping_obstacle(map(experiment.load, _clocks.COUNTING))
+    assert not clocks.find_skipping_obstacle(map(experiment.load, clocks.COUNTING))
 
 
 @pytest.mark.parametrize(
@@ -92,14 +94,14 @@ def test_the_clock_of_an_experiment_file_takes_effect(tmp_path, monkeypatch):
     text = (experiment_file.FOLDER / "latency.toml").read_text()
     (tmp_path / "latency.toml").write_text(text.replace("[run]\n", '[run]\nclock = "real"\n'))
     monkeypatch.setattr(experiment_file, "FOLDER", tmp_path)
-    assert _plans.make(["C1"], "quick", ["nodes=8"], {}).clock == "real"
+    assert plans.make(["C1"], "quick", ["nodes=8"], {}).clock == "real"
 
 
 def test_a_validation_that_is_told_to_skip_takes_rates_but_refuses_copies():
     settings = ["nodes=8", "clock=skip"]
-    assert _plans.make(["C1"], "quick", [*settings, "access=rate_mbit=10"], {}).clock == "skip"
+    assert plans.make(["C1"], "quick", [*settings, "access=rate_mbit=10"], {}).clock == "skip"
     with pytest.raises(UsageError, match="duplicate_ratio needs real time"):
-        _plans.make(["C1"], "quick", [*settings, "access=duplicate_ratio=0.1"], {})
+        plans.make(["C1"], "quick", [*settings, "access=duplicate_ratio=0.1"], {})
 
 
 @pytest.fixture(scope="module")
@@ -111,10 +113,10 @@ def runs(tmp_path_factory):
         experiment.load("core_load", settings=[*small, "rounds=100"]),
     ]
     folder, made = tmp_path_factory.mktemp("runs"), []
-    for each in [*both, _clocks.make_real_time_check(both)]:
+    for each in [*both, clocks.make_real_time_check(both)]:
         path = simulation.simulate(each, seed=1, folder=folder, progress=Progress())
         tables = run_directory.load(path)
-        assert not _clock_lines.describe_runs([tables])
+        assert not clock_lines.describe_runs([tables])
         made.append(replace(tables, manifest={**tables.manifest, "evidence": "emulated"}))
     return made
 
@@ -122,10 +124,10 @@ def runs(tmp_path_factory):
 @pytest.mark.long
 def test_screen_and_footnote_name_the_clock(runs):
     for tables, skips in zip(runs, (True, True, False), strict=True):
-        assert bool(_clock_lines.describe_runs([tables])) == skips
+        assert bool(clock_lines.describe_runs([tables])) == skips
         assert (
             "clock"
-            in _captions.describe_conditions(cell_conditions.read_conditions(tables).values())
+            in captions.describe_conditions(cell_conditions.read_conditions(tables).values())
         ) == skips
 
 
@@ -139,9 +141,9 @@ def test_claims_on_hosts_are_open_if_the_clocks_disagree(runs, slower, heavier, 
     real.deliveries["time_ns"] *= slower
     real.batches["core_packets"] *= heavier
     tables = [*runs[:2], real]
-    assert [each.quantity for each in _real_time.compare(tables) if each.disagrees] == disagree
-    assert ("Real time agrees" in _clocks.list_clock_notes(tables, "")[0]) == (not disagree)
-    (sentence,) = _clocks.summarize_clock(tables, "")
+    assert [each.quantity for each in real_time.compare(tables) if each.disagrees] == disagree
+    assert ("Real time agrees" in clocks.list_clock_notes(tables, "")[0]) == (not disagree)
+    (sentence,) = clocks.summarize_clock(tables, "")
     assert (" agree with virtual time within " in sentence) == (not disagree)
     claim = claims.load("C1").CLAIM
     part = next(iter(claim.parts))
@@ -149,8 +151,8 @@ def test_claims_on_hosts_are_open_if_the_clocks_disagree(runs, slower, heavier, 
         claim.finding(part, runs=9, p_support=0.0, evidence=evidence)
         for evidence in ("emulated", "simulated")
     ]
-    early = claims.decide_claims(_clocks.block_if_clocks_disagree(findings, tables))
-    for rows in early, _clocks.reopen_if_clocks_disagree(claims.decide_claims(findings), tables):
+    early = claims.decide_claims(clocks.block_if_clocks_disagree(findings, tables))
+    for rows in early, clocks.reopen_if_clocks_disagree(claims.decide_claims(findings), tables):
         assert [row.verdict == "inconclusive" for row in rows] == [bool(disagree), False]
 
 
@@ -158,9 +160,9 @@ def test_claims_on_hosts_are_open_if_the_clocks_disagree(runs, slower, heavier, 
 def test_void_runs_in_real_time_neither_agree_nor_disagree(runs, cause):
     void = runs[2].runs.assign(voided=True, causes=cause)
     real = replace(runs[2], runs=void, health={"ok": False, "unexplained": []})
-    head, figures = _clocks.list_clock_notes([*runs[:2], real], "")
+    head, figures = clocks.list_clock_notes([*runs[:2], real], "")
     assert "agrees" not in head and "rounds not compared" in figures
-    assert _clocks.counts_for_health(real) == (cause == "failed")
+    assert clocks.counts_for_health(real) == (cause == "failed")
 
 
 @pytest.mark.parametrize(("late_rounds", "disagrees"), [(0.05, False), (0.15, True)])
@@ -168,7 +170,7 @@ def test_a_protocol_that_waits_for_no_round_may_be_a_little_late(runs, late_roun
     skipped, real = deepcopy(runs[0]), deepcopy(runs[2])
     skipped.deliveries["time_ns"] = 1_000_000
     real.deliveries["time_ns"] = late_rounds * real.runs["round_s"].iloc[0] * 1e9
-    assert _real_time.compare([skipped, real])[0].disagrees == disagrees
+    assert real_time.compare([skipped, real])[0].disagrees == disagrees
 
 
 def test_a_stored_cell_that_fell_back_to_real_time_is_named(runs):
@@ -176,7 +178,7 @@ def test_a_stored_cell_that_fell_back_to_real_time_is_named(runs):
     fell_back = replace(runs[0], health={**runs[0].health, "in_real_time": cells})
     assert (
         "repeated in real time, because the clock jumped"
-        in _clock_lines.describe_runs([fell_back])[1]
+        in clock_lines.describe_runs([fell_back])[1]
     )
 
 

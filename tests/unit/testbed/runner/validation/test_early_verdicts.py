@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from testbed.analysis import claims
+from testbed import claims
 from testbed.progress import Plain
-from testbed.runner.validation import _plans
-from testbed.runner.validation._early_verdicts import EarlyVerdicts
-from testbed.runner.validation._judging import Family
+from testbed.runner.validation import plans
+from testbed.runner.validation.early_verdicts import EarlyVerdicts
+from testbed.runner.validation.judging import Family
 
 HOLDS = "C1 holds: push reaches everyone in O(log N) rounds"
 CHANGED = 'Further runs changed the early verdict "C1 holds": C1 {}.'
@@ -25,7 +25,7 @@ CHANGED = 'Further runs changed the early verdict "C1 holds": C1 {}.'
 def test_only_a_change_is_printed_again(
     later: dict[str, float], corrections: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
-    plan, claim = _plans.make(["C1"], "quick", (), {}), claims.load("C1").CLAIM
+    plan, claim = plans.make(["C1"], "quick", (), {}), claims.load("C1").CLAIM
     early = EarlyVerdicts()
     for p_values in ({"p_support": 0.0}, later, later):
         family = Family(claim.family, ["C1"])

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from testbed.errors import Notice
-from testbed.runner.validation import _extension, _plans
+from testbed.runner.validation import extension, plans
 
 FLOOD = """
 from agents.api import Send
@@ -31,7 +31,7 @@ def larger_sizes(
     stand_ins: Mapping[str, str] | None = None,
     hosts: bool = False,
 ) -> list[int]:
-    plan = _plans.make(claims, variant, settings, stand_ins or {}, hosts)
+    plan = plans.make(claims, variant, settings, stand_ins or {}, hosts)
     steps = [step for step in plan.steps_of(["latency"], look=1) if step.extends]
     assert all(step.simulated for step in steps)
     return sorted({cell.nodes for step in steps for cell in step.experiment.cells})
@@ -51,7 +51,7 @@ def larger_sizes(
 def test_sizes_are_added_to_a_series_that_can_show_growth(
     sizes: Sequence[int], variant: str, added: list[int]
 ) -> None:
-    assert _extension.sizes_to_add(sizes, variant) == added
+    assert extension.sizes_to_add(sizes, variant) == added
 
 
 @pytest.mark.long
@@ -70,7 +70,7 @@ def test_a_quick_validation_adds_a_size_only_for_a_replaced_protocol() -> None:
 @pytest.mark.long
 @pytest.mark.parametrize(("settings", "repeats"), [([], 59), (["repeats=400"], 100)])
 def test_more_repeats_also_reach_the_larger_sizes(settings: list[str], repeats: int) -> None:
-    plan = _plans.make(["C1"], "quick", settings, {"push": "pull"}, hosts=False)
+    plan = plans.make(["C1"], "quick", settings, {"push": "pull"}, hosts=False)
     cells = [cell for step in plan.steps if step.extends for cell in step.experiment.cells]
     assert {(cell.nodes, cell.run.repeats) for cell in cells} == {(1024, repeats)}
     assert f" {repeats} runs with 1,024 hosts are also simulated" in plan.describe_added_sizes()

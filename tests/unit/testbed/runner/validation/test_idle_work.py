@@ -6,7 +6,7 @@ import os
 import time
 from pathlib import Path
 
-from testbed.runner.validation._idle_work import IdleWork
+from testbed.runner.validation.idle_work import IdleWork
 
 
 def fail() -> None:

@@ -3,20 +3,21 @@
 from __future__ import annotations
 
 import dataclasses
+from itertools import accumulate
 
 import pytest
 
-from testbed.analysis import claims
-from testbed.runner.validation import _judging, _plans
-from testbed.runner.validation._judging import Family
+from testbed import claims
+from testbed.runner.validation import judging, plans
+from testbed.runner.validation.judging import Family
 from tests import synthetic
 
 pytestmark = pytest.mark.long
 
 
 def test_later_looks_do_not_change_a_decided_verdict() -> None:
-    plan = _plans.make(["C11"], "quick", (), {})
-    first, second = plan.levels("scaling")
+    plan = plans.make(["C11"], "quick", (), {})
+    first, second, *_ = plan.levels("scaling")
     family = Family("scaling", ["C11"])
     more = synthetic.core_load()
     few = synthetic.core_load(rounds=100)
@@ -35,17 +36,17 @@ def test_later_looks_do_not_change_a_decided_verdict() -> None:
 def test_the_achieved_loss_stands_beside_the_verdict(monkeypatch) -> None:
     claim = claims.load("C5").CLAIM
     found = [claim.finding("same reliability", p_support=0.0, runs=10, achieved_loss_ratio=0.4986)]
-    monkeypatch.setattr(_judging, "_judge_on_runs", lambda *_: found)
+    monkeypatch.setattr(judging, "_judge_on_runs", lambda *_: found)
     family = Family(claim.family, ["C5"], sampled={"C5": ([], [])})
-    (said,) = family.look([], _plans.make(["C5"], "quick", (), {}), 0.04)
+    (said,) = family.look([], plans.make(["C5"], "quick", (), {}), 0.04)
     assert said.startswith("C5 holds") and said.endswith(
         "(the kernel dropped 49.9% of the packets)"
     )
 
 
 def test_an_open_part_of_a_model_gets_a_larger_sample() -> None:
-    plan, claim = _plans.make(["C4"], "quick", (), {}), claims.load("C4").CLAIM
-    first, second = plan.levels(claim.family)
+    plan, claim = plans.make(["C4"], "quick", (), {}), claims.load("C4").CLAIM
+    first, second, *_ = plan.levels(claim.family)
     vague = claim.finding("rounds: IPv4", p_support=0.5, runs=60)
     family = Family(claim.family, ["C4"], sampled={"C4": ([vague], [])})
     family.look([], plan, first)
@@ -54,8 +55,51 @@ def test_an_open_part_of_a_model_gets_a_larger_sample() -> None:
     assert [(row.runs, row.verdict) for row in family.rows.values()] == [(240, "verified (model)")]
 
 
+@pytest.mark.parametrize("variant", ["quick", "default"])
+def test_each_further_look_doubles_the_runs_within_one_error_rate(variant: str) -> None:
+    plan = plans.make(["C12"], variant, (), {})
+    levels = plan.levels("scaling")
+    assert sum(levels) == pytest.approx(0.05)
+    for name, setting in (("latency", "repeats"), ("core_load", "rounds")):
+        added = [
+            getattr(plan.steps_of([name], look)[0].experiment.cells[0].run, setting)
+            for look in range(len(levels))
+        ]
+        assert [*accumulate(added)] == [times * added[0] for times in (1, 2, 4, 8)]
+
+
+@pytest.mark.parametrize("setting", ["repeats=10", "run.rounds=20"])
+def test_a_chosen_number_of_runs_is_doubled_only_once(setting: str) -> None:
+    assert plans.make(["C12"], "quick", [setting], {}).levels("scaling") == pytest.approx(
+        [0.04, 0.01]
+    )
+
+
+@pytest.mark.parametrize(
+    ("part", "fields", "looks"),
+    [
+        ("form", {}, 4),
+        ("form", {"doubts": ("log N does not fit",)}, 4),
+        ("form", {"blocks": ("20% of 10 voided",), "voided": 2}, 2),
+        ("check: targets", {"own": "mine"}, 2),
+    ],
+    ids=["too few runs", "a doubt", "void runs", "does not count"],
+)
+def test_only_a_part_that_chance_may_keep_open_gets_all_looks(
+    part: str, fields: dict[str, object], looks: int
+) -> None:
+    plan, claim = plans.make(["C1"], "quick", (), {}), claims.load("C1").CLAIM
+    found = dataclasses.replace(claim.finding(part, p_support=0.5, runs=10), **fields)
+    family = Family(claim.family, ["C1"])
+    for level in plan.levels(claim.family):
+        family.decide([found], plan, level)
+        if not family.rerun:
+            break
+    assert family.looks == looks
+
+
 def test_a_check_gets_a_second_look_if_it_is_open_but_not_if_it_failed() -> None:
-    plan, claim = _plans.make(["C1"], "quick", (), {}), claims.load("C1").CLAIM
+    plan, claim = plans.make(["C1"], "quick", (), {}), claims.load("C1").CLAIM
     for p_refute, wanted in ((1.0, {"latency"}), (0.0, set())):
         family = Family(claim.family, ["C1"])
         family.decide([claim.finding("check: time", p_refute=p_refute)] * 2, plan, 0.04)
@@ -63,7 +107,7 @@ def test_a_check_gets_a_second_look_if_it_is_open_but_not_if_it_failed() -> None
 
 
 def test_only_the_experiments_of_an_open_part_run_again() -> None:
-    plan, claim = _plans.make(["C7"], "quick", (), {}), claims.load("C7").CLAIM
+    plan, claim = plans.make(["C7"], "quick", (), {}), claims.load("C7").CLAIM
     family = Family(claim.family, ["C7"])
     found = [claim.finding("loss alone", p_support=0.0), claim.finding("crashes: hosts")]
     family.decide(found, plan, 0.04)
@@ -72,7 +116,7 @@ def test_only_the_experiments_of_an_open_part_run_again() -> None:
 
 @pytest.mark.parametrize("looks", [("fails", "passes"), ("passes", "fails")], ids=", then ".join)
 def test_a_check_counts_at_whichever_look_it_fails(looks: tuple[str, str]) -> None:
-    plan, claim = _plans.make(["C1"], "quick", (), {}), claims.load("C1").CLAIM
+    plan, claim = plans.make(["C1"], "quick", (), {}), claims.load("C1").CLAIM
     found = {
         "passes": [claim.finding(part, p_support=0.0) for part in ("form", "check: time")],
         "fails": [
@@ -81,7 +125,7 @@ def test_a_check_counts_at_whichever_look_it_fails(looks: tuple[str, str]) -> No
         ],
     }
     family = Family(claim.family, ["C1"])
-    for look, level in zip(looks, plan.levels(claim.family), strict=True):
+    for look, level in zip(looks, plan.levels(claim.family), strict=False):
         family.decide(found[look], plan, level)
         assert not family.rerun
     assert [row.verdict for row in family.rows.values()] == ["inconclusive"] * 2
@@ -95,7 +139,7 @@ def test_checks_that_are_the_only_evidence_share_the_error_rate_among_looks() ->
 
 
 def test_a_part_keeps_one_row_if_a_second_look_adds_a_size() -> None:
-    plan, claim = _plans.make(["C11"], "quick", (), {}), claims.load("C11").CLAIM
+    plan, claim = plans.make(["C11"], "quick", (), {}), claims.load("C11").CLAIM
     family = Family(claim.family, ["C11"])
     for sizes in ([16, 32], [16, 32, 64]):
         found = claim.finding("check: targets", conditions={"sizes": sizes}, p_support=0.0)

@@ -12,17 +12,17 @@ from typing import Any
 
 import pytest
 
-from testbed.analysis.verdicts.verdict import VERIFIED
 from testbed.errors import UsageError
 from testbed.experiment import Experiment
 from testbed.progress import Progress
 from testbed.records import provenance, run_directory
 from testbed.records.atomic_files import ResultsError
 from testbed.records.schema_checks import RunError
-from testbed.reports.outcome import Outcome
+from testbed.reports.terminal.outcome import Outcome
 from testbed.runner import emulation
-from testbed.runner.validation import _judging, _plans, _resumption
+from testbed.runner.validation import judging, plans, resumption
 from testbed.runner.validation.entry import PlanExecutor, validate
+from testbed.verdicts.verdict import VERIFIED
 from tests.crashes import states
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("no_plots")]
@@ -84,7 +84,6 @@ def test_a_run_directory_that_is_gone_is_made_again(interrupted: Path, ran: list
     ("what", "word"),
     [
         ("code", "code"),
-        ("format", "format"),
         ("kernel", "kernel"),
         ("settings", "--set"),
         ("stand_ins", "--replace"),
@@ -93,9 +92,9 @@ def test_a_run_directory_that_is_gone_is_made_again(interrupted: Path, ran: list
 def test_resuming_with_a_different_request_is_refused(
     interrupted: Path, what: str, word: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    real = _resumption.request_of
+    real = resumption.request_of
     monkeypatch.setattr(
-        _resumption, "request_of", lambda *given: {**real(*given), what: "another one"}
+        resumption, "request_of", lambda *given: {**real(*given), what: "another one"}
     )
     with pytest.raises(
         UsageError, match=rf"different configuration \({word}\); .* without --resume"
@@ -114,11 +113,11 @@ def test_with_nothing_unfinished_there_is_nothing_to_resume(tmp_path: Path) -> N
 
 
 def test_a_running_validation_cannot_be_resumed(tmp_path: Path) -> None:
-    with _resumption.begin(tmp_path, {}, 1) as ledger:
+    with resumption.begin(tmp_path, {}, 1) as ledger:
         ledger.add("latency", whole(tmp_path))
         with pytest.raises(UsageError, match="nothing is unfinished"):
-            _resumption.resume(tmp_path, {}, None)
-    with _resumption.resume(tmp_path, {}, None) as found:
+            resumption.resume(tmp_path, {}, None)
+    with resumption.resume(tmp_path, {}, None) as found:
         assert found.seed == 1
 
 
@@ -127,22 +126,22 @@ def test_a_line_that_was_cut_short_is_passed_over(interrupted: Path) -> None:
     before = path.read_text()
     with path.open("a") as file:
         file.write('{"experiment": "core_l')
-    with _resumption.resume(interrupted, json.loads(before.splitlines()[0]), None) as ledger:
+    with resumption.resume(interrupted, json.loads(before.splitlines()[0]), None) as ledger:
         assert list(ledger.whole) == ["latency"]
     assert path.read_text() == before
 
 
 def test_a_validation_that_is_at_work_is_not_begun_again(tmp_path: Path) -> None:
-    with _resumption.begin(tmp_path, {}, 1) as ledger:
+    with resumption.begin(tmp_path, {}, 1) as ledger:
         ledger.add("latency", whole(tmp_path))
         (path,) = tmp_path.glob("validation/*")
         before = path.read_text()
         with pytest.raises(UsageError, match=rf"--seed 1: the same .* running in {tmp_path}; wait"):
-            _resumption.begin(tmp_path, {}, 1)
+            resumption.begin(tmp_path, {}, 1)
         assert path.read_text() == before
-        for other in (_resumption.begin(tmp_path, {}, 2), _resumption.begin(tmp_path, {"a": 1}, 1)):
+        for other in (resumption.begin(tmp_path, {}, 2), resumption.begin(tmp_path, {"a": 1}, 1)):
             other.__exit__()
-    with _resumption.resume(tmp_path, {}, None) as found:
+    with resumption.resume(tmp_path, {}, None) as found:
         assert list(found.whole) == ["latency"]
 
 
@@ -162,7 +161,7 @@ def test_a_validation_that_is_at_work_is_not_begun_again(tmp_path: Path) -> None
 def test_a_damaged_line_is_named_and_stops_no_other_validation(
     tmp_path: Path, place: int, line: str
 ) -> None:
-    with _resumption.begin(tmp_path, {}, 1) as ledger:
+    with resumption.begin(tmp_path, {}, 1) as ledger:
         ledger.add("latency", whole(tmp_path))
     (path,) = tmp_path.glob("validation/*")
     lines = path.read_text().splitlines()
@@ -170,11 +169,11 @@ def test_a_damaged_line_is_named_and_stops_no_other_validation(
     with pytest.raises(
         RunError, match=rf"{path.name}: line {place} is damaged; restore it, or rem"
     ):
-        _resumption.resume(tmp_path, {}, None)
-    with _resumption.begin(tmp_path, {}, 2) as ledger:
+        resumption.resume(tmp_path, {}, None)
+    with resumption.begin(tmp_path, {}, 2) as ledger:
         ledger.add("latency", whole(tmp_path))
     assert path.exists()
-    with _resumption.resume(tmp_path, {}, None) as found:
+    with resumption.resume(tmp_path, {}, None) as found:
         assert found.seed == 2
 
 
@@ -184,7 +183,7 @@ def test_a_full_disk_is_reported_and_the_validation_can_be_resumed(
     def full(*_: Any) -> None:
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
-    with _resumption.begin(tmp_path, {}, 1) as ledger:
+    with resumption.begin(tmp_path, {}, 1) as ledger:
         ledger.add("latency", whole(tmp_path))
         with monkeypatch.context() as patch:
             patch.setattr(os, "fsync", full)
@@ -192,7 +191,7 @@ def test_a_full_disk_is_reported_and_the_validation_can_be_resumed(
                 ResultsError, match=r"unfinished-1-.*: No space left .*; free up disk space"
             ):
                 ledger.add("core_load", whole(tmp_path))
-    with _resumption.resume(tmp_path, {}, 1) as found:
+    with resumption.resume(tmp_path, {}, 1) as found:
         assert "latency" in found.whole
 
 
@@ -209,11 +208,11 @@ def test_a_validation_killed_at_any_point_repeats_only_the_unfinished_step(
     monkeypatch.setattr(
         provenance, "_read_command_output", lambda _: ""
     )  # asks other programs, which take their time
-    plan = _plans.make(CLAIMS, "quick", (*SETTINGS, "nodes=4", "repeats=1", "rounds=1"), {})
+    plan = plans.make(CLAIMS, "quick", (*SETTINGS, "nodes=4", "repeats=1", "rounds=1"), {})
     names = [step.name for step in plan.steps]
     folder = tmp_path / "results"
 
-    def carried_out(ledger: _resumption.ResumeLog, folder: Path) -> dict[str, Path]:
+    def carried_out(ledger: resumption.ResumeLog, folder: Path) -> dict[str, Path]:
         with ledger:
             PlanExecutor(plan, ledger, folder, Progress()).carry_out(plan.steps)
             ledger.finish()
@@ -222,7 +221,7 @@ def test_a_validation_killed_at_any_point_repeats_only_the_unfinished_step(
     killed = states(
         folder,
         tmp_path / "killed",
-        lambda: carried_out(_resumption.begin(folder, plan.request, 1), folder),
+        lambda: carried_out(resumption.begin(folder, plan.request, 1), folder),
     )
     lines = [_lines(state) for state in killed]
     assert {len(each) for each in lines} == {0, 1, 2, 3}, "killed before, between and after"
@@ -233,7 +232,7 @@ def test_a_validation_killed_at_any_point_repeats_only_the_unfinished_step(
         shutil.rmtree(folder)
         state.rename(folder)  # the ledger names whole runs by their places
         try:
-            ledger = _resumption.resume(folder, plan.request, None)
+            ledger = resumption.resume(folder, plan.request, None)
         except UsageError as error:
             assert "nothing is unfinished" in str(error)
             assert not said or len(before) == len(names)
@@ -245,14 +244,14 @@ def test_a_validation_killed_at_any_point_repeats_only_the_unfinished_step(
 
 def test_a_kill_while_a_validation_goes_on_loses_nothing(tmp_path: Path) -> None:
     folder = tmp_path / "results"
-    with _resumption.begin(folder, {}, 1) as ledger:
+    with resumption.begin(folder, {}, 1) as ledger:
         ledger.add("latency", whole(folder))
     (path,) = folder.glob("validation/*")
     with path.open("a") as file:
         file.write('{"experiment": "core_l')
 
     def gone_on() -> None:
-        with _resumption.resume(folder, {}, None) as ledger:
+        with resumption.resume(folder, {}, None) as ledger:
             ledger.add("core_load", folder)
 
     killed = [_lines(state) for state in states(folder, tmp_path / "killed", gone_on)]
@@ -286,7 +285,7 @@ def test_a_resumed_validation_notes_experiments_that_an_earlier_version_ran_twic
     tmp_path: Path, ran: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as patch:
-        patch.setattr(_judging, "conclude", _interrupt)
+        patch.setattr(judging, "conclude", _interrupt)
         with pytest.raises(KeyboardInterrupt):
             judged(tmp_path, seed=5)
     (ledger,) = tmp_path.glob("validation/unfinished*")

@@ -15,14 +15,14 @@ import pytest
 
 import testbed
 from testbed import machine
-from testbed.analysis.verdicts.verdict import INCONCLUSIVE
 from testbed.errors import UsageError
 from testbed.experiment import Experiment
 from testbed.progress import Progress
-from testbed.reports.outcome import Outcome
+from testbed.reports.terminal.outcome import Outcome
 from testbed.runner import emulation, simulation
-from testbed.runner.validation import _clocks, _extension, _plans, _resumption
+from testbed.runner.validation import clocks, extension, plans, resumption
 from testbed.runner.validation.entry import PlanExecutor, validate
+from testbed.verdicts.verdict import INCONCLUSIVE
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("two_workers")]
 
@@ -102,7 +102,7 @@ def test_the_first_verdict_and_its_plot_wait_for_no_other_experiment_and_survive
     assert "latency" in stop.value.args and "core_load" not in stop.value.args
     hosts.before = {}
     monkeypatch.setattr(
-        _clocks,
+        clocks,
         "reopen_if_clocks_disagree",
         lambda rows, _: [replace(row, verdict=INCONCLUSIVE) for row in rows],
     )
@@ -115,9 +115,9 @@ def test_the_first_verdict_and_its_plot_wait_for_no_other_experiment_and_survive
 def test_an_experiment_that_ended_out_of_turn_is_kept(
     tmp_path: Path, hosts: Hosts, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    noted, add, command = multiprocessing.Event(), _resumption.ResumeLog.add, os.getpid()
+    noted, add, command = multiprocessing.Event(), resumption.ResumeLog.add, os.getpid()
 
-    def adding(ledger: _resumption.ResumeLog, name: str, *paths: Any) -> None:
+    def adding(ledger: resumption.ResumeLog, name: str, *paths: Any) -> None:
         add(ledger, name, *paths)
         if name == "core_load":
             noted.set()
@@ -127,8 +127,8 @@ def test_an_experiment_that_ended_out_of_turn_is_kept(
         os.kill(command, signal.SIGUSR1)
         signal.pause()
 
-    monkeypatch.setattr(_resumption.ResumeLog, "add", adding)
-    monkeypatch.setattr("testbed.runner.validation._early_verdicts.load_libraries", lambda: None)
+    monkeypatch.setattr(resumption.ResumeLog, "add", adding)
+    monkeypatch.setattr("testbed.runner.fast_imports.import_matplotlib", lambda: None)
     hosts.before["latency"] = interrupt
     before = signal.signal(signal.SIGUSR1, signal.default_int_handler)  # SIGINT may be ignored
     with pytest.raises(KeyboardInterrupt):
@@ -140,10 +140,10 @@ def test_an_experiment_that_ended_out_of_turn_is_kept(
 
 
 def test_runs_that_can_be_late_wait_until_the_queue_is_idle(tmp_path: Path, hosts: Hosts) -> None:
-    plan = _plans.make(["C11"], "quick", (*SMALL, "clock=real"), {})
+    plan = plans.make(["C11"], "quick", (*SMALL, "clock=real"), {})
     begun = multiprocessing.Event()
     hosts.before["core_load"] = begun.set
-    with _resumption.begin(tmp_path, {}, 1) as ledger:
+    with resumption.begin(tmp_path, {}, 1) as ledger:
         work = PlanExecutor(plan, ledger, tmp_path, Progress())
         with work._open_queue() as queue:
             queue.begin({"met hosts": lambda _: begun.wait(1)})
@@ -159,7 +159,7 @@ def test_added_sizes_are_named_first_and_a_simulation_shows_its_progress(
         progress.advance(0.25)
         raise UsageError("no step ends")
 
-    monkeypatch.setattr(_extension, "_check_can_run", lambda *_: None)
+    monkeypatch.setattr(extension, "_check_can_run", lambda *_: None)
     monkeypatch.setattr(simulation, "simulate", simulate_a_little)
     progress = Mock(Progress)
     with pytest.raises(UsageError, match="no step ends"):

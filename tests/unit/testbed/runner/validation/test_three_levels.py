@@ -8,17 +8,17 @@ import pytest
 
 import testbed
 from testbed.analysis.queries.cell_conditions import parse_conditions
-from testbed.analysis.verdicts._three_levels import LOAD, SCALING, SCALING_LOAD, SPREAD
+from testbed.claims.rules.three_levels import LOAD, SCALING, SCALING_LOAD, SPREAD
 from testbed.cli import main
 from testbed.errors import UsageError
-from testbed.records import run_directory
-from testbed.runner.validation import _plans
+from testbed.runner.validation import plans
+from testbed.verdicts.upgrade import read_stored_verdicts
 
 EXPERIMENTS = LOAD, SPREAD
 
 
 def test_a_quick_validation_runs_both_experiments_on_hosts_of_one_lossy_network() -> None:
-    steps = {step.name: step for step in _plans.make(["C22"], "quick", (), {}).steps}
+    steps = {step.name: step for step in plans.make(["C22"], "quick", (), {}).steps}
     assert all(steps[name].skips for name in EXPERIMENTS)
     for name in EXPERIMENTS:
         for cell in map(parse_conditions, steps[name].experiment.manifest()["cells"]):
@@ -33,12 +33,12 @@ def test_a_quick_validation_runs_both_experiments_on_hosts_of_one_lossy_network(
 )
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
 def test_other_conditions_leave_the_network_out_and_are_not_refused(settings, stand_ins) -> None:
-    plan = _plans.make(["C12", "C22"], "quick", settings, stand_ins, hosts=False)
+    plan = plans.make(["C12", "C22"], "quick", settings, stand_ins, hosts=False)
     assert {*plan.left_out} == {"nested_subnets", *EXPERIMENTS}
 
 
 def test_a_named_c22_is_judged_under_other_conditions_too() -> None:
-    plan = _plans.make(["C22"], "quick", ["nodes=16"], {}, hosts=False, named=True)
+    plan = plans.make(["C22"], "quick", ["nodes=16"], {}, hosts=False, named=True)
     assert [step.experiment.name for step in plan.steps] == ["nested_subnets"]
 
 
@@ -57,12 +57,13 @@ def test_screen_and_page_say_why_the_network_is_left_out(tmp_path: Path, capsys)
         assert "longer validation" not in text and "With --full" not in text
 
 
-@pytest.mark.parametrize("variant", ["quick", "default"])
-def test_the_hierarchy_is_emulated_in_virtual_time_at_five_sizes(variant) -> None:
-    steps = {step.name: step for step in _plans.make(["hierarchy"], variant, (), {}).steps}
+@pytest.mark.parametrize(("variant", "larger"), [("quick", []), ("default", [1024])])
+def test_the_hierarchy_is_emulated_in_virtual_time_up_to_its_largest_size(variant, larger) -> None:
+    steps = {step.name: step for step in plans.make(["hierarchy"], variant, (), {}).steps}
     for name in (SCALING, SCALING_LOAD):
         cells = [*map(parse_conditions, steps[name].experiment.manifest()["cells"])]
-        assert steps[name].skips and {cell.nodes for cell in cells} == {16, 32, 64, 128, 256}
+        assert steps[name].skips
+        assert {cell.nodes for cell in cells} == {16, 32, 64, 128, 256, *larger}
         for cell in cells:
             assert cell.path_loss == pytest.approx((0, 1 - (0.8 * 0.9) ** 2))
 
@@ -74,7 +75,7 @@ def test_the_hierarchy_is_emulated_in_virtual_time_at_five_sizes(variant) -> Non
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
 def test_a_skipped_hierarchy_changes_no_other_experiment_or_error_rate(settings, stand_ins) -> None:
     without, default = (
-        _plans.make(names, "quick", settings, stand_ins, hosts=False)
+        plans.make(names, "quick", settings, stand_ins, hosts=False)
         for names in (["C12"], ["C12", "hierarchy"])
     )
     assert [step.name for step in default.steps] == [step.name for step in without.steps]
@@ -84,9 +85,9 @@ def test_a_skipped_hierarchy_changes_no_other_experiment_or_error_rate(settings,
 @pytest.mark.long
 def test_the_hierarchy_has_four_verdicts_with_the_calculated_loads_and_two_plots(tmp_path) -> None:
     result = testbed.validate(
-        "hierarchy", simulate=True, seed=1, results=tmp_path, repeats=10, rounds=60
+        "hierarchy", variant="quick", simulate=True, seed=1, results=tmp_path, repeats=10, rounds=60
     )
-    stored = run_directory.read_verdicts(result.run_dir)
+    stored = [each.row() for each in read_stored_verdicts(result.run_dir)]
     rows = {row["part"]: row for row in stored}
     assert len(stored) == 4 and "refuted" not in {row["verdict"] for row in stored}
     network = "hierarchy 2x2x2 with 20% loss at level 1 and 10% loss at level 2"
@@ -105,4 +106,4 @@ def test_the_hierarchy_has_four_verdicts_with_the_calculated_loads_and_two_plots
 
 def test_the_hierarchy_alone_rejects_a_replacement_and_names_the_claims_that_accept_it() -> None:
     with pytest.raises(UsageError, match=r"hierarchy: .* fixed settings.* C1, C11 and C12"):
-        _plans.make(["hierarchy"], "quick", (), {"push": "pull"}, hosts=False, named=True)
+        plans.make(["hierarchy"], "quick", (), {"push": "pull"}, hosts=False, named=True)

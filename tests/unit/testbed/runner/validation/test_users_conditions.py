@@ -10,11 +10,12 @@ import pytest
 import testbed
 from testbed.cli.app import main
 from testbed.errors import Notice
-from testbed.runner.validation import _plans
+from testbed.runner.simulation.costs import count_runs
+from testbed.runner.validation import plans
 
 
 def planned_sizes(*settings: str) -> list[int]:
-    (step,) = _plans.make(["C1"], "quick", settings, {}, hosts=False).steps
+    (step,) = plans.make(["C1"], "quick", settings, {}, hosts=False).steps
     return sorted({cell.nodes for cell in step.experiment.cells})
 
 
@@ -36,7 +37,7 @@ def test_too_few_sizes_are_named_before_the_runs_with_a_setting_that_works() -> 
     [((), [650, 2610], [200, 100]), (("rounds=7", "repeats=9"), [7, 7], [9, 9])],
 )
 def test_a_single_size_gets_the_work_of_the_whole_series(settings, rounds, repeats) -> None:
-    plan = _plans.make(["C11", "C12"], "quick", ["nodes=32", *settings], {}, hosts=False)
+    plan = plans.make(["C11", "C12"], "quick", ["nodes=32", *settings], {}, hosts=False)
     cells = {step.experiment.name: step.experiment.cells for step in plan.steps}
     assert [cell.run.rounds for cell in cells["core_load"]] == rounds
     assert [cell.run.repeats for cell in cells["latency"]] == repeats
@@ -46,7 +47,7 @@ def test_a_single_size_gets_the_work_of_the_whole_series(settings, rounds, repea
     ("setting", "unmodelled"), [("run.repeats=10", ""), ("link_loss_ratio=0.1", "link_loss_ratio")]
 )
 def test_no_model_is_sampled_under_other_conditions(setting: str, unmodelled: str) -> None:
-    assert _plans.make(["C1"], "quick", [setting], {}, hosts=False).unmodelled == unmodelled
+    assert plans.make(["C1"], "quick", [setting], {}, hosts=False).unmodelled == unmodelled
 
 
 @pytest.mark.long
@@ -106,3 +107,11 @@ def test_no_nodes_are_advised_if_the_networks_parameters_set_its_size(tmp_path) 
     star = {"topology": "star", "subnets": [2, 4], "hosts_per_subnet": 2}
     found = testbed.validate("C1", repeats=10, **star, **asked)
     assert found.claims["C1"]["remedy"].endswith("give nodes in place of hosts_per_subnet")
+
+
+def test_each_further_look_doubles_the_saturated_runs_of_a_users_protocol(tmp_path) -> None:
+    file = tmp_path / "mine.py"
+    file.write_text("from agents.protocols.push import Push\nclass Mine(Push): pass")
+    plan = plans.make(["C11"], "quick", [], {"push": str(file)}, hosts=False)
+    steps = [step for look in range(4) for step in plan.steps_of(["core_load"], look)]
+    assert [count_runs(step.experiment.cells[-1]) for step in steps] == [10, 10, 20, 40]

@@ -10,21 +10,22 @@ from pathlib import Path
 
 import pytest
 
-from testbed import experiment
-from testbed.analysis import claims
-from testbed.analysis.stats.alpha_spending import EARLY, allocate_error_rate
-from testbed.analysis.verdicts.model_samples import ModelSampler
-from testbed.analysis.verdicts.verdict import INCONCLUSIVE, NOT_RUN, SUPPORTED, VERIFIED
+from testbed import claims, experiment
+from testbed.analysis.stats.alpha_spending import DOUBLING
+from testbed.claims.rules.model_samples import ModelSampler
 from testbed.errors import PluginWarning, UsageError
 from testbed.experiment import experiment_file
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.fidelity import health
 from testbed.records.tables import RunTables
-from testbed.reports.outcome import Outcome
+from testbed.reports.html import content
+from testbed.reports.terminal.outcome import Outcome
 from testbed.runner.simulation import simulate
-from testbed.runner.validation import _plans
+from testbed.runner.validation import plans
 from testbed.runner.validation.entry import validate
+from testbed.summary.rows import cell_summary
+from testbed.verdicts.verdict import INCONCLUSIVE, NOT_RUN, SUPPORTED, VERIFIED
 from tests import synthetic
 
 
@@ -71,9 +72,7 @@ def test_the_same_seed_gives_the_same_numbers(tmp_path: Path) -> None:
 def test_claims_get_the_same_verdicts_in_separate_processes_as_in_one(
     tmp_path: Path,
 ) -> None:
-    first_look = dict.fromkeys(
-        claims.families().values(), allocate_error_rate(_plans.TWICE, 0.05, EARLY)[0]
-    )
+    first_look = dict.fromkeys(claims.families().values(), 0.05 * DOUBLING[0])
     rows = claims.judge(
         ["C4", "C13", "C16"],
         [],
@@ -136,8 +135,18 @@ def test_without_hosts_claims_are_verified_by_simulation_only(tmp_path: Path) ->
     assert SUPPORTED not in {row.verdict for row in outcome.verdicts}
 
 
+@pytest.mark.long
+@pytest.mark.usefixtures("no_plots")
+def test_the_page_of_a_validation_reuses_its_analysis(tmp_path: Path, monkeypatch) -> None:
+    options = {"variant": "quick", "settings": ["nodes=8,16"], "seed": 1, "hosts": False}
+    outcome = validate(["C1"], folder=tmp_path, progress=Progress(), **options)
+    monkeypatch.delattr(cell_summary, "_compute_rows")
+    page, _ = content.load_content(outcome.run_dir)
+    assert page.experiments
+
+
 def protocols(names: list[str], variant: str, **stand_ins: str) -> dict[str, set[str]]:
-    plan = _plans.make(names, variant, ["clock=real"], stand_ins)
+    plan = plans.make(names, variant, ["clock=real"], stand_ins)
     return {step.name: {cell.protocol for cell in step.experiment.cells} for step in plan.steps}
 
 
@@ -245,7 +254,7 @@ def test_a_family_that_registers_no_looks_gets_a_second_one(tmp_path: Path, ran:
 
 
 def test_only_small_streams_run_side_by_side() -> None:
-    plan = _plans.make(["C1", "C7", "C13", "C14", "C22"], "default", ["clock=real"], {})
+    plan = plans.make(["C1", "C7", "C13", "C14", "C22"], "default", ["clock=real"], {})
     assert {step.name for step in plan.steps if step.light} == {"slow_link", "interior_node_dies"}
 
 
@@ -280,8 +289,8 @@ def test_runs_that_no_repetition_can_decide_are_not_repeated(
 
 
 def test_the_first_look_of_a_full_validation_can_judge_every_size() -> None:
-    plan = _plans.make(["C1"], "full", (), {})
-    (whole,) = (step.experiment for step in _plans.make(["C1", "C2"], "full", (), {}).steps[:1])
+    plan = plans.make(["C1"], "full", (), {})
+    (whole,) = (step.experiment for step in plans.make(["C1", "C2"], "full", (), {}).steps[:1])
     wanted = {cell.nodes: cell.run.repeats for cell in whole.cells if cell.protocol == "push"}
     looks = [{c.nodes: c.run.repeats for c in step.experiment.cells} for step in plan.steps]
     assert looks[0].keys() == wanted.keys() and min(looks[0].values()) == 10
@@ -289,16 +298,16 @@ def test_the_first_look_of_a_full_validation_can_judge_every_size() -> None:
 
 
 def test_a_claim_of_full_validations_is_judged_if_it_is_named() -> None:
-    plan = _plans.make(["refdbms"], "default", (), {})
+    plan = plans.make(["refdbms"], "default", (), {})
     assert [step.name for step in plan.steps] == ["dead_replica"]
     with pytest.raises(UsageError, match="refdbms: only a longer validation runs it"):
-        _plans.make(["refdbms"], "quick", (), {"refdbms": "bayou"})
+        plans.make(["refdbms"], "quick", (), {"refdbms": "bayou"})
 
 
 @pytest.mark.parametrize("claim", ["C13", "C17", "refdbms"])
 def test_a_named_claim_that_a_quick_validation_leaves_out_runs_as_by_default(claim: str) -> None:
     def steps(variant: str, named: bool) -> list[tuple[str, bool]]:
-        plan = _plans.make([claim], variant, ["nodes=8"], {}, named=named)
+        plan = plans.make([claim], variant, ["nodes=8"], {}, named=named)
         return [(step.name, step.skips) for step in plan.steps]
 
     assert steps("quick", named=True) == steps("default", named=True) != []
@@ -308,7 +317,7 @@ def test_a_named_claim_that_a_quick_validation_leaves_out_runs_as_by_default(cla
 @pytest.mark.parametrize("hosts", [True, False])
 def test_a_named_claim_does_not_refuse_the_settings_for_another_one(hosts: bool) -> None:
     with pytest.warns(PluginWarning, match="unknown key fan_out.*slow_link is skipped"):
-        plan = _plans.make(["C1", "C13"], "quick", ["fan_out=3"], {}, hosts, named=True)
+        plan = plans.make(["C1", "C13"], "quick", ["fan_out=3"], {}, hosts, named=True)
     assert "latency" in {step.experiment.name for step in plan.steps}
     assert "unknown key fan_out" in plan.errors["slow_link"]
 
@@ -324,7 +333,7 @@ def test_a_replacement_that_would_not_be_judged_is_refused(
     claim: str, settings: tuple[str, ...], old: str, why: str
 ) -> None:
     with pytest.raises(UsageError, match=f"--replace {old}=rumor: .*{why}"):
-        _plans.make([claim], "default", settings, {old: "rumor"})
+        plans.make([claim], "default", settings, {old: "rumor"})
 
 
 @pytest.mark.parametrize("name", [n for n in claims.names() if hasattr(claims.load(n), "judge")])
@@ -347,7 +356,7 @@ def test_a_claim_judges_the_replacement_of_each_protocol_that_is_not_shown_only(
 
 
 def test_a_quick_validation_loses_packets_and_kills_hosts() -> None:
-    plan = _plans.make(["C5", "C6"], "quick", (), {})
+    plan = plans.make(["C5", "C6"], "quick", (), {})
     cells = [cell for step in plan.steps if not step.simulated for cell in step.experiment.cells]
     assert {cell.loss_ratio for cell in cells} == {0.0, 0.5}
     assert {fault.kind for cell in cells for fault in cell.faults} == {"kill"}
@@ -377,6 +386,7 @@ def test_a_quick_validation_takes_lossless_runs_from_latency_at_both_looks(
     load = experiment.load
     small = {"settings": ("nodes=8,16", "repeats=10")}
     monkeypatch.setattr(experiment, "load", lambda name, **asked: load(name, **asked | small))
+    monkeypatch.setattr(plans, "DOUBLING", plans.DOUBLING_ONCE)  # further looks would take long
     outcome = validate(
         ["C1", "C5", "C6"], folder=tmp_path, progress=Progress(), variant="quick", seed=1
     )

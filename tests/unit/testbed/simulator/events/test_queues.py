@@ -9,7 +9,7 @@ from typing import Any
 import pandas as pd
 import pytest
 
-from agents import _large_messages, registry
+from agents import large_messages, registry
 from agents.api import Actions, Deliver, Message, NodeId, Protocol, Send
 from agents.protocols.gossipsub import GossipsubData, GossipsubDontWant
 from testbed.records import collector
@@ -197,9 +197,9 @@ def test_every_protocol_carries_16_mib_as_it_carries_1200_bytes(name: str) -> No
 
 def test_an_encoded_payload_grows_in_proportion() -> None:
     half = Data(0, 1, body=bytes(600))
-    assert _large_messages.body_bytes(half, 10**6, encodes=True) == 500_000
-    assert _large_messages.body_bytes(half, 10**6, encodes=False) == 600
-    assert _large_messages.wire_bytes(131_072) == 136_168
+    assert large_messages.body_bytes(half, 10**6, encodes=True) == 500_000
+    assert large_messages.body_bytes(half, 10**6, encodes=False) == 600
+    assert large_messages.wire_bytes(131_072) == 136_168
 
 
 def test_each_hop_waits_for_its_check_but_idontwant_does_not() -> None:

@@ -11,7 +11,7 @@ import pytest
 
 from benchmarks import tcp as benchmark
 from testbed.analysis.queries import notes
-from testbed.simulator.events._cubic import Cubic
+from testbed.simulator.events.cubic import Cubic
 from testbed.simulator.events.engine import Simulation
 from tests.unit.testbed.simulator.events.test_queues import ToAll, events, net, start
 

@@ -11,7 +11,7 @@ from scipy.stats import binomtest
 from testbed.simulator.events.unicast_paths import Network, Paths, UnicastPath
 from topologies import hierarchy, star, two_subnets
 from topologies.graph import Graph, Impairment, Router
-from topologies.parts.link_model import LOST
+from topologies.links.link_model import LOST
 
 SENT = 20_000
 LEAST_P = 1e-4

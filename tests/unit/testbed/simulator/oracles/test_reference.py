@@ -1,4 +1,4 @@
-"""The independent reference against what is known exactly, and its own invariants."""
+"""The reference against a plain loop, and both against what is known exactly."""
 
 from __future__ import annotations
 
@@ -10,11 +10,12 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from testbed.analysis.claims.die_out import CRASH_HOSTS_DIES
 from testbed.analysis.theory import coupon_collector
 from testbed.analysis.theory.topology_aware_crossings import topology_aware_crossings
-from testbed.simulator.oracles import reference
-from testbed.simulator.oracles.reference import Epidemic, draw, sample
+from testbed.claims.lecture.die_out import CRASH_HOSTS_DIES
+from testbed.simulator.oracles.reference import sample
+from tests.formulas import sd_sends
+from tests.plain_epidemic import Epidemic, draw
 
 
 def many(
@@ -27,15 +28,15 @@ def many(
 @pytest.mark.long
 @pytest.mark.parametrize(("fan_out", "loss"), [(1, 0.0), (2, 0.0), (3, 0.5)])
 def test_sends_to_the_last_infection_are_a_coupon_collectors(fan_out: int, loss: float) -> None:
-    sends = np.array([len(e.sends) for e in many(1500, 32, fan_out, loss_ratio=loss)])
+    sends = sample(32, fan_out, runs=1500, loss_ratio=loss).sends
     mean = coupon_collector.mean_sends(32, loss)
-    sd = coupon_collector.sd_sends(32, loss)
+    sd = sd_sends(32, loss)
     assert abs(sends.mean() - mean) < 4 * sd / math.sqrt(1500)
     assert sends.std() == pytest.approx(sd, rel=0.1)
 
 
 def test_two_nodes_need_half_a_period_on_average() -> None:
-    times = np.array([max(e.infected_at) for e in many(2000, 2)])
+    times = sample(2, runs=2000).rounds_to_all
     assert times.mean() == pytest.approx(0.5, abs=0.03)
     assert times.max() <= 1.0
 
@@ -127,22 +128,27 @@ def test_the_same_arguments_draw_the_same_epidemics() -> None:
     [
         {},
         {"fan_out": 3, "replacement": False},
-        {"topology_aware": True, "loss_ratio": 0.4, "crashed": 2},
+        {"topology_aware": True, "subnets": 3, "loss_ratio": 0.4, "crashed": 2},
+        {"topology_aware": True, "subnets": 3, "fan_out": 2, "replacement": False},
         {"crash_ratio": 0.2, "rounds": 5.0, "horizon": 6.0, "sources": 2},
     ],
     ids=str,
 )
-def test_python_and_numba_draw_the_same_epidemics(
-    conditions: dict[str, float], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    found = []
-    for python in (False, True):
-        monkeypatch.setattr(reference, "_is_python_faster", lambda _, python=python: python)
-        sample.cache_clear()
-        found.append(sample(9, runs=50, **conditions))  # type: ignore[arg-type]
-    assert (found[0].infected_at == found[1].infected_at).all()
-    assert (found[0].sends == found[1].sends).all()
-    sample.cache_clear()
+def test_the_reference_agrees_with_a_plain_loop(conditions: dict[str, float]) -> None:
+    """Within four standard errors, which a correct model exceeds in one of 16,000 comparisons."""
+    nodes, runs = 9, 3000
+    drawn, plain = sample(nodes, runs=runs, **conditions), many(runs, nodes, **conditions)
+    times = np.sort([each.infected_at for each in plain])
+    pairs = [(drawn.sends, np.array([len(each.sends) for each in plain]))]
+    for reached in (3, 5, drawn.alive):
+        # The exponential turns the infinite time of an epidemic that died out into a number.
+        pairs.append([np.exp(-each[:, reached - 1] / 4) for each in (drawn.infected_at, times)])
+    if conditions.get("topology_aware"):
+        crossings = [sum(a // 3 != b // 3 for _, a, b in each.sends) for each in plain]
+        pairs.append((drawn.crossings, np.array(crossings)))
+    for ours, theirs in pairs:
+        error = math.sqrt((ours.var() + theirs.var()) / runs)
+        assert ours.mean() == pytest.approx(theirs.mean(), abs=4 * error)
 
 
 def test_the_dead_from_the_start_neither_send_nor_get_it() -> None:

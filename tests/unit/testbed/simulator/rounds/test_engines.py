@@ -6,10 +6,8 @@ correct engine with fresh seeds would fail a whole test with probability below F
 
 from __future__ import annotations
 
-import subprocess
-import sys
+import tracemalloc
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import numpy as np
@@ -19,29 +17,22 @@ from scipy.stats import binomtest
 from testbed.analysis.stats.estimates import compare_distributions, g_test
 from testbed.analysis.theory.branching import crash_extinction, infect_and_die_extinction, reach
 from testbed.analysis.theory.chain import Chain
-from testbed.analysis.theory.mean_field import mean_field
 from testbed.analysis.theory.pull_chain import pull_chain
 from testbed.analysis.theory.push_chain import push_chain
 from testbed.analysis.theory.push_pull_chain import push_pull_chain
 from testbed.errors import UsageError
-from testbed.simulator.rounds import compiled, counts, uniform
-from testbed.simulator.rounds.curves import InfectionCurves, join
+from testbed.simulator.rounds import counts, uniform
+from testbed.simulator.rounds.curves import InfectionCurves
 from testbed.simulator.rounds.parameters import EpidemicParameters
+from tests.formulas import mean_field
 
 pytestmark = pytest.mark.long
 
 FAMILY = 1e-3
 
 
-def spread_compiled(mixing: EpidemicParameters, runs: int = 1, seed: int = 0) -> InfectionCurves:
-    """The compiled loop, which `uniform.spread` takes for large groups only."""
-    seeds = np.random.SeedSequence(seed).spawn(runs)
-    return join(mixing.alive, [compiled.spread(mixing, each) for each in seeds])
-
-
 ENGINES: dict[str, Callable[..., InfectionCurves]] = {
     "uniform": uniform.spread,
-    "compiled": spread_compiled,
     "counts": counts.spread,
 }
 CHAINS: dict[str, Callable[..., Chain]] = {
@@ -199,46 +190,19 @@ def test_more_runs_of_the_counts_engine_begin_with_the_same_runs() -> None:
 
 
 @pytest.mark.parametrize("protocol", list(CHAINS))
-def test_the_compiled_loop_draws_the_same_on_any_number_of_cores(
-    protocol: str, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("setting", [{"fan_out": 4}, {"fan_out": 2, "crash_ratio": 0.01}], ids=str)
+def test_a_group_needs_no_more_memory_than_was_checked(
+    protocol: str, setting: dict[str, Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(compiled, "SHARE", 1 << 12)
-    seed = np.random.SeedSequence(1)
-    mixing = EpidemicParameters(
-        nodes=50_001, protocol=protocol, fan_out=2, loss_ratio=0.3, crash_ratio=0.1
-    )
-    alone = compiled.spread(mixing, seed, keep_nodes=True)
-    for cores in (2, 5):
-        with ThreadPoolExecutor(cores) as threads:
-            shared = compiled.spread(mixing, seed, keep_nodes=True, each=threads.map)
-        assert (shared.infected_round == alone.infected_round).all()
-        assert (shared.sends == alone.sends).all()
-
-
-def test_a_large_group_is_drawn_by_the_compiled_loop(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(uniform, "COMPILED_FROM", 600_000)
-    mixing = EpidemicParameters(nodes=300_000, fan_out=2)
-    by_the_loop = spread_compiled(mixing, 2, seed=3)
-    assert (uniform.spread(mixing, 2, seed=3).sends == by_the_loop.sends).all()
-    assert uniform.spread(mixing, 1, seed=3).total_sends != by_the_loop.total_sends[0]
-
-
-def test_a_small_group_needs_no_compiler_and_a_large_one_no_cache() -> None:
-    """Numba refuses to cache when it can write neither beside the module nor anywhere else."""
-    code = (
-        "import sys, numpy as np;"
-        "from testbed.simulator.rounds.parameters import EpidemicParameters;"
-        "from testbed.simulator.rounds import uniform;"
-        "uniform.spread(EpidemicParameters(nodes=10_000));"
-        "assert 'numba' not in sys.modules;"
-        "from numba.core import caching;"
-        "caching.CacheImpl._locator_classes = [];"
-        "from testbed.simulator.rounds import compiled;"
-        "found = compiled.spread(EpidemicParameters(nodes=50), np.random.SeedSequence(1));"
-        "assert found.infected[0, -1] == 50"
-    )
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)
-    assert done.returncode == 0, done.stderr
+    checked = []
+    monkeypatch.setattr(uniform, "check_memory", lambda nodes, each: checked.append(nodes * each))
+    tracemalloc.start()
+    try:
+        uniform.spread(EpidemicParameters(nodes=1_000_000, protocol=protocol, **setting))
+        _, peak = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert checked[0] / 3 < peak <= checked[0]
 
 
 @pytest.mark.parametrize("large", [False, True])
@@ -246,7 +210,6 @@ def test_every_nodes_round_of_infection_adds_up_to_the_curve(
     large: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     if large:
-        monkeypatch.setattr(uniform, "COMPILED_FROM", 0)
         monkeypatch.setattr(uniform, "_BLOCK", 100)
     outcome = uniform.spread(
         EpidemicParameters(nodes=200, crashed=20, protocol="push_pull"), 5, seed=14, keep_nodes=True

@@ -16,16 +16,16 @@ import pytest
 
 from testbed.analysis.stats.estimates import g_test
 from testbed.analysis.theory.demers_1987 import PUBLISHED, SITES, Row
-from testbed.analysis.theory.rumor import (
+from testbed.analysis.theory.rumor import feedback_coin_residue
+from testbed.errors import UsageError
+from testbed.simulator.rounds import rumor
+from testbed.simulator.rounds.rumor import RumorParameters
+from tests.formulas import (
     blind_coin_residue,
-    feedback_coin_residue,
     push_counter_residue,
     residue_of_limited_traffic,
     residue_of_traffic,
 )
-from testbed.errors import UsageError
-from testbed.simulator.rounds import rumor
-from testbed.simulator.rounds.rumor import RumorParameters
 from tests.tiers import further
 
 FAMILY = 1e-3

@@ -7,7 +7,7 @@ import pytest
 from agents import registry
 from testbed import cli
 from testbed.teaching import grading
-from testbed.teaching.checker import _reach, target_choice
+from testbed.teaching.checker import reach, target_choice
 from testbed.teaching.checker.task import run_schedule
 
 CORRECT = """
@@ -100,7 +100,7 @@ def test_an_undeclared_failure_detector_need_not_deliver(check):
 
 @pytest.mark.parametrize("name", registry.names())
 def test_each_built_in_protocol_reaches_a_host_in_the_long_run(name):
-    assert not [*_reach.check_reach(run_schedule(registry.load(name), target_choice.MANY, 0))]
+    assert not [*reach.check_reach(run_schedule(registry.load(name), target_choice.MANY, 0))]
 
 
 @pytest.mark.long

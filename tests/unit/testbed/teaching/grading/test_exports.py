@@ -15,7 +15,7 @@ import pytest
 
 from testbed.errors import Notice, UsageError
 from testbed.progress import Progress
-from testbed.teaching.grading import _uploads, assignment, grade_class
+from testbed.teaching.grading import assignment, grade_class, uploaded_files
 from testbed.teaching.grading.grade import Grade
 
 pytestmark = pytest.mark.filterwarnings("error")
@@ -93,7 +93,7 @@ ROWS = {
 def quick_grader(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """These tests ask which file is graded, so the grader only recognises the model answer."""
 
-    def asked(path: Path, _question: str) -> object:
+    def asked(path: Path, *_: object) -> object:
         refused = grade_class._make_failure_document("wrong")
         return {**refused, "findings": []} if path.read_bytes() == RIGHT else refused
 
@@ -178,7 +178,7 @@ def test_numbered_files_are_no_export_of_canvas(files: tuple[str, ...]) -> None:
 
 
 def test_a_bad_upload_spoils_only_its_own_row(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_uploads, "MB", 10_000)
+    monkeypatch.setattr(uploaded_files, "MB", 10_000)
     bad = {
         "b.zip": (zipped({"../repair.py": RIGHT}), "points outside the archive"),
         "c.zip": (zipped({"repair.py": bytes(1_000_001)}), "contains over 100 MB"),
@@ -197,7 +197,7 @@ def test_a_bad_archive_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
             graded({name: RIGHT})
     with pytest.raises(UsageError, match="yml: is damaged"):
         graded({"submission_1/repair.py": RIGHT, "submission_metadata.yml": b"["})
-    monkeypatch.setattr(_uploads, "MB", 1)
+    monkeypatch.setattr(uploaded_files, "MB", 1)
     with pytest.raises(UsageError, match="contains over 2,000 MB"):
         graded({"a.pdf": bytes(2001)})
     assert [each.name for each in tmp_path.iterdir()] == ["class.zip"]
@@ -233,7 +233,7 @@ def test_each_solution_has_a_page_of_its_own() -> None:
 @pytest.mark.long
 def test_the_command_grades_a_zip_file() -> None:
     Path("class.zip").write_bytes(zipped({"a_LATE_1_2_Mine.PY": RIGHT, "b.py": WRONG}))
-    command = [sys.executable, "-m", "testbed", "grade", "class.zip", "--json"]
+    command = [sys.executable, "-m", "testbed", "grade", "class.zip", "--json", "--no-isolation"]
     done = subprocess.run(command, capture_output=True, text=True, check=True)
     right, wrong = json.loads(done.stdout)["grades"]
     assert (right["name"], right["late"], right["points"]) == ("a", True, 10)

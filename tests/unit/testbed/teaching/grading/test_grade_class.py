@@ -17,11 +17,17 @@ from benchmarks import grading
 from testbed.errors import Notice, UsageError
 from testbed.progress import Progress
 from testbed.teaching.grading import assignment, grade_class
+from tests import kernel_features
 from tests.tiers import short_if
 
 pytestmark = pytest.mark.long
 
 PUSH = assignment.load("push")
+
+
+def grade_all(folder, chosen, output, isolated=True):
+    isolated = isolated and not kernel_features.namespaces_problem()
+    return grade_class.grade(folder, chosen, output, Progress(), isolated=isolated)
 
 
 def solution(*edit: str) -> str:
@@ -55,7 +61,7 @@ def test_each_file_gets_a_row_with_its_cause(tmp_path: Path, monkeypatch) -> Non
     for name, (text, _) in STRANGE.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(text, encoding="utf-8", newline="")
-    grades = {each.file: each for each in grade_class.grade(folder, PUSH, output, Progress())}
+    grades = {each.file: each for each in grade_all(folder, PUSH, output)}
     assert grades.keys() == STRANGE.keys()
     for name, (_, said) in STRANGE.items():
         told = "; ".join(grades[name].feedback)
@@ -69,7 +75,7 @@ def test_each_file_gets_a_row_with_its_cause(tmp_path: Path, monkeypatch) -> Non
     monkeypatch.setattr(
         grade_class, "_diagnose_in_subprocess", lambda *_: pytest.fail("graded again")
     )
-    assert {e.file: e for e in grade_class.grade(folder, PUSH, output, Progress())} == grades
+    assert {e.file: e for e in grade_all(folder, PUSH, output)} == grades
 
 
 def test_no_page_names_the_file_of_another_student(tmp_path: Path) -> None:
@@ -77,7 +83,7 @@ def test_no_page_names_the_file_of_another_student(tmp_path: Path) -> None:
     folder.mkdir()
     for student in ("student_a", "student_b"):  # one by one, so that the first result is kept
         (folder / f"{student}.py").write_text("raise SystemExit")
-        grade_class.grade(folder, PUSH, output, Progress())
+        grade_all(folder, PUSH, output)
     page = (output / "student_b.html").read_text(encoding="utf-8")
     assert "student_b.py, line 1" in page and "student_a" not in page
 
@@ -108,6 +114,7 @@ def test_ctrl_c_loses_no_grade(tmp_path: Path) -> None:
     right[sorted(right)[2]] = False
     command = ["taskset", "-c", str(min(os.sched_getaffinity(0)))]
     command += [sys.executable, "-m", "testbed", "grade", str(folder), "--output", str(output)]
+    command.append("--no-isolation")  # for the pipe
     with subprocess.Popen(command, cwd=grading.ROOT, process_group=0) as process:
         with pipe.open("w") as waiting:
             pipe.unlink()
@@ -116,7 +123,7 @@ def test_ctrl_c_loses_no_grade(tmp_path: Path) -> None:
         assert process.wait() == grading.INTERRUPTED
     before = grading.kept(output)
     assert 3 <= len(before) < 6
-    assert grading.grade(folder, output) == 0
+    grade_all(folder, PUSH, output, isolated=False)
     after = grading.kept(output)
     assert before.items() <= after.items() and len(after) == 6
     rows = csv.DictReader((output / "grades.csv").open(encoding="utf-8"))
@@ -135,8 +142,8 @@ def test_an_interrupted_solution_is_graded_again(tmp_path: Path, monkeypatch, na
     with monkeypatch.context() as patch:
         patch.setattr(sys, "executable", str(interrupted))
         with pytest.warns(Notice, match=f"push.py: was interrupted by SIG{name}"):
-            (first,) = grade_class.grade(folder, PUSH, output, Progress())
-    (second,) = grade_class.grade(folder, PUSH, output, Progress())
+            (first,) = grade_all(folder, PUSH, output, isolated=False)
+    (second,) = grade_all(folder, PUSH, output)
     assert second.points == 10
     assert first.feedback == (f"was interrupted by SIG{name}; grade it again",)
 
@@ -144,23 +151,23 @@ def test_an_interrupted_solution_is_graded_again(tmp_path: Path, monkeypatch, na
 def test_sigint_during_a_solution_is_not_cached(tmp_path: Path) -> None:
     (tmp_path / "push.py").write_text("import signal; signal.raise_signal(signal.SIGINT)")
     with pytest.warns(Notice, match="unless it sends that signal itself"):
-        (grade,) = grade_class.grade(tmp_path, PUSH, tmp_path / "out", Progress())
+        (grade,) = grade_all(tmp_path, PUSH, tmp_path / "out", isolated=False)
     assert grade.feedback == ("was interrupted by SIGINT; grade it again",)
     assert not grading.kept(tmp_path / "out")
 
 
 def test_a_folder_without_solutions_is_refused(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="no solutions found"):
-        grade_class.find_solutions(tmp_path)
+        grade_class.choose_assignment(tmp_path)
     with pytest.raises(UsageError, match="not a folder"):
-        grade_class.find_solutions(tmp_path / "missing")
+        grade_class.choose_assignment(tmp_path / "missing")
 
 
 @pytest.mark.parametrize("name", [short_if(name == "push", name) for name in assignment.names()])
 def test_a_skeleton_runs_at_once_and_earns_less_than_everything(tmp_path: Path, name: str) -> None:
     chosen = assignment.load(name)
     (tmp_path / "mine.py").write_text(assignment.read_skeleton(chosen))
-    (grade,) = grade_class.grade(tmp_path, chosen, tmp_path / "out", Progress())
+    (grade,) = grade_all(tmp_path, chosen, tmp_path / "out")
     assert not grade.passed and grade.points < sum(chosen.points.values())
     assert "crash" not in grade.kinds and "file" not in grade.kinds
 
@@ -192,5 +199,5 @@ def test_only_one_thread_parses_source(tmp_path: Path, monkeypatch) -> None:
     (tmp_path / "class").mkdir()
     (tmp_path / "class" / "push.py").write_text("")
     monkeypatch.setattr(ast, "parse", noted)
-    grade_class.grade(tmp_path / "class", PUSH, tmp_path / "out", Progress())
+    grade_all(tmp_path / "class", PUSH, tmp_path / "out")
     assert threads == {threading.current_thread()}

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from testbed import errors
-from testbed.teaching.site import _fetch_pyodide
+from testbed.teaching.site import fetch_pyodide
 from testbed.teaching.site.pyodide_bundle import PYODIDE, VERSION
 
 ROOT = Path(__file__).parents[5]
@@ -29,16 +29,16 @@ def package(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     with tarfile.open(file, "w:gz") as archive:
         archive.add(content, "package")
     digest = base64.b64encode(hashlib.sha512(file.read_bytes()).digest()).decode()
-    monkeypatch.setattr(_fetch_pyodide, "SHA512", digest)
-    monkeypatch.setattr(_fetch_pyodide, "ADDRESS", file.as_uri())
+    monkeypatch.setattr(fetch_pyodide, "SHA512", digest)
+    monkeypatch.setattr(fetch_pyodide, "ADDRESS", file.as_uri())
     monkeypatch.setenv("PATH", str(tmp_path))
     return file
 
 
 def test_it_is_fetched_once_without_npm(package: Path, tmp_path: Path) -> None:
-    _fetch_pyodide.fetch(tmp_path / "pyodide")
+    fetch_pyodide.fetch(tmp_path / "pyodide")
     package.unlink()
-    _fetch_pyodide.fetch(tmp_path / "pyodide")
+    fetch_pyodide.fetch(tmp_path / "pyodide")
     assert {file.name for file in (tmp_path / "pyodide").iterdir()} == {*PYODIDE, "package.json"}
 
 
@@ -46,7 +46,7 @@ def test_npm_fetches_it_where_it_is_installed(package: Path, tmp_path: Path) -> 
     mirror = package.rename(tmp_path / "content" / package.name)
     (tmp_path / "npm").write_text(f"#!/bin/sh\n/bin/cp '{mirror}' .\n")
     (tmp_path / "npm").chmod(0o755)
-    _fetch_pyodide.fetch(tmp_path / "pyodide")
+    fetch_pyodide.fetch(tmp_path / "pyodide")
     assert (tmp_path / "pyodide" / "package.json").exists()
 
 
@@ -55,10 +55,10 @@ def test_a_wrong_or_missing_package_is_named_and_leaves_nothing(
 ) -> None:
     package.write_bytes(package.read_bytes()[:-1])
     with pytest.raises(errors.TestbedError, match=f"{package.name}: .* wrong checksum"):
-        _fetch_pyodide.fetch(tmp_path / "pyodide")
+        fetch_pyodide.fetch(tmp_path / "pyodide")
     package.unlink()
     with pytest.raises(errors.TestbedError, match=f"{package.name}: .*No such file.*try again"):
-        _fetch_pyodide.fetch(tmp_path / "pyodide")
+        fetch_pyodide.fetch(tmp_path / "pyodide")
     assert not (tmp_path / "pyodide").exists()
 
 
@@ -66,9 +66,9 @@ def test_a_wrong_or_missing_package_is_named_and_leaves_nothing(
 def test_without_npm_and_a_registry_both_are_named(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(_fetch_pyodide, "ADDRESS", "")
+    monkeypatch.setattr(fetch_pyodide, "ADDRESS", "")
     with pytest.raises(errors.TestbedError, match=r"install npm.*npm_config_registry"):
-        _fetch_pyodide.fetch(tmp_path / "pyodide")
+        fetch_pyodide.fetch(tmp_path / "pyodide")
 
 
 @pytest.mark.browser

@@ -25,18 +25,18 @@ from testbed.records import run_directory
 from testbed.runner import simulation
 from testbed.teaching.grading import assignment
 from testbed.teaching.site import (
+    build,
     chapters,
     check_button,
     markup,
     multicast,
     pyodide_bundle,
     run_button,
-    skeletons,
     write,
 )
 
 ROOT = Path(__file__).parents[5]
-WHISPER = skeletons.WHISPER.read_text("utf-8")
+WHISPER = build.WHISPER.read_text("utf-8")
 
 
 def asked(chapter: str, **values: float) -> dict[str, Any]:
@@ -147,7 +147,7 @@ def test_each_assignment_has_its_text_and_begins_unsolved(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(check_button, "SCHEDULES", 1)
-    for begun in skeletons.list_skeletons()[2:]:
+    for begun in build.list_skeletons()[2:]:
         assert begun.text, begun.name
         found = tried(begun.code, tmp_path / begun.name, nodes=8)
         assert found["wrong"] and "What to fix" in found["html"], begun.name
@@ -209,7 +209,7 @@ def test_the_archive_has_all_that_the_browser_needs(site: Path, tmp_path: Path) 
     page = (site / "index.html").read_text("utf-8")
     for chapter in chapters.CHAPTERS:
         assert f'id="{chapter.name}"' in page
-    for each in skeletons.list_skeletons():
+    for each in build.list_skeletons():
         assert f'<pre hidden data-start="{each.name}">\n{escape(each.code)}</pre>' in page
     with zipfile.ZipFile(site / pyodide_bundle.PROJECT) as packed:
         packed.extractall(tmp_path / "project")
@@ -268,6 +268,4 @@ def test_a_chapters_sentence_depends_on_the_result(chapter, values, said, unsaid
 
 
 def test_assignments_have_no_command_to_type() -> None:
-    assert not [
-        each.name for each in skeletons.list_skeletons() if "testbed " in " ".join(each.text)
-    ]
+    assert not [each.name for each in build.list_skeletons() if "testbed " in " ".join(each.text)]

@@ -1,0 +1,66 @@
+"""Finds the runs that shared one draw of random faults. Together they are one sample.
+
+More runs with the same dead hosts say nothing about other dead hosts. Runs share a draw in real
+time, in validations, and in results of older versions.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any
+from weakref import WeakKeyDictionary
+
+from testbed.analysis.queries import cell_conditions
+from testbed.records.tables import RunTables
+
+
+def are_shared(tables: RunTables) -> bool:
+    """Returns whether any runs of a directory shared one draw of random faults."""
+    return bool(_find_first_runs(tables))
+
+
+def label_runs(tables: RunTables, runs: Iterable[int]) -> list[int]:
+    """Returns a label for each of these run numbers. Runs have the same label if they shared their
+    random faults."""
+    first_runs = _find_first_runs(tables)
+    return [first_runs.get(run, run) for run in runs]
+
+
+def count_shared(tables: RunTables, runs: Iterable[int]) -> int:
+    """Returns the number of draws of random faults among these runs; 0 if no two of them shared
+    one."""
+    if not are_shared(tables):
+        return 0
+    labels = label_runs(tables, set(runs))
+    draws = len(set(labels))
+    return draws if draws < len(labels) else 0
+
+
+def describe_shortage(runs: int, draws: int) -> str:
+    """Says that the runs had too few draws of their faults, and names the remedy."""
+    shared = f"{draws} draws" if draws > 1 else "one random draw"
+    return f"the {runs} runs had only {shared} of their faults; set concurrent = 1"
+
+
+_cache: WeakKeyDictionary[RunTables, dict[int, int]] = WeakKeyDictionary()
+
+
+def _find_first_runs(tables: RunTables) -> dict[int, int]:
+    """Maps each run that reused a draw of faults to the first run with that draw."""
+    if tables in _cache:
+        return _cache[tables]
+    cells = cell_conditions.read_conditions(tables)
+    latest: dict[int, tuple[Any, int]] = {}
+    first_runs: dict[int, int] = {}
+    for timeline in tables.manifest.get("timelines", ()):
+        index, runs = timeline.get("cell"), timeline["runs"]
+        if not (runs and index in cells and any(f.is_random for f in cells[index].faults)):
+            continue
+        # A batch may have run in several parts, each with an entry of its own.
+        key = timeline.get("draw", runs)
+        if index not in latest or latest[index][0] != key:
+            latest[index] = key, runs[0]
+        _, first = latest[index]
+        first_runs |= {run: first for run in runs if run != first}
+    _cache[tables] = first_runs
+    return first_runs

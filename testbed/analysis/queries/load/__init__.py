@@ -1,0 +1,1 @@
+"""Queries on packet counts: the load of the core, routers and links, and the cost of a run."""

@@ -1,0 +1,95 @@
+"""Up to when the costs of a run were counted.
+
+They are totals only if the protocol had stopped by the end of the run. Runs of older versions do
+not say so, and count as partial.
+"""
+
+from __future__ import annotations
+
+import re
+
+import pandas as pd
+
+from testbed.analysis.queries import outcomes
+from testbed.analysis.queries.by_run import get_run_column
+from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.records.tables import RunTables
+
+UNTIL_LAST = "until the last host received it"
+UNTIL_END = "until the runs ended"
+UNTIL_STOPPED = "until the protocol stopped"
+SPREADING, SATURATED = "while the message spreads", "while all hosts gossip"
+"""The two usual periods over which a load is averaged. The first ends at the last delivery."""
+NETWORK_LOAD = re.compile(r"(core|between_groups|busiest|router)_(?!peak)\w+_per_(round|second)")
+"""The names of the metrics that are averaged over such a period."""
+COUNTED = "counted "
+"""Begins the note of a bound on a partial cost."""
+
+_EXPORTED_UNTIL_LAST = "until the last host had it"
+"""The documented value of `cost_until` for `UNTIL_LAST`, which programs may compare."""
+_SLACK_ROUNDS = 0.5
+"""On hosts, a run ends a little after its last delivery."""
+
+
+def encode_count_end(phrase: str) -> str:
+    """Returns the value of `cost_until` in JSON and CSV files for a phrase."""
+    return _EXPORTED_UNTIL_LAST if phrase == UNTIL_LAST else phrase
+
+
+def decode_count_end(cost_until: str) -> str:
+    """Returns the phrase for a value of `cost_until`."""
+    return UNTIL_LAST if cost_until == _EXPORTED_UNTIL_LAST else cost_until
+
+
+def is_total(runs: pd.DataFrame) -> pd.Series[bool]:
+    """Returns, for each row of `runs`, whether the protocol had stopped sending, so that its costs
+    are totals."""
+    return runs.reindex(columns=["quiet_ns"])["quiet_ns"] >= 0
+
+
+def is_cut_short(runs: pd.DataFrame) -> pd.Series[bool]:
+    """Returns, for each row of `metrics.per_run`, whether the horizon ended the counting, so that
+    the costs are lower bounds. A stream's horizon is a deadline, unless its protocol stops."""
+    flags = runs.reindex(columns=["until_quiet", "censored"]).astype(float) > 0
+    return (flags["until_quiet"] | (flags["censored"] & (runs["kind"] != "stream"))) & ~is_total(
+        runs
+    )
+
+
+def describe_count_end(tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> str:
+    """Returns a phrase that says until when the costs of these rows of `metrics.per_run` were
+    counted; "" for totals."""
+    words = describe_planned_end(tables, runs, cell)
+    if words and is_cut_short(runs).any():
+        return UNTIL_END
+    # In real time, hosts go on sending while a run is being stopped.
+    has_later = "traffic_to_last" in runs and (runs["traffic"] > runs["traffic_to_last"]).any()
+    return UNTIL_END if words == UNTIL_LAST and has_later else words
+
+
+def describe_planned_end(tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> str:
+    """Returns a phrase that says until when costs were meant to be counted; "" for totals. It
+    ignores the horizon, and the time it takes to stop a run."""
+    if is_total(runs).all() or cell.engine:  # of the models, only rumor has a cost, to its end
+        return ""
+    runs = runs[runs["multicasts_sent"] > 0]
+    if runs.empty or cell.run.kind == "saturated" or any(runs.get("until_quiet", ())):
+        return UNTIL_END
+    linger = cell.run.linger_rounds
+    last_s = runs["longest_to_last" if cell.run.kind == "stream" else "seconds_to_all"]
+    after = runs["run"].map(outcomes.count_watched_rounds(tables)) - last_s / runs["round_s"]
+    # A run also waits for hosts that will come back, and lingers only up to its horizon.
+    as_planned = (after <= linger + _SLACK_ROUNDS) & (runs["hosts_missed"] == 0)
+    if linger:
+        as_planned &= runs["run"].map(outcomes.ended_before_horizon(tables))
+    if not (as_planned | is_cut_short(runs)).all():
+        return UNTIL_END
+    if not linger:
+        return UNTIL_LAST
+    return f"until {linger} round{'s' if linger > 1 else ''} after the last host received it"
+
+
+def find_last_delivery_ns(tables: RunTables) -> pd.Series[float]:
+    """Returns the time of each run's last delivery; NaN without a delivery."""
+    last = tables.deliveries.groupby("run")["time_ns"].max().astype(float)
+    return last.reindex(get_run_column(tables, "run").index)

@@ -1,0 +1,134 @@
+"""The core's load over time, from the table `timeline`."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+import numpy as np
+import numpy.typing as npt
+import pandas as pd
+
+from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries.load import independent_runs
+from testbed.analysis.stats import estimates
+from testbed.errors import UsageError
+from testbed.records import load_series
+from testbed.records.tables import RunTables, cached_frame
+
+Floats = npt.NDArray[np.float64]
+
+_SLACK = 0.02
+"""The fraction of an interval that a run may lack and still cover it. In real time, the first and
+the last reading are never exactly on time."""
+
+
+@cached_frame
+def tabulate_intervals(tables: RunTables) -> pd.DataFrame:
+    """Returns the rows of `Result.timeline`, without the settings. The concurrent runs of an
+    external program are counted together, and have the number of the first one."""
+    batches = tables.batches.drop_duplicates("batch").set_index("batch")
+    batches = batches.reindex(index=tables.timeline["batch"], columns=["first_run", "voided"])
+    runs = tables.runs.set_index("run").reindex(batches["first_run"])
+    time_s = tables.timeline["time_ns"].to_numpy(float) / 1e9
+    return pd.DataFrame(
+        {
+            "run": runs.index.to_numpy(int),
+            "cell": runs["cell"].to_numpy(int),
+            "round": np.rint(time_s / runs["round_s"].to_numpy(float)).astype(int),
+            "time_s": time_s,
+            "duration_s": tables.timeline["duration_ns"].to_numpy(float) / 1e9,
+            "core_packets": tables.timeline["core_packets"].to_numpy(int),
+            "core_bytes": tables.timeline["core_bytes"].to_numpy(int),
+            "voided": batches["voided"].to_numpy(bool),
+        }
+    )
+
+
+def require_series(tables: Sequence[RunTables], asked: str) -> None:
+    """Raises `UsageError` with the reason if no run has a series. `asked` begins the message."""
+    if any(len(each.timeline) for each in tables):
+        return
+    cells = [cell for each in tables for cell in cell_conditions.read_conditions(each).values()]
+    if not any(cell.graph.cores for cell in cells):
+        reason = "their network has no core; name its routers with the setting core"
+    elif any(cell.is_live or cell.run.kind != "dissemination" for cell in cells) or any(
+        fault.is_timed for cell in cells for fault in cell.faults
+    ):
+        reason = (
+            "versions before 2.0.0 and the engines rounds and counts do not record it; "
+            "run the experiment again in emulation or with the engine event"
+        )
+    else:
+        reason = (
+            "only streams, saturated runs, runs with timed faults and saved live gossip record "
+            'it; set kind = "stream", or draw the plot infection_curve to see a multicast spread'
+        )
+    raise UsageError(f"{asked}: these runs have no series of the core's load, because {reason}")
+
+
+@dataclass(frozen=True)
+class Series:
+    """The valid runs of one cell that have a series, on common intervals."""
+
+    tables: RunTables
+    intervals: pd.DataFrame
+    """Their rows of `tabulate_intervals`."""
+    rounds_s: Mapping[int, float]
+    """The length of a round, by run."""
+    edges_s: Floats
+
+    @property
+    def is_shared(self) -> bool:
+        """Whether some series count several runs of an external program together."""
+        batches = self.tables.batches
+        return bool((batches["runs"][batches["first_run"].isin([*self.rounds_s])] > 1).any())
+
+    def average(self, column: str, *, per_round: bool, level: float) -> pd.DataFrame:
+        """Returns the `mean` rate of a column, per round or per second, in each interval that some
+        `runs` cover. `low` and `high` are the ends of its Student interval; NaN for one sample."""
+        length_s, rates = self.edges_s[1], {}
+        by_run = self.intervals.groupby("run")
+        for run, round_s in self.rounds_s.items():
+            amounts = _resample(by_run.get_group(run), column, self.edges_s)
+            rates[run] = amounts / length_s * (round_s if per_round else 1)
+        rows = []
+        for time_s, values in zip(self.edges_s, np.transpose([*rates.values()]), strict=False):
+            samples = independent_runs.merge_draws(self.tables, [*rates], values)
+            if len(samples):
+                low = high = math.nan
+                if len(samples) > 1:
+                    low, high = estimates.mean(samples).interval(level)
+                runs = np.isfinite(values).sum()
+                rows.append((time_s, length_s, runs, samples.mean(), np.maximum(low, 0), high))
+        return pd.DataFrame(rows, columns=["time_s", "duration_s", "runs", "mean", "low", "high"])
+
+
+def select_series(tables: RunTables, cell: int) -> Series | None:
+    """Returns the series of a cell; None if no valid run covers a whole interval."""
+    intervals = tabulate_intervals(tables)
+    intervals = intervals[(intervals["cell"] == cell) & ~intervals["voided"]]
+    if intervals.empty:
+        return None
+    runs = tables.runs[tables.runs["run"].isin(intervals["run"])]
+    round_s = runs["round_s"].max()
+    end_s = (intervals["time_s"] + intervals["duration_s"]).max()
+    length_s = round_s * load_series.count_interval_rounds(end_s / round_s)
+    edges_s = length_s * np.arange(int(end_s / length_s + _SLACK) + 1)
+    if len(edges_s) < 2:
+        return None
+    return Series(tables, intervals, dict(zip(runs["run"], runs["round_s"], strict=True)), edges_s)
+
+
+def _resample(intervals: pd.DataFrame, column: str, edges_s: Floats) -> Floats:
+    """Returns one run's amount of a `column` between each two edges; NaN outside the run. An
+    interval that an edge divides is split in proportion."""
+    last = intervals.iloc[-1]
+    times_s = np.append(intervals["time_s"], last["time_s"] + last["duration_s"])
+    totals = np.append(0, intervals[column].cumsum())
+    if not last["duration_s"]:  # its packets belong to the round that had just begun
+        times_s, totals = times_s[:-1], totals[:-1]
+    slack_s = _SLACK * edges_s[1]
+    is_inside = (edges_s >= times_s[0] - slack_s) & (edges_s <= times_s[-1] + slack_s)
+    return np.diff(np.where(is_inside, np.interp(edges_s, times_s, totals), np.nan))

@@ -1,0 +1,1 @@
+"""Queries that apply to some protocols only, such as repairs, membership and replicas."""

@@ -1,0 +1,734 @@
+"""What the Python functions return: results with DataFrames, figures and a picture for notebooks.
+
+Everything is read from the run directory, so a loaded result equals a fresh one. pandas and
+matplotlib are loaded on first use.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager
+from dataclasses import asdict, dataclass, field, replace
+from functools import cached_property
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, cast
+
+from testbed import spelling
+from testbed.records.tables import RunTables
+from testbed.summary.rows import cell_row
+from testbed.summary.rows.cell_row import Row
+
+if TYPE_CHECKING:
+    import pandas as pd
+    from matplotlib.axes import Axes
+    from matplotlib.figure import Figure
+
+    from testbed.summary.answer import differences
+    from testbed.summary.answer.assembly import Answer
+    from testbed.verdicts.verdict import Verdict
+
+_OPTION_COLUMNS = ("fan_out", "replacement", "retention")
+"""The options that the table of runs always has."""
+_BRIEF = 160
+"""The repr of a result has the sentences of its headline that begin within so many characters."""
+
+
+def _shorten_headline(headline: str) -> str:
+    rest, cut, _ = headline[_BRIEF:].partition(". ")
+    return headline[:_BRIEF] + rest + (". ..." if cut else "")
+
+
+def _make_effects_frame(answer: Answer) -> pd.DataFrame:
+    import pandas as pd
+
+    from testbed.summary.effects.contrasts import FIELDS
+
+    return pd.DataFrame(answer.effects, columns=[*FIELDS])
+
+
+def _reword_errors() -> AbstractContextManager[None]:
+    from testbed.api import call_arguments
+
+    return call_arguments.reword_errors()
+
+
+def _reword_for_python(lines: Iterable[str]) -> list[str]:
+    from testbed.api import call_arguments
+
+    return [*map(call_arguments.reword_for_python, lines)]
+
+
+def _add_varied_settings(runs: pd.DataFrame, rows: Sequence[Row]) -> pd.DataFrame:
+    """Returns the runs with a column for each setting in which their cells, the `rows`, differ. An
+    option or parameter gets a prefix if another column, such as a metric, has its name."""
+    import pandas as pd
+
+    from testbed.summary.rows import row_settings
+
+    settings = row_settings.find_all_differences(rows)
+    columns: dict[str, Any] = {}
+    for owner, table in ("protocol", "options"), ("topology", "parameters"), ("", ""):
+        values = [cell_row.get_field(row, table) for row in rows] if table else settings
+        texts = [{name: repr(value) for name, value in own.items()} for own in values]
+        for name in row_settings.list_differing(texts):
+            by_cell = {row["cell"]: own.get(name) for row, own in zip(rows, values, strict=True)}
+            column, key = runs["cell"].map(by_cell), name.replace(" ", ".")
+            if key not in (*runs, *columns):
+                columns[key] = column
+            elif owner and not (owner == "protocol" and key in _OPTION_COLUMNS):
+                columns[f"{owner}.{key}"] = column
+    if not columns:
+        return runs
+    return pd.concat([runs, pd.DataFrame(columns, index=runs.index)], axis=1)
+
+
+def _check_plot_roles(x: Any, y: Any, hue: Any, col: Any) -> tuple[str, ...]:
+    """Checks the types of these arguments of `plot`, and returns the metrics that `y` names."""
+    from testbed.api import call_arguments
+
+    for role, setting in {"x": x, "hue": hue, "col": col}.items():
+        if not isinstance(setting, str | None):
+            raise call_arguments.make_argument_error(role, setting, "give the name of one setting")
+    metrics = () if y is None else tuple(call_arguments.to_list(y))
+    if not all(isinstance(each, str) for each in metrics):
+        raise call_arguments.make_argument_error(
+            "y", y, "give the name of a metric, or a list of names"
+        )
+    return metrics
+
+
+def _check_plot_labels(labels: Any) -> tuple[tuple[str, str], ...]:
+    """Returns the argument `labels` of `plot` as pairs of an old and a new text."""
+    from testbed.api import call_arguments
+
+    labels = {} if labels is None else labels
+    if not (isinstance(labels, Mapping) and all(isinstance(x, str) for x in labels.values())):
+        raise call_arguments.make_argument_error(
+            "labels", labels, 'give a dict such as {"push": "Baseline"}'
+        )
+    return tuple((str(old), new) for old, new in labels.items())
+
+
+def _check_plot_conditions(where: Any) -> tuple[tuple[str, str], ...]:
+    """Returns the argument `where` of `plot` as pairs of a setting and one of its values."""
+    from testbed.api.call_arguments import make_argument_error, to_list
+    from testbed.summary.rows.row_settings import format_value
+
+    if not isinstance(where, Mapping) or not all(lists := [*map(to_list, where.values())]):
+        raise make_argument_error("where", where, 'give a dict such as {"nodes": [16, 64]}')
+    pairs = zip(where, lists, strict=True)
+    return tuple((str(name), format_value(value)) for name, values in pairs for value in values)
+
+
+class _Stored:
+    """The base class of results that have a folder: their report and plots."""
+
+    run_dir: Path
+
+    def report(self, file: str | Path | None = None, *, metrics: str | Iterable[str] = ()) -> Path:
+        """Writes one HTML page with verdicts, plots and animations, and returns its path.
+
+        The default is `report.html` in `run_dir`. Use `NAME.gif` to export an animation instead,
+        and `NAME.csv`, `.md`, `.tex` or `.txt` to export the table. `metrics` selects the table's
+        columns.
+        """
+        from testbed.api import call_arguments
+        from testbed.reports import html
+
+        with _reword_errors():
+            loaded = self._tables() if isinstance(self, Result | Sweep) else []
+            if loaded and "later_claims" not in loaded[0].manifest:
+                loaded = []
+            path = None if file is None else call_arguments.check_path("file", file)
+            chosen = call_arguments.check_strings("metrics", metrics)
+            return html.write(self.run_dir, path, chosen, loaded=loaded)
+
+    def _tables(self) -> list[RunTables]:
+        raise NotImplementedError
+
+    def _verdicts(self) -> Sequence[Verdict]:
+        return ()
+
+    @cached_property
+    def plots(self) -> list[str]:
+        """The names of the plots that are available for these runs, starting with the main plot."""
+        from testbed.reports.plots import figures
+
+        with _reword_errors():
+            return figures.list_figure_names(self._tables(), self._verdicts())
+
+    def plot(
+        self,
+        name: str | Path | None = None,
+        ax: Axes | Iterable[Axes] | None = None,
+        *,
+        beside: Result | Sweep | Iterable[Result | Sweep] = (),
+        x: str | None = None,
+        y: str | Iterable[str] | None = None,
+        hue: str | None = None,
+        col: str | None = None,
+        size: str | None = None,
+        labels: Mapping[Any, str] | None = None,
+        where: Mapping[str, Any] | None = None,
+        title: str | None = None,
+        output: str | Path | None = None,
+        xscale: str | None = None,
+        yscale: str | None = None,
+        xlabel: str | None = None,
+        ylabel: str | None = None,
+    ) -> Figure:
+        """Draws a plot and returns the matplotlib figure. Pass a `name` from `plots`, or plot the
+        metrics `y` against a setting or metric `x`. Without arguments, it draws the first of
+        `plots`.
+
+        The plot has one line per value of the setting `hue`, and one panel per value of `col`. If
+        you omit any of `x`, `y`, `hue` and `col`, they are chosen automatically. `beside` adds the
+        runs of other results. `size` is "column" or "page" for a paper. With `ax`, it draws into
+        these axes in the caller's font sizes, without title and footnote; pass one `Axes` per
+        panel. Matplotlib's backend and `rcParams` are not changed.
+
+        `labels` renames protocols and values: `{"topology_aware": "Ours", "fan_out=2": "b = 2"}`.
+        `where` selects runs: `{"protocol": "push", "nodes": [16, 64]}`. `title` replaces the title,
+        and `xlabel` and `ylabel` the labels of the axes. `xscale` and `yscale` are "linear" or
+        "log". To save the plot, give a path that ends in .png, .svg or .pdf as `output`, or in
+        place of `name`. With `size`, the figure's attribute `caption` has the omitted footnote.
+        """
+        from testbed.api import call_arguments
+        from testbed.reports import plots, single_plot
+        from testbed.reports.plots.view import is_file_name
+
+        with _reword_errors():
+            others = call_arguments.to_list(beside)
+            if not all(isinstance(each, Result | Sweep) for each in others):
+                raise call_arguments.make_argument_error(
+                    "beside", beside, "give a Result, or a list of them"
+                )
+            if isinstance(name, Path) or (isinstance(name, str) and is_file_name(name)):
+                if output is not None:
+                    raise call_arguments.make_argument_error(
+                        "name", name, "give only one output file"
+                    )
+                name, output = None, name
+            if not isinstance(name, str | None):
+                raise call_arguments.make_argument_error(
+                    "name", name, "give the name of a plot, and axes as ax="
+                )
+            metrics = _check_plot_roles(x, y, hue, col)
+            if size not in (None, "column", "page") or (size and ax is not None):
+                raise call_arguments.make_argument_error(
+                    "size", size, 'give "column" or "page", and no ax'
+                )
+            texts = {"title": title, "xlabel": xlabel, "ylabel": ylabel}
+            for argument, text in (texts | {"xscale": xscale, "yscale": yscale}).items():
+                if not isinstance(text, str | None):
+                    raise call_arguments.make_argument_error(argument, text, "give a string")
+            if output is not None and ax is not None:
+                remedy = "with ax, save your own figure with its savefig method"
+                raise call_arguments.make_argument_error("output", output, remedy)
+            view = plots.View(
+                *(x or "", metrics, hue or "", col or ""),
+                labels=_check_plot_labels(labels),
+                where=_check_plot_conditions(where or {}),
+                title=title or "",
+                xscale=xscale or "",
+                yscale=yscale or "",
+                xlabel=xlabel or "",
+                ylabel=ylabel or "",
+                _joins_costs=True,
+            )
+            folders = [each.run_dir for each in (self, *others)]
+            results = [each._tables() for each in (self, *others)]
+            figure = single_plot.draw_plot(
+                folders, results, self._verdicts(), [name] if name else [], view, size or "", ax
+            )
+            if output is not None:
+                single_plot.save_plot(
+                    figure, call_arguments.check_path("output", output), size or ""
+                )
+            return figure
+
+    def _render_main_plot(self) -> bytes | None:
+        """Returns the main plot as PNG, or None if there is no plot."""
+        from testbed.reports.plots import figures
+
+        drawn = {path.stem: path for path in (self.run_dir / "plots").glob("*.png")}
+        if drawn:
+            return drawn[
+                figures.sort_plot_names(drawn, self._tables(), self._verdicts())[0]
+            ].read_bytes()
+        return figures.render_png(self.plot()) if self.plots else None
+
+
+class _Judged(_Stored):
+    """The base class of results with verdicts: an experiment's result and a validation's."""
+
+    verdicts: Sequence[Verdict]
+
+    def _verdicts(self) -> Sequence[Verdict]:
+        return self.verdicts
+
+    @property
+    def claims(self) -> dict[str, dict[str, Any]]:
+        """The overall verdict on each claim, by its number: `claims["C1"]["holds"]`. The entries
+        are those of `claims` in `--json`. A protocol of your own has the key "C1 mine"."""
+        from testbed.claims import registry
+        from testbed.summary.answer import standing_lines
+
+        with spelling.in_python():
+            return {
+                f"{each.id} {each.own}".strip(): standing_lines.make_json_entry(each)
+                for each in registry.standings(self.verdicts)
+            }
+
+    @property
+    def verdict_table(self) -> pd.DataFrame:
+        """`verdicts` as a table: a row for each part of a claim under one set of conditions."""
+        from testbed.reports.export import frames
+
+        table = frames.make_verdicts_frame(self.verdicts)
+        return table.assign(reasons=_reword_for_python(table["reasons"]))
+
+
+@dataclass(frozen=True, repr=False)
+class Result(_Judged):
+    """The result of an experiment: its run directory, its tables and its verdicts.
+
+    In a notebook, it is displayed as a summary, a table and the main plot. The manual's page on run
+    directories describes the columns of the DataFrames.
+    """
+
+    run_dir: Path
+    tables: RunTables
+    verdicts: Sequence[Verdict]
+    summary: list[dict[str, Any]]
+    """A row for each cell, with mean, standard deviation and 95% interval of each metric."""
+    notes: Sequence[str] = field(default=(), compare=False)
+    """Notes from the call that produced this result, such as why a claim was not tested."""
+
+    def _tables(self) -> list[RunTables]:
+        return [self.tables]
+
+    @property
+    def _answer(self) -> Answer:
+        from testbed.summary.answer import assembly
+
+        return assembly.make_answer(self._rows, self.verdicts)
+
+    @property
+    def _rows(self) -> list[Row]:
+        """`summary`, typed as rows. Its own type is looser, so that users' programs may index a row
+        by a metric."""
+        return cast("list[Row]", self.summary)
+
+    @property
+    def headline(self) -> str:
+        """A text summary: bounds, missed hosts, and a sentence for each comparison."""
+        return self._answer.headline
+
+    @property
+    def effects(self) -> pd.DataFrame:
+        """A row for each comparison and measure: both means, their ratio with its interval, and a
+        verdict. The manual's page on JSON describes the columns."""
+        return _make_effects_frame(self._answer)
+
+    @property
+    def remarks(self) -> list[str]:
+        """Remarks about the runs, which the terminal prints below the table."""
+        return [*self._answer.remarks]
+
+    @property
+    def cells(self) -> pd.DataFrame:
+        """One row per cell (configuration), with its settings. Each metric has columns ending in
+        `_mean`, `_sd`, `_low` and `_high` (the 95% confidence interval). A latency is NaN if any
+        run failed to reach every host."""
+        from testbed.reports.export import frames
+
+        cells = frames.make_cells_frame(self.summary)
+        variants = self.tables.manifest.get("script", {}).get("variants")
+        if variants and "variant" not in cells:
+            cells["variant"] = [variants[row["cell"]] for row in self.summary]
+        return cells
+
+    @property
+    def runs(self) -> pd.DataFrame:
+        """One row per run, including void (invalid) runs, which are marked `voided` and have no
+        values. The columns are the varied settings, the metrics, `core_packets` and `core_bytes`.
+        Per-run loads are not available for external programs."""
+        from testbed.summary.rows import run_values
+
+        runs = run_values.tabulate_runs_with_loads(self.tables)
+        cells = self.tables.manifest.get("experiment", {}).get("cells", ())
+        labels = {cell["index"]: cell["label"] for cell in cells if "label" in cell}
+        runs = runs.assign(label=runs["cell"].map(labels)) if labels else runs
+        return _add_varied_settings(runs, self._rows)
+
+    @property
+    def events(self) -> pd.DataFrame:
+        """One row per event at a host, such as sending, receiving or delivering a message."""
+        return self.tables.events
+
+    @property
+    def deliveries(self) -> pd.DataFrame:
+        """A row for the first receipt of each multicast at each host."""
+        return self.tables.deliveries
+
+    @property
+    def hosts(self) -> pd.DataFrame:
+        """A row for each host, with its subnet and address."""
+        return self.tables.hosts
+
+    @property
+    def counters(self) -> pd.DataFrame:
+        """The readings of the core's packet counters."""
+        return self.tables.counters
+
+    @property
+    def timeline(self) -> pd.DataFrame:
+        """The core's load over time, with one row per run and interval: `core_packets` and
+        `core_bytes` in the `duration_s` seconds from `time_s`, the start of round `round`. The
+        other columns are `run`, `cell`, `voided` and the varied settings. Raises `UsageError` if no
+        run has such a series."""
+        from testbed.analysis.queries.load import over_time
+
+        with _reword_errors():
+            over_time.require_series([self.tables], "timeline")
+        return _add_varied_settings(over_time.tabulate_intervals(self.tables), self._rows)
+
+    @property
+    def routers(self) -> pd.DataFrame:
+        """A row for each cell and router: its packets and bytes, per round and in total."""
+        from testbed.analysis.queries.load import loads
+
+        return loads.tabulate_routers(self.tables)
+
+    @property
+    def links(self) -> pd.DataFrame:
+        """Packet and byte counts for the links between routers. There is one row per cell, link and
+        direction (from `source` to `target`)."""
+        from testbed.analysis.queries.load import loads
+
+        return loads.tabulate_links(self.tables)
+
+    @property
+    def access_links(self) -> pd.DataFrame:
+        """The traffic that each host sent and received, with one row per cell, host and
+        direction."""
+        from testbed.analysis.queries.load import loads
+
+        return loads.tabulate_access_links(self.tables)
+
+    def expect(self, claims: str | Iterable[str], *more: str) -> Result:
+        """Tests new claims, such as `"rounds_to_all <= 1.2 * push"`, on these runs. Returns a
+        result in which these claims replace your earlier ones. No files are modified."""
+        with _reword_errors():
+            return _test_later_claims(self.run_dir, [self], claims, more)[0]
+
+    def show(self, *, details: bool = False) -> None:
+        """Prints the summary, the table, the verdicts and the paths, as `testbed run` does.
+        `details` adds the reason for each verdict, and details of the network."""
+        from testbed import spelling
+        from testbed.reports.plots import figures
+        from testbed.reports.terminal.outcome import Outcome
+        from testbed.runner.stored.stored_outcome import adapt_to_script
+        from testbed.summary.answer import long_note
+
+        manifest, health = self.tables.manifest, dict(self.tables.health)
+        drawn = {path.stem: path for path in (self.run_dir / "plots").glob("*.png")}
+        ranked = figures.sort_plot_names(drawn, self._tables(), self.verdicts) if drawn else []
+        script, notes = manifest.get("script"), self.notes
+        details = details or bool(script and script.get("claims"))  # it has asked for verdicts
+        outcome = Outcome(
+            run_dir=self.run_dir,
+            experiment=manifest["experiment"]["name"],
+            seed=manifest["seed"],
+            health=health | {"reasons": _reword_for_python(health["reasons"])},
+            summary=self._rows,
+            verdicts=self.verdicts,
+            plots={name: drawn[name] for name in ranked},
+            notes=tuple(_reword_for_python(notes if details else long_note.shorten_notes(notes))),
+            details=details,
+        )
+        with spelling.in_python():
+            adapt_to_script(outcome, script).show()
+
+    def _collect_remarks(self) -> list[str]:
+        from testbed.reports.terminal.text_tables import list_health_remarks
+
+        reasons = (f"not healthy: {reason}" for reason in self.tables.health["reasons"])
+        return _reword_for_python([*reasons, *list_health_remarks(self.tables.health), *self.notes])
+
+    def __repr__(self) -> str:
+        size = (
+            f"{_format_count(len(self.summary), 'cell')}, "
+            f"{_format_count(sum(row['runs'] for row in self.summary), 'run')}"
+        )
+        health = "" if self.tables.health["ok"] else ", not healthy"
+        answer = _shorten_headline(self.headline)
+        return f"<Result {self.run_dir}: {self.tables.evidence}, {size}{health}. {answer}>"
+
+    def _repr_html_(self) -> str:
+        from testbed.reports.html import notebook
+
+        return notebook.render_experiment(
+            self.headline,
+            self._rows,
+            self.verdicts,
+            self._collect_remarks(),
+            self._render_main_plot(),
+        )
+
+
+@dataclass(frozen=True, repr=False)
+class Validation(_Judged):
+    """The verdicts on claims, and the experiments that they are based on."""
+
+    run_dir: Path
+    verdicts: Sequence[Verdict]
+    notes: Sequence[str] = ()
+    """Any failed health checks and skipped experiments."""
+
+    @property
+    def headline(self) -> str:
+        """How many claims hold, are refuted, or stay open."""
+        from testbed.summary.answer import headline
+
+        return headline.make_headline([], self.verdicts)
+
+    @cached_property
+    def experiments(self) -> list[Result]:
+        """The result of each experiment that was evaluated."""
+        from testbed.reports import redraw
+
+        with _reword_errors():
+            return [*map(_read_experiment, redraw.list_judged_directories(self.run_dir))]
+
+    def _tables(self) -> list[RunTables]:
+        return [each.tables for each in self.experiments]
+
+    def __repr__(self) -> str:
+        return f"<Validation {self.run_dir}: {self.headline}>"
+
+    def _repr_html_(self) -> str:
+        from testbed.reports.html import notebook
+
+        remarks = _reword_for_python(self.notes)
+        return notebook.render_validation(
+            self.headline, self.verdicts, remarks, self._render_main_plot()
+        )
+
+
+@dataclass(frozen=True, repr=False)
+class Sweep(_Stored):
+    """The trials of a sweep: one experiment with many combinations of settings."""
+
+    run_dir: Path
+    points: list[dict[str, Any]]
+    """The varied settings of each trial."""
+    trials: list[Result]
+    """The result of each trial, in the order of `points`."""
+    notes: Sequence[str] = ()
+    """Any failed health checks and missing trials."""
+
+    def _tables(self) -> list[RunTables]:
+        return [each.tables for each in self.trials]
+
+    def _rows(self) -> Iterator[Row]:
+        for trial, (point, result) in enumerate(zip(self.points, self.trials, strict=True)):
+            yield from (cell_row.add_point({"trial": trial} | row, point) for row in result.summary)
+
+    @property
+    def _answer(self) -> Answer:
+        from testbed.summary.answer import assembly
+
+        return assembly.make_answer([*self._rows()], swept=[*self.points[0]])
+
+    @property
+    def headline(self) -> str:
+        """A text summary: missed hosts, and a sentence for each comparison."""
+        return self._answer.headline
+
+    @property
+    def effects(self) -> pd.DataFrame:
+        """Like `Result.effects`, including comparisons across the varied settings."""
+        return _make_effects_frame(self._answer)
+
+    @property
+    def verdicts(self) -> list[Verdict]:
+        """The verdicts on growth rates and comparisons, and then on each bound in each cell."""
+        from testbed.summary.expect import user_claims
+
+        with spelling.in_python():
+            trials = map(user_claims.judge_trial, self._tables(), self.points)
+            return user_claims.judge_sweep(trials, [*self._rows()], [*self.points[0]])
+
+    @property
+    def cells(self) -> pd.DataFrame:
+        """`Result.cells` of all trials, with the number of the trial and the varied settings."""
+        from testbed.reports.export import frames
+
+        return frames.make_cells_frame([*self._rows()])
+
+    def expect(self, claims: str | Iterable[str], *more: str) -> Sweep:
+        """Tests new claims on all trials, like `Result.expect`."""
+        with _reword_errors():
+            trials = _test_later_claims(self.run_dir, self.trials, claims, more)
+        return replace(self, trials=trials, notes=_add_later_note(self.notes, trials[0].tables))
+
+    def __repr__(self) -> str:
+        answer = _shorten_headline(self.headline)
+        return f"<Sweep {self.run_dir}: {_format_count(len(self.trials), 'trial')}. {answer}>"
+
+    def _repr_html_(self) -> str:
+        from testbed.reports.html import notebook
+
+        remarks = _reword_for_python(self.notes)
+        return notebook.sweep(
+            self.headline, [*self._rows()], [*self.points[0]], remarks, self._render_main_plot()
+        )
+
+
+@dataclass(frozen=True, repr=False)
+class Comparison:
+    """The differences between two runs, or between two protocols of a run."""
+
+    _found: differences.Comparison
+
+    @property
+    def headline(self) -> str:
+        """A text summary of how the second differs from the first."""
+        return self._found.headline
+
+    @property
+    def effects(self) -> pd.DataFrame:
+        """Like `Result.effects`, comparing the second with the first."""
+        return _make_effects_frame(self._found._answer)
+
+    @property
+    def differences(self) -> pd.DataFrame:
+        """A row for each metric and pair of cells: both means, their difference and ratio,
+        the intervals, and a verdict (`higher`, `lower`, `alike` or `open`)."""
+        import pandas as pd
+
+        return pd.DataFrame(map(asdict, self._found.rows))
+
+    def report(self, file: str | Path) -> Path:
+        """Writes the comparison as an HTML page, and returns its path."""
+        from testbed.api import call_arguments
+        from testbed.reports import html
+
+        with _reword_errors():
+            return html.write_comparison(self._found, call_arguments.check_path("file", file))
+
+    def __repr__(self) -> str:
+        return f"<Comparison: {_shorten_headline(self.headline)}>"
+
+    def _repr_html_(self) -> str:
+        from testbed.reports.html import notebook
+
+        return notebook.comparison(self._found)
+
+
+def _test_later_claims(
+    folder: Path, results: Sequence[Result], claims: Any, more: Sequence[str]
+) -> list[Result]:
+    """Returns the results of the run or sweep in `folder`, with verdicts on new claims."""
+    from testbed.api import call_arguments
+    from testbed.runner import finish
+    from testbed.runner.stored import later_claims
+    from testbed.verdicts.verdict import BOUND
+
+    if not (
+        texts := call_arguments.check_strings("claims", [*call_arguments.to_list(claims), *more])
+    ):
+        raise call_arguments.make_argument_error("claims", claims, "give at least one claim")
+    tested = []
+    trials = later_claims.apply_claims(folder, [each.tables for each in results], texts)
+    for old, tables in zip(results, trials, strict=True):
+        outcome = finish.summarize_runs(old.run_dir, tables)
+        verdicts = [*(each for each in old.verdicts if each.claim != BOUND), *outcome.verdicts]
+        notes = _add_later_note(old.notes, tables)
+        tested.append(Result(old.run_dir, tables, verdicts, [*map(dict, outcome.summary)], notes))
+    return tested
+
+
+def _add_later_note(notes: Sequence[str], tables: RunTables) -> tuple[str, ...]:
+    from testbed.reports.stored_claims import describe_later_claims
+
+    return tuple(dict.fromkeys([*describe_later_claims(tables), *notes]))
+
+
+def _format_count(number: int, noun: str) -> str:
+    return f"{number:,} {noun}{'s' if number != 1 else ''}"
+
+
+def read_result(folder: Path, notes: Sequence[str] = ()) -> Result | Validation | Sweep:
+    """Returns the `Result`, `Validation` or `Sweep` that a folder holds. Without the `notes` of the
+    call that made it, it gets notes on its faults and clock. Raises `RunError` if the folder is
+    damaged."""
+    from testbed.records import run_directory, schema_checks
+    from testbed.reports import redraw
+    from testbed.reports.terminal import clock_lines, run_verdicts
+
+    if (folder / run_directory.SWEEP).is_file():
+        return _read_sweep(folder, notes)
+    if redraw.list_judged_directories(folder) == [folder]:
+        return _read_experiment(folder, notes)
+    health = schema_checks.read_document(folder / "health.json")
+    schema_checks.check_health(health, folder / "health.json")
+    notes = notes or clock_lines.get_validation_notes(run_directory.read_manifest(folder))
+    return Validation(
+        folder,
+        run_verdicts.read_built_in_verdicts(folder),
+        (*_list_health_problems([health]), *notes),
+    )
+
+
+def _read_experiment(
+    folder: Path, notes: Sequence[str] = (), tables: RunTables | None = None
+) -> Result:
+    from testbed.reports import redraw
+    from testbed.reports.terminal import clock_lines, run_verdicts
+    from testbed.summary.answer import congestion, save_lines
+    from testbed.summary.rows import cell_summary, fault_line
+
+    tables = tables or redraw.tables_of(folder)[0]
+    notes = notes or (
+        *clock_lines.describe_runs([tables]),
+        *save_lines.describe_saves(tables),
+        *fault_line.describe_runs([tables]),
+        *congestion.describe_runs([tables]),
+    )
+    return Result(
+        folder,
+        tables,
+        run_verdicts.read_verdicts(folder, tables),
+        [*map(dict, cell_summary.summarize_cells(tables))],
+        notes,
+    )
+
+
+def _read_sweep(folder: Path, notes: Sequence[str]) -> Sweep:
+    from testbed.records import run_directory
+    from testbed.reports import sweep_trials
+    from testbed.reports.terminal import clock_lines
+    from testbed.summary.answer import congestion
+    from testbed.summary.rows import fault_line
+
+    planned, finished = run_directory.read_trials(folder)
+    trials = [
+        _read_experiment(each.run_dir, tables=each.tables) for each in sweep_trials.load(folder)
+    ]
+    tables = [each.tables for each in trials]
+    notes = notes or [
+        *clock_lines.describe_runs(tables),
+        *fault_line.describe_runs(tables),
+        *congestion.describe_runs(tables),
+    ]
+    if len(trials) < planned:
+        notes = (f"unfinished: {len(trials)} of {planned} trials are complete", *notes)
+    unhealthy = _list_health_problems(each.tables.health for each in trials)
+    return Sweep(folder, [point for point, _ in finished], trials, (*unhealthy, *notes))
+
+
+def _list_health_problems(healths: Iterable[Mapping[str, Any]]) -> list[str]:
+    return [*dict.fromkeys(f"not healthy: {why}" for each in healths for why in each["reasons"])]

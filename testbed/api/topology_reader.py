@@ -1,0 +1,26 @@
+"""The hook by which the catalog of topologies reads users' files, with code that it may not import.
+
+Importing `testbed` sets it. It loads that code at its first call.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from topologies import file_reader_hook
+
+
+def _find_topology_file(name: str) -> Callable[..., Any]:
+    from topologies import catalog
+
+    if catalog.is_data(name):
+        from testbed.experiment.files import networks
+
+        return networks.load_builder(name)
+    from testbed.emulator import topology_files
+
+    return topology_files.find(name)
+
+
+file_reader_hook.find_file = _find_topology_file

@@ -1,0 +1,1 @@
+"""The numbered claims of the lecture, one per file."""

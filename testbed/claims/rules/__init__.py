@@ -1,0 +1,1 @@
+"""Decision rules that only built-in claims use."""

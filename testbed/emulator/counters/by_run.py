@@ -1,0 +1,170 @@
+"""Counts the agents' datagrams at every router by the run that their envelope names.
+
+The key of the set is (device in, device out, mark). nftables 1.0.2 takes no raw bytes of a packet
+in a key, so the mark holds the run and the message type while the packet is counted. The run
+is added bit by bit, because a rule cannot join two fields, and a test of one bit has no byte order.
+
+The sets are emptied after each group of runs. A plain counter of the same datagrams checks
+every reading, because a full set drops keys silently.
+"""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Mapping, Sequence
+from contextlib import ExitStack, closing
+
+from agents.address_table import PORT
+from testbed.emulator.counters import copies
+from testbed.emulator.counters.routers import FORWARD_PRIORITY, MARK_TYPE_RULE, CountersError
+from testbed.emulator.kernel.netlink import NetlinkError
+from testbed.emulator.kernel.nft import Nft, NftError
+from testbed.emulator.kernel.nft_counters import CounterReader
+from testbed.emulator.kernel.nftset import SetSwitch
+from testbed.emulator.shaping.backend import Nodes
+from testbed.records.fidelity import multicast_reach
+from testbed.records.fidelity.packet_counts import Count
+from topologies.graph import Graph
+
+TABLE = "testbed_runs"
+
+MOST_KEYS = 1 << 20
+"""The size of a router's set. Only keys that occur take memory."""
+PLANNED_KEYS = 1 << 17
+"""A group of runs should not need more, because the time of a listing grows with their square."""
+
+_RUN_BYTES = (7, 6, 5)
+"""The bytes of the envelope (`agents.wire`) that hold the lowest 24 bits of the run, lowest first.
+In the mark they stand above the type, which is byte 0 of the envelope."""
+_UDP_HEADER_BYTES = 8
+_KEY = struct.Struct("=16s16sI")
+
+
+class RunCounters:
+    """The counters by run of every router of one network. Raises `CountersError`."""
+
+    def __init__(
+        self,
+        net: Nodes,
+        graph: Graph,
+        *,
+        sides: Mapping[str, Mapping[str, str]] | None = None,
+        multicast: bool = False,
+        size: int = MOST_KEYS,
+    ) -> None:
+        """Installs the counters. `sides` maps each router's devices to where they lead; by default
+        the graph says that. With `multicast`, routers' copies of multicasts count, too. `size` is
+        the maximum number of counters per router."""
+        own = {each.name: multicast_reach.device_names(graph, each.name) for each in graph.routers}
+        self._names = own if sides is None else sides
+        self._readers: dict[str, CounterReader] = {}
+        self._switches: dict[str, SetSwitch] = {}
+        self._cleared = dict.fromkeys(self._names, 0)
+        """The plain counter of each router when its set was emptied."""
+        self._complaints: dict[str, str] = {}
+        with ExitStack() as stack:
+            for router, names in self._names.items():
+                netns = net.get(router).netns
+                try:
+                    with closing(Nft(netns)) as nft:
+                        nft.change(format_table(size, [*names] if multicast else []))
+                except NftError as error:
+                    raise CountersError(
+                        f"{router}: cannot count packets by run: {error}; run `testbed doctor`"
+                    ) from error
+                reader = stack.enter_context(closing(CounterReader(netns, router, TABLE)))
+                self._readers[router] = reader
+                self._switches[router] = stack.enter_context(closing(SetSwitch(netns, router)))
+            self._sockets = stack.pop_all()
+
+    def fitting_runs(self, types: int) -> int:
+        """Returns how many runs, each with `types` message types, can be counted at once before the
+        counters become slow to read."""
+        return PLANNED_KEYS // max(1, max(map(len, self._names.values())) ** 2 * types)
+
+    def read(self, router: str) -> tuple[int, dict[int, list[Count]]]:
+        """Returns the monotonic time of the reading in ns, and the counts of each run since
+        `clear`."""
+        try:
+            due = self._readers[router].read_packets("datagrams") - self._cleared[router]
+            time_ns, elements = self._readers[router].read_set("traffic")
+        except NetlinkError as error:
+            raise CountersError(
+                f"{router}: the packet counters have disappeared; did another program flush the "
+                "nftables rules?"
+            ) from error
+        if (keyed := sum(packets for packets, _ in elements.values())) < due:
+            self._complaints[router] = (
+                f"{router}: counted {due} datagrams, but the per-run counters add up to {keyed}; "
+                "the counter set is full or was changed during the run; lower run.concurrent"
+            )
+        names = self._names[router]
+        rows: dict[int, list[tuple[str, str, int, int, int]]] = {}
+        for key, amounts in sorted(elements.items()):
+            *devices, mark = _KEY.unpack(key)
+            came, went = (device.rstrip(b"\0").decode() for device in devices)
+            run, kind = divmod(mark, 256)
+            rows.setdefault(run, []).append((came, went, kind, *amounts))
+        return time_ns, {run: copies.make_counts(router, names, rows[run]) for run in rows}
+
+    @property
+    def miscounted(self) -> list[str]:
+        """The routers whose counts by run have missed datagrams since `clear`."""
+        return [*self._complaints]
+
+    def clear(self) -> list[str]:
+        """Resets the counts. Returns an error for each router that has missed datagrams since the
+        last reset."""
+        for router, reader in self._readers.items():
+            self._switches[router].flush("ip", TABLE, "traffic")
+            self._cleared[router] = reader.read_packets("datagrams")
+        complaints, self._complaints = [*self._complaints.values()], {}
+        return complaints
+
+    def close(self) -> None:
+        """Closes the sockets. The counters end with the namespaces."""
+        self._sockets.close()
+
+
+def format_table(keys: int, devices: Sequence[str] = ()) -> str:
+    """Returns the nft commands that create one router's counters by run. `keys` is the maximum
+    number of counters. To count copies of multicasts too, give all the router's `devices`."""
+    bits = [
+        f"@th,{8 * (_UDP_HEADER_BYTES + byte)},8 & {1 << bit} != 0 "
+        f"meta mark set meta mark | {1 << (8 * place + bit)}\n"
+        for place, byte in enumerate(_RUN_BYTES, 1)
+        for bit in range(8)
+    ]
+    # The numbers of most runs are below 256, which saves two thirds of the rules.
+    bits.insert(8, f"@th,{8 * (_UDP_HEADER_BYTES + _RUN_BYTES[-1])},16 == 0 return\n")
+    marks = multicast_reach.assign_marks(devices)
+    inputs = {0: "iifname"} | {mark: f'"{copies.name_input(mark)}"' for mark in marks.values()}
+    chains = "".join(
+        f"""chain from_{mark} {{
+jump marked
+update @traffic {{ {device} . oifname . meta mark }}
+counter name datagrams meta mark set {mark}
+}}
+"""
+        for mark, device in inputs.items()
+    )
+    ways = ", ".join(f"{mark} : goto from_{mark}" for mark in marks.values())
+    return f"""table ip {TABLE}
+delete table ip {TABLE}
+table ip {TABLE} {{
+counter datagrams {{ }}
+set traffic {{ type ifname . ifname . mark; size {keys}; flags dynamic; counter; }}
+chain marked {{
+meta mark set 0
+{MARK_TYPE_RULE}
+{"".join(bits)}}}
+{chains}chain forward {{
+type filter hook forward priority {FORWARD_PRIORITY};
+udp dport {PORT} goto from_0
+}}
+chain copies {{
+type filter hook output priority {FORWARD_PRIORITY};
+{f"udp dport {PORT} meta mark vmap {{ {ways} }}" if ways else ""}
+}}
+}}
+"""

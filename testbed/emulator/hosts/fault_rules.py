@@ -1,0 +1,259 @@
+"""Rules at the routers for partitions, loss and broken links, which can be switched in
+microseconds.
+
+Every router has the rules of all faults of a run from the start. Each rule has its own set, and
+does nothing while that set is empty. So adding one element to one set switches the rule on. Every
+router gets the same message, and a partition of a thousand hosts takes no longer than one of four.
+Dropped packets are counted by the device through which they would have left, which explains these
+losses.
+
+The rules for packets to a host are on its port of the bridge, after the counters and before the
+loss of its link. So they also see copies of multicasts, and packets within a subnet. The rules for
+packets that a router forwards, and for hosts whose link is down, are in the forward hook. The rules
+for the router's copies of multicasts are in the output hook.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from ipaddress import IPv4Address
+from typing import Any
+
+from testbed.emulator.kernel import bridge_hooks
+from testbed.emulator.kernel.nft import Nft, NftError
+from testbed.emulator.kernel.nftset import SetSwitch
+from testbed.emulator.shaping.backend import Nodes
+from testbed.emulator.shaping.nftables import MODULUS, threshold
+from testbed.errors import TestbedError
+from testbed.experiment.faults import Fault
+from testbed.experiment.faults.timeline import Timeline
+from testbed.records.fidelity import multicast_reach
+from topologies.graph import Graph
+from topologies.model.elements import bridge_device, router_port
+
+TABLE = "testbed_faults"
+OUT_OF_RANGE = "ip daddr 224.0.0.0/4 oifname . ip saddr != @near"
+"""Multicasts in a field of radio nodes on their way to a host that is too far from the sender."""
+ETHER_TYPE_IPV4 = b"\x08\x00"
+_PRIORITY = 0
+"""After the counters (-300), before the loss of the link (300)."""
+
+
+@dataclass(frozen=True, slots=True)
+class FaultDrops:
+    """Datagrams that rules for faults have dropped."""
+
+    ports: Mapping[str, int] = field(default_factory=dict)
+    """Datagrams to each host, by its name."""
+    forwarded: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
+    """Forwarded datagrams, by router and by the device through which they would have left."""
+
+
+class FaultRules:
+    """The rules of one network. Raises `TestbedError` if nftables refuses them."""
+
+    def __init__(self, net: Nodes, graph: Graph) -> None:
+        self._graph = graph
+        self._family = bridge_hooks.detect_family()
+        self._routers = [router.name for router in graph.routers]
+        self._nft = {name: Nft(net.get(name).netns) for name in self._routers}
+        self._switches = {name: SetSwitch(net.get(name).netns, name) for name in self._routers}
+        self._sets: list[str] = []
+        """The sets of the present faults. All routers have the same."""
+        self._on: set[str] = set()
+        try:
+            for name in self._routers:
+                self._nft[name].change(self._format_base_tables(name))
+        except NftError as error:
+            self.close()
+            raise TestbedError(f"faults: {error}; it needs the kernel module nf_tables") from None
+
+    def close(self) -> None:
+        for name in self._routers:
+            self._nft[name].close()
+            self._switches[name].close()
+
+    def arrange(self, faults: Sequence[Fault], timeline: Timeline) -> None:
+        """Replaces all fault rules by the rules that `faults` need, switched off. `timeline` says
+        which nodes each fault hits."""
+        sets = ["down", *(f"on_{place}" for place in range(len(faults)))]
+        for name in self._routers:
+            self._nft[name].change(
+                self._format_cleanup(name) + self._format_fault_rules(name, faults, timeline)
+            )
+        self._sets = sets
+        self._on = set()
+
+    def add_partition(self, fault: int, sides: Sequence[frozenset[int]], *, alone: bool) -> None:
+        """Adds the rules, switched off, that split the nodes into `sides` for the fault with this
+        number. With `alone`, the rules of all other faults are deleted."""
+        for name in self._routers:
+            commands = [
+                *self._format_switch_sets(fault),
+                *self._format_partition_rules(name, fault, sides),
+                "",
+            ]
+            self._nft[name].change(
+                (self._format_cleanup(name) if alone else "") + "\n".join(commands)
+            )
+
+    def switch(self, fault: int, on: bool) -> None:
+        """Switches the rules of a fault on or off at every router."""
+        self._update_set(self._family, f"on_{fault}", [ETHER_TYPE_IPV4], on)
+        self._update_set("ip", f"on_{fault}", [ETHER_TYPE_IPV4], on)
+
+    def unplugged(self, addresses: Sequence[IPv4Address], down: bool) -> None:
+        """Starts (if `down`) or stops dropping and counting the packets for hosts whose link is
+        down. The bridge would drop them without counting."""
+        if addresses:
+            self._update_set("ip", "down", [address.packed for address in addresses], down)
+
+    def cut(self) -> FaultDrops:
+        """Returns the counts of datagrams that faults have dropped so far; exact after traffic has
+        stopped."""
+        ports = {router_port(host): host.name for host in self._graph.hosts}
+        towards: dict[str, int] = {}
+        forwarded: dict[str, dict[str, int]] = {}
+        for name in self._routers:
+            listed = self._nft[name].listed(f"set {self._family} {TABLE} cut_udp")
+            towards |= {ports[device]: count for device, count in _parse_counts(listed).items()}
+            forwarded[name] = _parse_counts(self._nft[name].listed(f"set ip {TABLE} cut_udp"))
+        return FaultDrops(towards, forwarded)
+
+    def _update_set(self, family: str, name: str, keys: Sequence[bytes], present: bool) -> None:
+        switches = self._switches.values()
+        for switch in switches:
+            switch.ask(family, TABLE, name, keys, present)
+        for switch in switches:
+            switch.answer()
+
+    def _format_base_tables(self, router: str) -> str:
+        """Returns the nft commands for a router's permanent hooks and drop counters."""
+        hosts = [router_port(host) for host in self._list_hosts(router)]
+        sides = [*multicast_reach.device_names(self._graph, router)]
+        copied = f"{multicast_reach.COPIED} goto out"
+        text = ""
+        for family, devices, hooks in (
+            (self._family, hosts, {"postrouting": "goto out"}),
+            ("ip", sides, {"forward": "goto out", "output": copied}),
+        ):
+            text += (
+                f"table {family} {TABLE}\ndelete table {family} {TABLE}\n"
+                f"table {family} {TABLE} {{\n"
+                f"set cut_udp {{ type ifname; counter; {_format_elements(devices)} }}\n"
+                f"set cut_other {{ type ifname; counter; {_format_elements(devices)} }}\n"
+                "chain cut {\nmeta l4proto udp oifname @cut_udp drop\noifname @cut_other drop\n}\n"
+                "chain out {\n}\n"
+            )
+            if family != "ip" and hosts and self._graph.near:
+                text += self._format_range_set(router)
+                hooks = {"postrouting": f"{OUT_OF_RANGE} goto cut\ngoto out"}
+            for hook, rule in hooks.items():
+                text += bridge_hooks.format_chains(family, hook, hook, _PRIORITY, devices, rule)
+            text += "}\n"
+        return text
+
+    def _format_range_set(self, router: str) -> str:
+        """Returns the nft set of the pairs (port of a host, sender) that are within radio range."""
+        hosts = self._graph.hosts
+        pairs = ", ".join(
+            f'"{router_port(host)}" . {hosts[other].address}'
+            for host in self._list_hosts(router)
+            for other in sorted(self._graph.near[host.node])
+        )
+        return f"set near {{ type ifname . ipv4_addr; elements = {{ {pairs} }}; }}\n"
+
+    def _format_cleanup(self, router: str) -> str:
+        """Returns the nft commands that delete the rules and sets of a router's faults."""
+        text = f"flush chain {self._family} {TABLE} out\nflush chain ip {TABLE} out\n"
+        for family in (self._family, "ip"):
+            listed = self._nft[router].listed(f"table {family} {TABLE}")
+            names = [each["set"]["name"] for each in listed if "set" in each]
+            text += "".join(
+                f"delete set {family} {TABLE} {name}\n"
+                for name in names
+                if name != "near" and not name.startswith("cut_")
+            )
+        return text
+
+    def _format_fault_rules(self, router: str, faults: Sequence[Fault], timeline: Timeline) -> str:
+        """Returns the nft commands for the sets and rules of every fault at one router."""
+        text = [f"add set ip {TABLE} down {{ type ipv4_addr; }}"]
+        text += [  # only the last router knows that a host's link is down
+            f'add rule ip {TABLE} out oifname "{bridge_device(subnet)}" ip daddr @down goto cut'
+            for subnet in self._graph.subnets_of(router)
+        ]
+        for place, fault in enumerate(faults):
+            text += self._format_switch_sets(place)
+            if fault.sets is not None:
+                text += self._format_partition_rules(router, place, timeline.sides[place])
+            elif fault.loss_ratio is not None:
+                text += self._format_loss_rules(router, place, fault, timeline.targets[place])
+        return "\n".join(text) + "\n"
+
+    def _format_switch_sets(self, place: int) -> list[str]:
+        families = self._family, "ip"
+        return [f"add set {each} {TABLE} on_{place} {{ type ether_type; }}" for each in families]
+
+    def _format_partition_rules(
+        self, router: str, place: int, sides: Sequence[frozenset[int]]
+    ) -> list[str]:
+        named = set().union(*sides)
+        rest = frozenset(range(self._graph.nodes)) - named
+        text = [self._format_address_set(f"hosts_{place}", range(self._graph.nodes))]
+        for number, side in enumerate([*sides, rest]):
+            ports = [router_port(h) for h in self._list_hosts(router) if h.node in side]
+            if not side or not ports:
+                continue
+            name = f"{place}_{number}"
+            text += [
+                self._format_address_set(f"side_{name}", sorted(side)),
+                f"add set {self._family} {TABLE} ports_{name} "
+                f"{{ type ifname; {_format_elements(ports)} }}",
+                # After a look-up of the protocol in a set, nftables 1.1 must be told that it is IP.
+                f"add rule {self._family} {TABLE} out meta protocol @on_{place} meta protocol ip "
+                f"oifname @ports_{name} ip saddr @hosts_{place} ip saddr != @side_{name} goto cut",
+            ]
+        return text
+
+    def _format_loss_rules(
+        self, router: str, place: int, fault: Fault, targets: Sequence[int]
+    ) -> list[str]:
+        x = threshold(fault.loss_ratio or 0.0)
+        chance = "" if x >= MODULUS else f"numgen random mod {MODULUS} < {x} "
+        if fault.router is not None:
+            rule = f"add rule ip {TABLE} out meta protocol @on_{place} {chance}goto cut"
+            return [rule] if fault.router == router else []
+        hit = set(targets)
+        ports = [router_port(h) for h in self._list_hosts(router) if h.node in hit]
+        if not ports:
+            return []
+        return [
+            f"add set {self._family} {TABLE} ports_{place} "
+            f"{{ type ifname; {_format_elements(ports)} }}",
+            f"add rule {self._family} {TABLE} out meta protocol @on_{place} oifname @ports_{place} "
+            f"{chance}goto cut",
+        ]
+
+    def _format_address_set(self, name: str, nodes: Sequence[int]) -> str:
+        addresses = ", ".join(str(self._graph.hosts[node].address) for node in nodes)
+        elements = f"elements = {{ {addresses} }};"
+        return f"add set {self._family} {TABLE} {name} {{ type ipv4_addr; {elements} }}"
+
+    def _list_hosts(self, router: str) -> list[Any]:
+        subnets = self._graph.subnets_of(router)
+        return [host for subnet in subnets for host in self._graph.hosts_of(subnet.name)]
+
+
+def _format_elements(names: Sequence[str]) -> str:
+    quoted = ", ".join(f'"{name}"' for name in names)
+    return f"elements = {{ {quoted} }};" if names else ""
+
+
+def _parse_counts(objects: Sequence[Mapping[str, Any]]) -> dict[str, int]:
+    return {
+        element["elem"]["val"]: element["elem"]["counter"]["packets"]
+        for each in objects
+        for element in each.get("set", {}).get("elem", [])
+    }

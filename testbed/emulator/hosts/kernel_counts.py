@@ -1,0 +1,271 @@
+"""Reads all counts for packet conservation from the kernel: sockets, devices, counters, shaping.
+
+The sources are /proc/net/snmp, netstat (names of RFC 4113 and 4293) and dev of each namespace. They
+are read through /proc/thread-self, which shows the namespace of the calling thread. The network
+keeps a descriptor of each namespace open, so this works even if the host's agent is dead.
+"""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from testbed.emulator.counters.routers import Counters, Offered
+from testbed.emulator.hosts.fault_rules import FaultDrops
+from testbed.emulator.kernel import namespaces, snmp
+from testbed.emulator.kernel.snmp import Counts
+from testbed.emulator.routing.multicast import Multicast
+from testbed.emulator.shaping import Shaper, ShapingCounts
+from testbed.emulator.shaping.backend import Nodes
+from testbed.records.fidelity.multicast_reach import device_names
+from testbed.records.fidelity.packet_counts import (
+    HostCounts,
+    KernelCounts,
+    Loss,
+    MulticastCounts,
+    PortCounts,
+    RouterCounts,
+)
+from topologies.graph import Graph
+from topologies.model.elements import Host, host_device, router_port
+
+_REFUSED = ("InHdrErrors", "InAddrErrors", "InDiscards", "OutDiscards", "OutNoRoutes", "FragFails")
+_NOT_SENT = ("OutDiscards", "OutNoRoutes")
+
+SMALLEST_BYTES = 576
+"""The least space that an empty datagram takes in a socket's buffer: SKB_TRUESIZE(0), which is 256
+bytes for its head and 320 for its shared info. On kernel 6.18 the smallest datagram takes 832."""
+
+
+class Device(NamedTuple):
+    """The counters of one interface in /proc/net/dev."""
+
+    received: int
+    receive_dropped: int
+    sent: int
+    send_dropped: int
+
+
+class Namespace(NamedTuple):
+    """The counts of one network namespace since it was made."""
+
+    snmp: Counts
+    """Routers also have "IpExt"."""
+    devices: dict[str, Device]
+    waiting_bytes: int = 0
+    """Memory of the datagrams that wait in sockets."""
+
+
+def read(
+    net: Nodes,
+    graph: Graph,
+    counters: Counters,
+    shaping: Shaper,
+    cut: FaultDrops | None = None,
+    multicast: Multicast | None = None,
+    looped: Mapping[str, int] | None = None,
+) -> KernelCounts:
+    """Returns the present counts of a whole network. They are consistent once traffic has stopped.
+
+    `cut` has the datagrams that rules of faults have dropped, and `multicast` the copies that
+    routers have made. `looped` has the datagrams that each host sent to itself. It is None for
+    agents, because then the device `lo` carries nothing else.
+    """
+    cut = cut or FaultDrops()
+    shaped = shaping.counted()
+    routers, hosts = {}, {}
+    with namespaces.restore_netns():
+        for router in graph.routers:
+            routers[router.name] = read_namespace(net.get(router.name).netns, "snmp", "netstat")
+        for host in graph.hosts:
+            hosts[host.name] = read_namespace(net.get(host.name).netns, "snmp")
+    offered: dict[str, Offered] = {}
+    for router in graph.routers:
+        offered.update(counters.offered(router.name))
+    return KernelCounts(
+        {
+            host.name: host_counts(
+                host,
+                hosts[host.name],
+                routers[graph.router_of(host).name],
+                offered[host.name],
+                shaped.get((graph.router_of(host).name, router_port(host))),
+                shaped.get((graph.router_of(host).name, f"{router_port(host)} in")),
+                cut.ports.get(host.name, 0),
+                None if looped is None else looped[host.name],
+            )
+            for host in graph.hosts
+        },
+        {
+            router.name: _collect_router_counts(
+                router.name,
+                graph,
+                routers,
+                counters,
+                shaped,
+                cut.forwarded.get(router.name, {}),
+                MulticastCounts() if multicast is None else multicast.read(router.name),
+            )
+            for router in graph.routers
+        },
+        socket_capacity(),
+    )
+
+
+def socket_capacity(asked_bytes: int = 0) -> int:
+    """Returns the maximum number of datagrams that fit into a UDP receive buffer of `asked_bytes`,
+    or of the default size if that is 0.
+
+    With Linux's default of 212,992 bytes, that is 370. A socket accepts one more datagram as long
+    as it is not above its limit.
+    """
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as udp:
+        if asked_bytes:
+            udp.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, asked_bytes)
+        return udp.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF) // SMALLEST_BYTES + 1
+
+
+def count_datagrams(net: Nodes, graph: Graph) -> tuple[int, int]:
+    """Returns the UDP datagrams of all hosts so far: how many were sent, and how many were read,
+    refused, or sent to a closed port.
+
+    Both numbers stop growing when no datagram is under way. This takes some 50 us for each host.
+    """
+    sent = ended = 0
+    with namespaces.restore_netns():
+        for host in graph.hosts:
+            namespaces.setns(net.get(host.name).netns, namespaces.CLONE_NEWNET)
+            udp = snmp.read_udp()
+            sent += udp["OutDatagrams"]
+            ended += udp["InDatagrams"] + udp["NoPorts"] + udp["InErrors"]
+    return sent, ended
+
+
+def has_broadcasts(net: Nodes, graph: Graph) -> bool:
+    """Returns whether any host has sent a broadcast or an IP multicast."""
+    with namespaces.restore_netns():
+        for host in graph.hosts:
+            namespaces.setns(net.get(host.name).netns, namespaces.CLONE_NEWNET)
+            counts = snmp.read("netstat")["IpExt"]
+            if counts["OutBcastPkts"] or counts["OutMcastPkts"]:
+                return True
+    return False
+
+
+def count_overflows(netns: int) -> int:
+    """Returns how many datagrams a namespace has dropped because their socket was full."""
+    with namespaces.in_netns(netns):
+        return snmp.read_udp()["RcvbufErrors"]
+
+
+def host_counts(
+    host: Host,
+    own: Namespace,
+    router: Namespace,
+    offered: Offered,
+    shaped: ShapingCounts | None,
+    shaped_up: ShapingCounts | None = None,
+    cut: int = 0,
+    looped: int | None = None,
+) -> HostCounts:
+    """Combines the packet counts of one host from its `own` namespace and its router's.
+
+    `shaped` and `shaped_up` are the counts of its link, to and from the host. `cut` is the number
+    of datagrams that faults dropped, and `looped` the number that it sent to itself.
+    """
+    udp, ip = own.snmp["Udp"], own.snmp["Ip"]
+    near, far = own.devices[host_device(host)], router.devices[router_port(host)]
+    # If netem's queue on the host is full, the sender's call succeeds. But the kernel counts the
+    # datagram as an error of UDP and as discarded by IP, and not as sent (udp_send_skb).
+    overflowed = 0
+    if shaped_up is not None and shaped_up.dropped_udp is None:
+        overflowed = min(udp["SndbufErrors"], shaped_up.dropped)
+    not_sent = sum(ip[name] for name in _NOT_SENT) - overflowed
+    return HostCounts(
+        sent=udp["OutDatagrams"] + overflowed,
+        looped=own.devices["lo"].received if looped is None else looped,
+        read=udp["InDatagrams"],
+        no_port=udp["NoPorts"],
+        errors=udp["InErrors"],
+        overflows=udp["RcvbufErrors"],
+        offered=offered.udp,
+        offered_other=offered.other,
+        lost=_convert_to_loss(shaped),
+        lost_up=_convert_to_loss(shaped_up),
+        cut=cut,
+        dropped_up=near.send_dropped + far.receive_dropped + not_sent,
+        dropped_down=far.send_dropped + near.receive_dropped + ip["InDiscards"],
+        unread=own.waiting_bytes // SMALLEST_BYTES,
+    )
+
+
+def parse_devices(text: str) -> dict[str, Device]:
+    """Parses /proc/net/dev, which has two lines of titles, then 8 columns received and 8 sent."""
+    devices = {}
+    for line in text.splitlines()[2:]:
+        name, _, columns = line.partition(":")
+        numbers = columns.split()
+        devices[name.strip()] = Device(
+            int(numbers[1]), int(numbers[3]), int(numbers[9]), int(numbers[11])
+        )
+    return devices
+
+
+def _collect_router_counts(
+    name: str,
+    graph: Graph,
+    routers: dict[str, Namespace],
+    counters: Counters,
+    shaped: dict[tuple[str, str], ShapingCounts],
+    cut: Mapping[str, int],
+    fanned: MulticastCounts,
+) -> RouterCounts:
+    own = routers[name]
+    names = device_names(graph, name)
+    forwarded: dict[tuple[str, str], int] = {}
+    datagrams, others = counters.datagrams(name)
+    for count in datagrams:
+        ports = count.input, count.output
+        forwarded[ports] = forwarded.get(ports, 0) + count.packets
+    return RouterCounts(
+        forwarded,
+        {names.get(device, device): packets for device, packets in cut.items()},
+        sum(own.snmp["Ip"][each] for each in _REFUSED) + own.snmp["IpExt"]["InNoRoutes"],
+        others,
+        {
+            link.device(name): PortCounts(
+                _convert_to_loss(shaped.get((name, link.device(name)))),
+                own.devices[link.device(name)].send_dropped
+                + routers[peer].devices[link.device(peer)].receive_dropped,
+            )
+            for peer, link in graph.adjacent(name).items()
+        },
+        fanned,
+    )
+
+
+def _convert_to_loss(shaped: ShapingCounts | None) -> Loss:
+    if shaped is None:
+        return Loss()
+    return Loss(
+        shaped.dropped_udp,
+        shaped.dropped,
+        shaped.full_udp,
+        shaped.copies_udp,
+        shaped.stranded_udp,
+        shaped.doubtful,
+        shaped.emptied,
+    )
+
+
+def read_namespace(netns: int, *files: str, port: int | None = None) -> Namespace:
+    """Reads the counters of a network namespace, with these `files` of /proc/net. With a `port`,
+    only the sockets on that port count for the unread bytes. The thread stays in that namespace,
+    see `namespaces.restore_netns`."""
+    namespaces.setns(netns, namespaces.CLONE_NEWNET)
+    with open("/proc/thread-self/net/dev") as devices, open("/proc/thread-self/net/udp") as sockets:
+        rows = [row.split() for row in sockets.readlines()[1:]]
+        own = (row for row in rows if port in (None, int(row[1].partition(":")[2], 16)))
+        waiting = sum(int(row[4].partition(":")[2], 16) for row in own)
+        return Namespace(snmp.read(*files), parse_devices(devices.read()), waiting)

@@ -1,0 +1,54 @@
+"""Partitions in a network that Mininet has built: rules at the hosts themselves.
+
+Its switches may be of any kind, so the rules of `fault_rules` have no place there. As with those,
+a packet crosses all routers before it is dropped.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing
+
+from testbed.emulator.hosts.fault_rules import ETHER_TYPE_IPV4
+from testbed.emulator.kernel.nft import Nft
+from testbed.emulator.kernel.nftset import SetSwitch
+
+_TABLE = "testbed_partitions"
+
+
+class PartitionRules:
+    """The part of `FaultRules` that live partitions need. The lists are by node."""
+
+    def __init__(self, names: Sequence[str], namespaces: Sequence[int], addresses: Sequence[str]):
+        self._namespaces, self._addresses = namespaces, addresses
+        with ExitStack() as stack:
+            switches = map(SetSwitch, namespaces, names)
+            self._switches = [stack.enter_context(closing(switch)) for switch in switches]
+            self.close = stack.pop_all().close
+
+    def add_partition(self, fault: int, sides: Sequence[frozenset[int]], *, alone: bool) -> None:
+        everyone = frozenset(range(len(self._addresses)))
+        rest = everyone.difference(*sides)
+        forget = f"table ip {_TABLE}\ndelete table ip {_TABLE}\n" if alone else ""
+
+        def add_host_rules(node: int) -> None:
+            own = next(side for side in (*sides, rest) if node in side)
+            others = ", ".join(self._addresses[other] for other in sorted(everyone - own))
+            with closing(Nft(self._namespaces[node])) as nft:
+                nft.change(
+                    f"{forget}table ip {_TABLE} {{\nset on_{fault} {{ type ether_type; }}\n"
+                    f"set others_{fault} {{ type ipv4_addr; elements = {{ {others} }}; }}\n"
+                    f"chain cut_{fault} {{\ntype filter hook input priority 0;\n"
+                    f"meta protocol @on_{fault} ip saddr @others_{fault} drop\n}}\n}}\n"
+                )
+
+        with ThreadPoolExecutor() as pool:  # each waits for the program nft
+            list(pool.map(add_host_rules, everyone))
+
+    def switch(self, fault: int, on: bool) -> None:
+        """Switches a partition on or off at every host."""
+        for switch in self._switches:
+            switch.ask("ip", _TABLE, f"on_{fault}", [ETHER_TYPE_IPV4], on)
+        for switch in self._switches:
+            switch.answer()

@@ -1,0 +1,77 @@
+"""The time that a datagram takes from host to host, computed from its ticket."""
+
+from __future__ import annotations
+
+import pickle
+from collections.abc import Iterable
+from itertools import pairwise
+from pathlib import Path
+from typing import NamedTuple
+
+from topologies.graph import Graph, Impairment
+from topologies.links import impairment_effects
+from topologies.links.ticket_draws import HashedLink
+
+_FILE = "graph.pickle"
+
+
+class _Delay(NamedTuple):
+    """The delay of some links in a row."""
+
+    fixed_ns: int
+    varying: tuple[HashedLink, ...]
+
+
+def _join_links(ports: Iterable[tuple[str, Impairment]]) -> _Delay:
+    links = [HashedLink(name, each) for name, each in ports if not each.perfect]
+    fixed_ns = sum(link.fixed_ns or 0 for link in links)
+    return _Delay(fixed_ns, tuple(link for link in links if link.fixed_ns is None))
+
+
+class PathDelays:
+    """The delays of one graph. Routes are looked up when they are first used."""
+
+    def __init__(self, graph: Graph) -> None:
+        self._graph = graph
+        self._out = [_join_links([(f"{host.name}>", host.send)]) for host in graph.hosts]
+        self._in = [_join_links([(host.name, host.receive)]) for host in graph.hosts]
+        self._subnets = [host.subnet for host in graph.hosts]
+        self._routes: dict[tuple[int, int, str], _Delay] = {}
+
+    def delay_ns(self, sender: int, receiver: int, ticket: int) -> int:
+        if sender == receiver:
+            return 0
+        parts = [self._out[sender], self._in[receiver]]
+        if self._subnets[sender] != self._subnets[receiver]:
+            parts.append(self._find_route_delay(sender, receiver))
+        total_ns = 0
+        for fixed_ns, varying in parts:
+            total_ns += fixed_ns
+            for link in varying:
+                total_ns += link.delay_ns(ticket)
+        return total_ns
+
+    def _find_route_delay(self, sender: int, receiver: int) -> _Delay:
+        graph = self._graph
+        key = graph.sender_group[sender], graph.receiver_group[receiver], self._subnets[receiver]
+        if key not in self._routes:
+            hops = pairwise(graph.path(sender, receiver))
+            self._routes[key] = _join_links(
+                (f"{a}>{b}", graph.link(a, b).leaving(a)) for a, b in hops
+            )
+        return self._routes[key]
+
+
+def save(graph: Graph, folder: Path) -> None:
+    """Saves the graph in `folder`, for the agents' process to load. Does nothing if no link has a
+    delay."""
+    if impairment_effects.any_has_effect(graph.impairments(), "delays"):
+        if not graph.follows_tree:
+            graph.next_hops()  # the graph keeps them; the process cannot import networkx
+        (folder / _FILE).write_bytes(pickle.dumps(graph))
+
+
+def load(folder: Path) -> PathDelays | None:
+    """Returns the path delays of the graph saved in `folder`; None if no link has a delay."""
+    path = folder / _FILE
+    return PathDelays(pickle.loads(path.read_bytes())) if path.exists() else None

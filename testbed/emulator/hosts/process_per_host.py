@@ -1,0 +1,64 @@
+"""A process for each host, all of them forked from one. `agents.runtime.fork_server` is its
+program."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from signal import SIGKILL, SIGSTOP
+from typing import Any
+
+from testbed.emulator.hosts.fleet import Death
+from testbed.emulator.hosts.shared_processes import SharedProcesses
+
+
+class ProcessPerHost(SharedProcesses):
+    """The `testbed.emulator.hosts.fleet.Fleet` in which the number of a process is that of its
+    node."""
+
+    LEAD_S = 0.15
+    LEAD_A_NODE_S = 0.001
+    LEAD_PER_RUN_AND_NODE_S = 0.0004
+    """Processor time for each run of an order. The first one takes an agent about 0.6 ms, each
+    further one 0.2 ms."""
+
+    module = "agents.runtime.fork_server"
+    apart = True
+
+    def _start_drivers(self, drivers: int) -> None:
+        self._pids: dict[int, int] = {}
+        self.paused: set[int] = set()
+        super()._start_drivers(1)
+
+    @property
+    def pids(self) -> dict[int, int]:
+        return self._pids
+
+    def process_of(self, node: int) -> int:
+        return node
+
+    def nodes_of(self, process: int) -> Sequence[int]:
+        return (process,)
+
+    def signal(self, nodes: Sequence[int], number: int) -> None:
+        self.paused -= {*nodes}
+        if number == SIGSTOP:
+            self.paused |= {*nodes}
+        super().signal(nodes, number)
+
+    def end(self, process: int) -> None:
+        self.signal([process], SIGKILL)
+
+    def reports(self) -> Iterator[dict[str, Any]]:
+        for report in super().reports():
+            if report["is"] == "ready":
+                self._pids[report["node"]] = report["pid"]
+            yield report
+
+    def deaths(self) -> list[Death]:
+        deaths = super().deaths()
+        for node in (node for death in deaths for node in death.nodes):
+            self._pids.pop(node, None)
+        return deaths
+
+    def lead_s(self, nodes: int, runs: int) -> float:
+        return self.LEAD_S + nodes * (self.LEAD_A_NODE_S + self.LEAD_PER_RUN_AND_NODE_S * runs)

@@ -1,0 +1,50 @@
+"""Programs in place of agents: one process starts the programs of all hosts and reads their output.
+
+That process is `testbed.emulator.programs.driver`, which accepts the same orders as a process.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from agents.address_table import AddressTable
+from agents.runtime import launcher
+from testbed.emulator.hosts.shared_processes import SharedProcesses
+from testbed.experiment.programs import catalog
+
+
+class Programs(SharedProcesses):
+    """The `testbed.emulator.hosts.fleet.Fleet` of one program on all hosts."""
+
+    is_silent_between_runs = False
+
+    def __init__(
+        self,
+        hosts: AddressTable,
+        *,
+        control: Path,
+        trace: Path,
+        protocols: Sequence[str],
+        seed: int,
+        options: Mapping[str, Any],
+        payload_bytes: int = 0,
+        pipe: bool = False,
+    ) -> None:
+        """`protocols` holds the name or path of one program, and `options` has its options. `trace`
+        also gets a log for each host. With `pipe`, the program gets no terminal."""
+        table = control / "hosts.json"
+        hosts.save(table)
+        self._nodes = len(hosts)
+        self._log = trace / "agents.log"
+        self._protocols = []
+        (program,) = map(catalog.find, protocols)
+        assert program is not None
+        self._command = launcher.command("testbed.emulator.programs.driver")
+        self._command += ["--program", program.source]
+        self._command += ["--hosts", str(table), "--control", str(control), "--trace", str(trace)]
+        self._command += ["--payload-bytes", str(payload_bytes), *(["--pipe"] if pipe else [])]
+        self._command += ["--options", json.dumps(dict(options)), "--seed", str(seed), "--number"]
+        self._start_drivers(1)

@@ -1,0 +1,245 @@
+"""Runs the agents of a network in one or two processes for each core.
+`agents.runtime.shared_process` is the program of each process.
+
+Nodes are assigned to the processes in turn, so that each process has a part of every subnet.
+"""
+
+from __future__ import annotations
+
+import json
+import socket
+import subprocess
+import time
+from collections.abc import Callable, Iterator, Sequence, Set
+from itertools import count
+from pathlib import Path
+from signal import SIGKILL
+from typing import Any
+
+from agents import opened_files
+from agents.address_table import AddressTable
+from agents.runtime import launcher
+from testbed import machine
+from testbed.emulator.hosts.fleet import MAX_NODES_PER_SPAWN, Death
+from testbed.emulator.kernel import process_exit
+from testbed.errors import TestbedError
+
+REPORT_BYTES = 1 << 18
+
+EXIT_S = 1.0
+"""The time that a process has to exit after its socket is closed."""
+
+
+class DriverProcess:
+    """A child process that runs the agents of several nodes, and the socket that connects to it."""
+
+    def __init__(self, command: Sequence[str], log: Path) -> None:
+        self.channel, child_end = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        self.nodes: set[int] = set()
+        self._has_exited = False
+        with child_end, log.open("ab") as output:
+            self.process = subprocess.Popen(
+                command,
+                # The child gets the socket as descriptor 0: select(2) refuses numbers over 1023,
+                # and we may have more open files.
+                stdin=child_end.fileno(),
+                stdout=output,
+                stderr=output,
+                # Many kernels divide the processors among sessions before they divide them among
+                # processes. In the session of the runner, all processes would get the time of one.
+                start_new_session=True,
+                **opened_files.make_popen_arguments(),
+            )
+        self.channel.setblocking(False)
+
+    def send(
+        self,
+        command: dict[str, Any],
+        descriptors: Sequence[int],
+        on_full_socket: Callable[[], None],
+    ) -> None:
+        """Sends a command. If the process has ended, the command is lost; `reports` notices that.
+
+        `on_full_socket` is called while the process's queue is full. It may read the reports, find
+        that the process has ended, and close it.
+        """
+        data = json.dumps(command).encode()
+        while self.channel.fileno() >= 0:
+            try:
+                socket.send_fds(self.channel, [data], list(descriptors))
+                return
+            except BlockingIOError:
+                on_full_socket()
+            except ConnectionError:
+                return
+
+    def reports(self) -> list[dict[str, Any]] | None:
+        """Returns the next reports: an empty list if there are none yet, and None if the process
+        has ended."""
+        try:
+            data = self.channel.recv(REPORT_BYTES)
+        except BlockingIOError:
+            return []
+        except ConnectionError:
+            data = b""
+        return json.loads(data) if data else None
+
+    def close(self) -> None:
+        """Ends the process and its descendants, and waits until all of them have exited."""
+        if self._has_exited:
+            return
+        self.channel.close()
+        timeout = process_exit.ExitTimeout([self.process.pid], EXIT_S)
+        while self.process.returncode is None:
+            try:
+                self.process.wait(process_exit.POLL_S)
+            except subprocess.TimeoutExpired:
+                if timeout.has_expired():  # a protocol does not return
+                    self.process.kill()
+        process_exit.kill_group(self.process.pid)
+        self._has_exited = True
+
+
+class SharedProcesses:
+    """A `Fleet` that runs all agents of a network in one or two processes per core."""
+
+    LEAD_S = 0.1
+    """The minimum time between a start command and the start of its runs."""
+    LEAD_PER_RUN_AND_NODE_S = 0.00015
+    """The processor time to prepare one run at one node, with a margin."""
+
+    is_silent_between_runs = True
+    module = "agents.runtime.shared_process"
+    apart = False
+    """Whether each node has a process of its own."""
+    paused: Set[int] = frozenset()
+    """The paused processes. There are none, because a fault pauses single nodes within a
+    process."""
+
+    def __init__(
+        self,
+        hosts: AddressTable,
+        *,
+        control: Path,
+        trace: Path,
+        protocols: Sequence[str],
+        per_core: int = 1,
+    ) -> None:
+        """In the folder `trace`, each process writes a shared trace, and all of them write errors
+        to `agents.log`. `per_core` is the number of processes for each core."""
+        table = control / "hosts.json"
+        hosts.save(table)
+        self._nodes = len(hosts)
+        self._log = trace / "agents.log"
+        self._command = launcher.command(self.module)
+        self._command += ["--hosts", str(table), "--trace", str(trace), "--number"]
+        self._protocols = list(protocols)
+        self._start_drivers(min(per_core * processors(), len(hosts)))
+
+    def _start_drivers(self, drivers: int) -> None:
+        """Starts this number of processes with `self._command`."""
+        self._numbers = count()
+        self._deaths: list[Death] = []
+        self._drivers = [self._start_driver() for _ in range(drivers)]
+
+    @property
+    def pids(self) -> dict[int, int]:
+        return {
+            index: driver.process.pid
+            for index, driver in enumerate(self._drivers)
+            if driver.process.returncode is None
+        }
+
+    def process_of(self, node: int) -> int:
+        return self._get_driver_index(node)
+
+    def _get_driver_index(self, node: int) -> int:
+        return node % len(self._drivers)
+
+    def nodes_of(self, process: int) -> Sequence[int]:
+        return range(process, self._nodes, len(self._drivers))
+
+    def report_descriptors(self) -> Sequence[int]:
+        return [driver.channel.fileno() for driver in self._drivers]
+
+    def spawn(self, nodes: Sequence[tuple[int, int]], nice: int = 0) -> None:
+        for index, driver in enumerate(self._drivers):
+            assigned = [each for each in nodes if self._get_driver_index(each[0]) == index]
+            driver.nodes |= {node for node, _ in assigned}
+            for first in range(0, len(assigned), MAX_NODES_PER_SPAWN):
+                batch = assigned[first : first + MAX_NODES_PER_SPAWN]
+                command = {"do": "spawn", "nodes": [node for node, _ in batch], "nice": nice}
+                driver.send(command, [descriptor for _, descriptor in batch], sleep_briefly)
+
+    def signal(self, nodes: Sequence[int], number: int) -> None:
+        self.send({"do": "signal", "number": int(number)}, nodes, sleep_briefly)
+
+    def kill(self, node: int, number: int = SIGKILL) -> None:
+        """Kills, pauses or continues one agent."""
+        self.signal([node], number)
+
+    def end(self, process: int) -> None:
+        self._drivers[process].process.kill()
+
+    def send(
+        self,
+        command: dict[str, Any],
+        nodes: Sequence[int] | None,
+        on_full_socket: Callable[[], None],
+    ) -> None:
+        for driver in self._drivers:
+            assigned = None if nodes is None else [node for node in nodes if node in driver.nodes]
+            if assigned != []:
+                driver.send({**command, "nodes": assigned}, (), on_full_socket)
+
+    def reports(self) -> Iterator[dict[str, Any]]:
+        for index, driver in enumerate(self._drivers):
+            while reports := driver.reports():
+                for report in reports:
+                    if report["is"] in ("died", "exited"):
+                        driver.nodes.discard(report["node"])
+                    if report["is"] == "died":
+                        message = report.get("said", "")
+                        death = Death((report["node"],), report["status"], self.apart, message)
+                        self._deaths.append(death)
+                    elif report["node"] is not None:
+                        yield report
+                    elif report["is"] == "error":
+                        raise TestbedError(f"agents: {report['text']}")
+                    else:  # one report for all nodes of the process
+                        yield {**report, "node": index}
+            if reports is None and driver.nodes:
+                self._replace_driver(index)
+
+    def deaths(self) -> list[Death]:
+        deaths, self._deaths = self._deaths, []
+        return deaths
+
+    def lead_s(self, nodes: int, runs: int) -> float:
+        parallel_processes = min(len(self._drivers), processors())
+        return self.LEAD_S + nodes / parallel_processes * self.LEAD_PER_RUN_AND_NODE_S * runs
+
+    def close(self) -> None:
+        for driver in self._drivers:
+            driver.close()
+
+    def _start_driver(self) -> DriverProcess:
+        return DriverProcess(
+            [*self._command, str(next(self._numbers)), *self._protocols], self._log
+        )
+
+    def _replace_driver(self, index: int) -> None:
+        """Records the death of all nodes of a process that has ended, and starts a new process."""
+        driver = self._drivers[index]
+        driver.close()
+        self._deaths.append(Death(sorted(driver.nodes), driver.process.returncode))
+        self._drivers[index] = self._start_driver()
+
+
+def processors() -> int:
+    """Returns the number of processors that this process may use."""
+    return machine.count_processors()
+
+
+def sleep_briefly() -> None:
+    time.sleep(0.001)

@@ -1,0 +1,66 @@
+"""The runner's side of `skipping_process`: one process for all agents, with a clock of its own."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from testbed.emulator.hosts import path_delays
+from testbed.emulator.hosts.shared_processes import SharedProcesses, sleep_briefly
+from testbed.experiment.plan.void_reasons import FAILED, VoidReason
+from topologies.graph import Graph
+
+OVERTAKEN = VoidReason(
+    "the kernel delivered a datagram that had already been counted as lost; this machine needs "
+    "clock = real"
+)
+
+
+class SkippingFleet(SharedProcesses):
+    """A fleet whose clock starts at 0, and moves only during a skip."""
+
+    module = "testbed.emulator.hosts.skipping_process"
+
+    def __init__(self, *arguments: Any, graph: Graph, **keywords: Any) -> None:
+        path_delays.save(graph, keywords["trace"])
+        super().__init__(*arguments, **keywords)
+        self.now_ns = 0
+        self.reached = False
+        """Whether the latest skip has reached its goal."""
+        self.last_message_ns = 0
+        """When a node last sent or received a message."""
+        self.failure = ""
+        """Why the clock could not go on, until the caller clears this."""
+
+    def lead_s(self, nodes: int, runs: int) -> float:
+        return 0.0
+
+    def reports(self) -> Iterator[dict[str, Any]]:
+        for report in super().reports():
+            kind = report["is"]
+            if kind == "overtaken":
+                self.failure = OVERTAKEN
+            elif kind == "standstill":
+                self.failure = self.failure or _describe_standstill(report["events"])
+            elif kind == "skipping":
+                self.now_ns = report["now_ns"]
+            elif kind == "skipped":
+                self.now_ns, self.reached = report["now_ns"], report["reached"]
+                self.last_message_ns = report["last_message_ns"]
+            yield report
+
+    def _start_drivers(self, drivers: int) -> None:
+        super()._start_drivers(1)
+
+    def _replace_driver(self, index: int) -> None:
+        super()._replace_driver(index)
+        self.send({"do": "inherit", "now_ns": self.now_ns}, None, sleep_briefly)
+
+
+def _describe_standstill(events: int) -> VoidReason:
+    return VoidReason(
+        f"the agents were never idle, so virtual time did not advance for {events:,} events: "
+        "either every message triggers another over links without delay, or a timer keeps "
+        "rescheduling itself in the past",
+        FAILED,
+    )

@@ -1,0 +1,84 @@
+"""Reads the counters of nftables over netlink.
+
+A set that counts by run has thousands of elements, and is read while hosts are busy. The detour
+through the JSON of libnftables would take their time. Source: <linux/netfilter/nf_tables.h>.
+"""
+
+from __future__ import annotations
+
+import struct
+import time
+from collections.abc import Iterator
+
+from testbed.emulator.kernel.namespaces import in_netns
+from testbed.emulator.kernel.netlink import (
+    NetlinkSocket,
+    attribute,
+    pack_string_attribute,
+    parse_attributes,
+)
+from testbed.emulator.kernel.nftset import FAMILIES, NETLINK_NETFILTER, SUBSYSTEM
+
+_GET_ELEMENTS, _GET_OBJECT = (SUBSYSTEM << 8) | 13, (SUBSYSTEM << 8) | 19
+_FAMILY = struct.pack("!BBH", FAMILIES["ip"], 0, 0)
+_TABLE, _NAME, _ELEMENTS = 1, 2, 3
+_OBJECT_TYPE, _OBJECT_DATA, _COUNTER = 3, 4, 1
+_KEY, _VALUE, _EXPRESSION, _EXPRESSION_DATA = 1, 1, 7, 2
+_BYTES, _PACKETS = 1, 2
+
+_LISTINGS = 3
+"""The most listings of a set that keeps growing."""
+
+
+class CounterReader:
+    """Reads one table of the family `ip`; `where` names its namespace in a `NetlinkError`."""
+
+    def __init__(self, netns: int, where: str, table: str) -> None:
+        self._table = _FAMILY + pack_string_attribute(_TABLE, table)
+        with in_netns(netns):
+            self._socket = NetlinkSocket(where, NETLINK_NETFILTER)
+
+    def close(self) -> None:
+        self._socket.close()
+
+    def read_packets(self, counter: str) -> int:
+        """Returns the packet count of a named nftables counter."""
+        which = pack_string_attribute(_NAME, counter) + attribute(
+            _OBJECT_TYPE, _COUNTER.to_bytes(4)
+        )
+        what = f"read the counter {counter}"
+        (answer,) = self._socket.fetch(_GET_OBJECT, self._table + which, what, dump=False)
+        return _parse_packets_and_bytes(parse_attributes(answer[len(_FAMILY) :])[_OBJECT_DATA])[0]
+
+    def read_set(self, name: str) -> tuple[int, dict[bytes, tuple[int, int]]]:
+        """Returns the monotonic time of the reading in ns, and the packets and bytes of each key of
+        a set.
+
+        The kernel continues a long listing by position. If the set grows meanwhile, some keys come
+        twice, and others may be skipped. Then the set is listed again.
+        """
+        request, counts = self._table + pack_string_attribute(_NAME, name), {}
+        for _ in range(_LISTINGS):
+            before_ns = time.monotonic_ns()
+            answers = self._socket.fetch(_GET_ELEMENTS, request, f"read the set {name}")
+            time_ns = (before_ns + time.monotonic_ns()) // 2
+            listed = [element for answer in answers for element in parse_elements(answer)]
+            counts.update(different := dict(listed))
+            if len(different) == len(listed):
+                break
+        return time_ns, counts
+
+
+def parse_elements(answer: bytes) -> Iterator[tuple[bytes, tuple[int, int]]]:
+    data, offset = parse_attributes(answer[len(_FAMILY) :]).get(_ELEMENTS, b""), 0
+    while offset < len(data):
+        (length,) = struct.unpack_from("=H", data, offset)
+        element = parse_attributes(data[offset + 4 : offset + length])
+        counter = parse_attributes(element[_EXPRESSION])[_EXPRESSION_DATA]
+        yield parse_attributes(element[_KEY])[_VALUE], _parse_packets_and_bytes(counter)
+        offset += length
+
+
+def _parse_packets_and_bytes(counter: bytes) -> tuple[int, int]:
+    fields = parse_attributes(counter)
+    return int.from_bytes(fields[_PACKETS]), int.from_bytes(fields[_BYTES])

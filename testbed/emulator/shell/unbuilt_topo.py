@@ -1,0 +1,121 @@
+"""Reads the `Topo` of a file without building its network, on a machine that has no labs.
+
+The file is imported, so its main program does not run, and neither do the classes of its nodes.
+"""
+
+from __future__ import annotations
+
+import inspect
+import shlex
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from types import ModuleType
+from typing import Any, NoReturn
+
+import mininet.clean
+import mininet.net
+
+from testbed.emulator import network, script_files, without_lab
+from testbed.emulator.shell import topos
+from topologies.formats import mininet_topo
+from topologies.formats.wiring import Wiring, abbreviate_distinct_names
+from topologies.graph import Graph, GraphError
+
+
+class _NeedsNetwork(SystemExit):
+    """Ends a file where it makes its network."""
+
+
+def prepare() -> None:
+    """Patches this process, so that a topology file stops where it would create a network, and
+    cannot change files."""
+
+    def refuse(*_args: Any, **_params: Any) -> NoReturn:
+        raise _NeedsNetwork
+
+    mininet.net.Mininet.__init__ = refuse
+    network.Network.__init__ = refuse  # type: ignore[method-assign]
+    mininet.clean.Cleanup.cleanup = mininet.clean.cleanup = lambda: None
+    without_lab.guard_files()
+
+
+def _import_file(path: Path, arguments: list[str]) -> tuple[dict[str, Any], bool]:
+    """Imports a file. Returns its global variables, and whether it has a main program."""
+    module = ModuleType("topology_file")
+    with script_files.prefer_local_modules(path), suppress(_NeedsNetwork):
+        script_files.execute(path, module, arguments)
+        return vars(module), b"__main__" in path.read_bytes()
+    return vars(module), True
+
+
+def read(
+    path: Path, arguments: str, which: str, values: dict[str, Any], make: Callable[[], Any] | None
+) -> tuple[Wiring | Graph, str]:
+    """Returns the network of the file's Topo, or of the one that `make` returns, and a phrase for
+    the user on the limits of reading it unbuilt. `arguments` and `which` choose the Topo, and
+    `values` are its parameters. Call it only in a process of its own. Raises GraphError."""
+    prepare()
+    try:
+        chosen = (
+            topos.Chosen("", make(), {}, [])
+            if make
+            else _load_topo(path, shlex.split(arguments), which, values)
+        )
+        if isinstance(chosen.topo, Graph):
+            return chosen.topo, ""
+        for *_, options in chosen.topo.links(withInfo=True):
+            _add_options_of_class(options, options.get("cls") or chosen.options.get("link"))
+        wiring = mininet_topo.extract_wiring(chosen.topo)
+    except (Exception, SystemExit) as error:
+        raise GraphError(script_files.describe_error(error, path)) from None
+    with_class = [node for node in chosen.topo.nodes() if chosen.topo.nodeInfo(node).get("cls")]
+    of_classes = (
+        [f"the behaviour of custom node classes ({abbreviate_distinct_names(with_class)})"]
+        if with_class
+        else []
+    )
+    return (
+        replace(wiring, left_out=[*chosen.left_out, *of_classes]),
+        f"from its Topo {type(chosen.topo).__name__} alone, because this machine has no namespaces "
+        "(so routes are not checked, and compiled libraries could change your files)",
+    )
+
+
+def _add_options_of_class(options: dict[str, Any], maker: Any) -> None:
+    """Adds to a link's `options` the options bound in its class `maker`, as by
+    `partial(TCLink, loss=5)` or Mininet's `custom`. Raises GraphError for a user's own class."""
+    if isinstance(maker, partial):
+        options.update(maker.keywords | options)
+        return _add_options_of_class(options, maker.func)
+    if inspect.isfunction(maker) and maker.__module__ == "mininet.util":
+        custom = inspect.getclosurevars(maker).nonlocals
+        options.update(custom["params"])
+        return _add_options_of_class(options, custom["cls"])
+    for kind in filter(None, (maker, *map(options.get, ("intf", "cls1", "cls2")))):
+        if not (isinstance(kind, type) and kind.__module__.startswith(("mininet.", "testbed."))):
+            raise GraphError(
+                f"link {options['node1']}-{options['node2']}: without namespaces, the loss and "
+                f"delay of its class {getattr(kind, '__name__', kind)} cannot be read; pass them "
+                "to addLink, with the class TCLink"
+            )
+
+
+def _load_topo(
+    path: Path, arguments: list[str], which: str, values: dict[str, Any]
+) -> topos.Chosen:
+    names, has_main = _import_file(path, arguments)
+    if not topos.makers(names):
+        raise GraphError(
+            "defines no Topo, and without namespaces a script's network cannot be built; define a "
+            "Topo, or use a machine where `testbed doctor` reports that emulation works"
+        )
+    chosen = topos.make_topo(names, arguments, which, **values)
+    if has_main and not which:
+        chosen.left_out.append(
+            "its main program, including the arguments that it passes to the Topo (set them as "
+            "topology.NAME) and to Mininet(link=...) (pass them to addLink)"
+        )
+    return chosen

@@ -1,0 +1,98 @@
+"""Decides which files may be copied into a run directory or to another machine.
+
+Both are made to be passed on. The rules hold for the files that the testbed finds by itself, not
+for a protocol, network or experiment that the user names.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import stat
+from collections.abc import Iterable
+from pathlib import Path
+
+HIDDEN, OUTSIDE = "hidden", "outside your folder"
+UNREADABLE = "others may not read it"
+SECRET = "a key or credentials"
+
+_SECRET_NAME = re.compile(
+    r"(^|[-_.])(credentials?|secrets?|passw(or)?ds?|kubeconfig|(api|auth|access)[-_]?(key|token)s?)"
+    r"(\.\w+)?$|^token(\.json|\.txt)?$|.\.(key|env|p12|pfx|jks|keystore|kdbx|ppk)$",
+    re.IGNORECASE,
+)
+"""Only the end of a name counts, so that `secret_sharing.py` and `token_ring.csv` are copied."""
+
+_PRIVATE_KEY = re.compile(
+    rb"-----BEGIN [A-Z ]*PRIVATE KEY[A-Z ]*-----(\s|\\[rn])+([\w+/]{20}|[\w-]+: )"
+)
+"""PEM (RFC 7468), also inside a JSON string. Code that only parses keys has no data after it."""
+
+_SECRET_SETTING = re.compile(
+    rb"""
+    (passw(or)?d | passphrase | secret | (api|auth|access|refresh|secret|private)[-_]?(key|token))
+    ["']?[ \t]*[:=][ \t]*
+    (["'](?!\$\{)[^\s"'] | (?!null|true|false)\w)  # not empty, and not a placeholder
+    | token["']?[ \t]*[:=][ \t]*["']?[a-z][\w.-]{19}  # the tokens of a ring are numbers, or short
+    """,
+    re.IGNORECASE | re.VERBOSE,
+)
+_COMMENT = re.compile(rb"(^|\s)#.*")
+_SETTINGS_SUFFIXES = (
+    ".json",
+    ".yaml",
+    ".yml",
+    ".toml",
+    ".ini",
+    ".cfg",
+    ".conf",
+    ".properties",
+    ".txt",
+)
+
+_EXAMINED_BYTES = 65_536
+"""Files of keys and settings are smaller, and data files need not be read completely."""
+
+_SYSTEM = ("/usr/", "/bin/", "/sbin/", "/etc/")
+
+
+def explain_private(file: Path, folders: Iterable[Path]) -> str:
+    """Returns why a file must not be copied; "" if it may be copied from one of the user's
+    `folders`. A symbolic link is judged by its own path and by its target."""
+    reasons = [_explain_private_in_folder(folder, file) for folder in folders]
+    return min(reasons, key=lambda reason: (bool(reason), reason == OUTSIDE))
+
+
+def _explain_private_in_folder(folder: Path, file: Path) -> str:
+    real_folder, target = folder.resolve(), file.resolve()
+    if not (file.is_relative_to(folder) and target.is_relative_to(real_folder)):
+        return OUTSIDE
+    below = target.relative_to(real_folder)
+    if any(part[0] == "." for part in (*file.relative_to(folder).parts, *below.parts)):
+        return HIDDEN
+    can_enter = all((real_folder / up).stat().st_mode & stat.S_IXOTH for up in below.parents[:-1])
+    if not (can_enter and target.stat().st_mode & stat.S_IROTH):
+        return UNREADABLE
+    names = (*file.relative_to(folder).parts, *below.parts)
+    return SECRET if any(map(_SECRET_NAME.search, names)) or _contains_secret(target) else ""
+
+
+def _contains_secret(file: Path) -> bool:
+    with file.open("rb") as stream:
+        start = stream.read(_EXAMINED_BYTES)
+    is_settings = file.suffix.lower() in _SETTINGS_SUFFIXES
+    if is_settings and _SECRET_SETTING.search(_COMMENT.sub(b"", start)):
+        return True
+    return _PRIVATE_KEY.search(start) is not None
+
+
+def is_user_file(file: Path) -> bool:
+    """Returns whether a file is the user's own, and not part of the system."""
+    return not str(file).startswith(_SYSTEM)
+
+
+def find_environment(file: Path) -> Path | None:
+    """Returns the Python or conda environment that contains this path; None if none does."""
+    marks = ("pyvenv.cfg", "conda-meta")
+    folders = (file, *file.parents)
+    return next((up for up in folders if any(os.path.exists(up / mark) for mark in marks)), None)

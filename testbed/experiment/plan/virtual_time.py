@@ -1,0 +1,97 @@
+"""Which cells can run on hosts with `clock = "skip"`.
+
+Only the agents' clock jumps, see `testbed.emulator.hosts.skipping_process`. So nothing else may
+keep time during a run, and nothing but the seed may decide what happens to a datagram. Rates and
+queue limits are left out; `testbed.runner.emulation.neglected_limits` checks that afterwards.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+
+from agents.large_messages import MAX_SMALL
+from testbed import spelling
+from testbed.errors import UsageError
+from testbed.experiment.cells import Cell
+from testbed.experiment.programs import catalog
+from topologies.graph import PERFECT
+from topologies.links import impairment_effects, ticket_draws
+
+_STEPS = {
+    *("kill", "restart", "leave", "drop", "forward", "clock", "flip"),
+    *("cut", "join", "lossy", "clear", "down", "up"),
+}
+"""The steps of faults that hosts can do between two events."""
+
+
+_LIMITS = ("rate_mbit", "queue_packets")
+"""The fields of links that hosts can leave out."""
+
+
+def uses_skip_clock(cell: Cell) -> bool:
+    return cell.run.clock == "skip"
+
+
+def replace_clock(cell: Cell, clock: str) -> Cell:
+    return replace(cell, run=replace(cell.run, clock=clock))
+
+
+def list_link_limits(cell: Cell) -> list[str]:
+    """Returns the rate and queue limits that the cell's links have, named as the user wrote
+    them."""
+    return [
+        spelling.spell_link_field(name, cell.parameters)
+        for name in _LIMITS
+        if any(getattr(link, name) for link in cell.graph().impairments())
+    ]
+
+
+def find_real_time_need(cell: Cell, *, without_limits: bool = False) -> str:
+    """Returns the feature that keeps a cell from running with `clock = "skip"`, such as "a link
+    with rate_mbit"; "" if none does. `without_limits` ignores rates and queue limits."""
+    run = cell.run
+    if catalog.find(cell.protocol_source):
+        return f"the program {cell.protocol}"
+    if run.agents == "process":
+        return "agents = process"
+    if run.payload_bytes > MAX_SMALL:
+        return f"payload_bytes = {run.payload_bytes} (over {MAX_SMALL:,})"
+    graph = cell.graph()
+    links = set(graph.impairments())
+    if not without_limits and list_link_limits(cell):
+        return f"a link with {list_link_limits(cell)[0]}"
+    for name in (
+        name
+        for name in impairment_effects.FIELDS
+        if name not in (*ticket_draws.SUPPORTED, *_LIMITS)
+    ):
+        if any(getattr(link, name) != getattr(PERFECT, name) for link in links):
+            return f"a link with {name}"
+    for fault in cell.faults:
+        is_by_chance = 0 < (fault.loss_ratio or 0) < 1
+        if fault.reroute_s is not None:
+            return f"reroute_s in the fault `{fault}`"
+        if is_by_chance or not _STEPS.issuperset(fault.record.steps):
+            return f"the fault `{fault}`"
+    if catalog.load(cell.protocol_source).protocol.GROUPS:
+        multicast = f"the IP multicast of {cell.protocol}"
+        if not graph.follows_tree and impairment_effects.any_has_effect(links, "delays"):
+            return f"{multicast} with delays on a network with cycles"
+        if graph.nodes > ticket_draws.HOST_SEEDS and any(h.receive.loss_ratio for h in graph.hosts):
+            return f"{multicast} with loss at over {ticket_draws.HOST_SEEDS} hosts"
+    return ""
+
+
+def check_cells(cells: Iterable[Cell], *, pcap: bool = False) -> None:
+    """Raises `UsageError` for a cell that has `clock = "skip"` but needs real time."""
+    for cell in filter(uses_skip_clock, cells):
+        if (
+            why := spelling.spell_option("pcap", True)
+            if pcap
+            else find_real_time_need(cell, without_limits=True)
+        ):
+            raise UsageError(
+                f"clock = skip: {why} needs real time; remove it, or write "
+                f"{spelling.spell_setting('clock', 'real')}"
+            )

@@ -1,0 +1,121 @@
+"""A protocol's recurring timers, and the length of a run that gives each its true share of a load.
+
+`timer_search.py` finds the timers before the runs. The manifest keeps them for the analysis.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from itertools import count
+from math import ceil, inf
+from typing import Any
+
+from testbed.experiment.probes.steady_state import LONG_RUN_ROUNDS
+
+MIN_PERIODS = 2
+"""With one period, the test for a changing load would take the timer for a change."""
+
+_PLANNED_BIAS = 0.01
+"""The largest `Timer.compute_bias` of a planned run. With a smaller one, timers whose periods have
+no common multiple would need far longer runs."""
+
+_MAX_BIAS = 0.05
+"""A larger bias casts doubt on a load. Claims on loads have the same margin."""
+
+
+@dataclass(frozen=True, slots=True)
+class Timer:
+    """A timer that fires again and again, or another schedule by which the sends repeat."""
+
+    name: str
+    """Empty for a schedule that counts rounds or firings, or that reads the time."""
+    period_s: float
+    """The mean time between two firings on one host."""
+    warm_up_s: float = 0.0
+    """The time from which it fires at that rate; 0 if the first firing is within one period."""
+    round_s: float | None = None
+    """The round for which both times hold, if they follow a round that is "auto"."""
+
+    def period_rounds(self, round_s: float) -> float:
+        """Returns the timer's period in rounds of `round_s`."""
+        return self.period_s / (self.round_s or round_s)
+
+    def warm_up_rounds(self, round_s: float) -> int:
+        """Returns the timer's warm-up in whole rounds of `round_s`."""
+        return round(self.warm_up_s / (self.round_s or round_s))
+
+    def compute_bias(self, rounds: int, round_s: float) -> float:
+        """Returns the share by which a run of `rounds` misses a whole number of the timer's
+        periods: 0.2 for 100 rounds and a period of 60. It is infinite for under two periods."""
+        period = self.period_rounds(round_s)
+        if rounds < round(MIN_PERIODS * period):
+            return inf
+        return abs(round(rounds / period) * period - rounds) / rounds
+
+    def describe(self, round_s: float) -> str:
+        return _describe_period(self.name, self.period_rounds(round_s))
+
+
+def _describe_period(name: str, rounds: float) -> str:
+    subject = f'the timer "{name}" fires' if name else "the protocol's sends repeat"
+    return f"{subject} every {round(rounds, 1):,.10g} rounds"
+
+
+def strip_numbers(name: str) -> str:
+    """Returns a timer's name without digits, so that "retry 3" and "retry 7" are one kind."""
+    return re.sub(r"\d+", "", name)
+
+
+def find_bias(
+    timers: Sequence[Timer], rounds: int, round_s: float, warm_up_rounds: float = inf
+) -> dict[str, Any]:
+    """Returns the first timer that a run of `rounds` counts too often or too seldom, as
+    `slow_timer` in docs/reference/json.md. The result is empty if there is none."""
+    for timer in timers:
+        if timer.compute_bias(rounds, round_s) > _MAX_BIAS:
+            needs = {"rounds": fit_periods(max(rounds, LONG_RUN_ROUNDS), timers, round_s)}
+        elif timer.warm_up_rounds(round_s) - warm_up_rounds > _MAX_BIAS * rounds:
+            needs = {"warmup_rounds": timer.warm_up_rounds(round_s) + 1}
+        else:
+            continue
+        return {"name": timer.name, "period_rounds": timer.period_rounds(round_s), "needs": needs}
+    return {}
+
+
+def describe_bias(slow_timer: Mapping[str, Any], cells: str = "") -> tuple[str, str]:
+    """Returns the doubt and the remedy for a result of `find_bias`. `cells` is a phrase
+    such as " in 2 of 3 cells"."""
+    timer = _describe_period(slow_timer["name"], slow_timer["period_rounds"])
+    ((setting, value),) = slow_timer["needs"].items()
+    flaw = "not measured over at least two full periods"
+    if setting == "warmup_rounds":
+        flaw = f"measured before the {'timer' if slow_timer['name'] else 'sends'} had settled"
+    return f"{timer}, and the load{cells} was {flaw}", f"measure it again with {setting} = {value}"
+
+
+def read_timers(cell: Mapping[str, Any]) -> tuple[Timer, ...]:
+    """Returns the timers of a manifest's cell."""
+    return tuple(Timer(**fields) for fields in cell.get("timers", ()))
+
+
+def fit_periods(
+    rounds: int, timers: Sequence[Timer], round_s: float, max_rounds: float = inf
+) -> int:
+    """Returns the shortest run length, of at least `rounds`, that covers whole periods of all
+    timers.
+
+    If that length is above `max_rounds`, only the slowest timer gets whole periods. If even two
+    periods of that timer are above `max_rounds`, the result is `rounds`.
+    """
+    period = max((timer.period_rounds(round_s) for timer in timers), default=0)
+    if not period or round(MIN_PERIODS * period) > max_rounds:
+        return rounds
+    multiples = count(max(MIN_PERIODS, ceil((rounds - 0.5) / period)))
+    lengths = (max(rounds, round(multiple * period)) for multiple in multiples)
+    shortest = length = next(lengths)
+    while any(timer.compute_bias(length, round_s) > _PLANNED_BIAS for timer in timers):
+        if (length := next(lengths)) > max_rounds:
+            return shortest
+    return length

@@ -1,0 +1,75 @@
+"""Lets the system's Python use the libraries in a clone's .venv, as in `sudo python3 mine.py`.
+
+A script keeps the system's libraries for as long as they suffice. Once it or the testbed needs one
+that is missing, those of .venv take precedence. That is impossible after the system's numpy has
+been loaded, because compiled libraries need their own version of it. This module must run on
+Python 3.8.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+import sys
+from importlib.machinery import PathFinder
+from types import TracebackType
+
+from testbed.install import commit
+
+_VENV = commit.REPOSITORY / ".venv"
+_FOLDER = _VENV / "lib/python{}.{}/site-packages".format(*sys.version_info)
+_NUMERIC = ("matplotlib", "numpy", "pandas", "pyarrow", "scipy")
+
+
+def _is_in_venv(name: str) -> bool:
+    """Returns whether .venv has this top-level module, for any version of Python."""
+    folders = [str(folder) for folder in _VENV.glob("lib/python*/site-packages")]
+    return "." not in name and PathFinder.find_spec(name, folders) is not None
+
+
+class _Finder:
+    """Finds nothing itself, but changes `sys.path` before Python searches it."""
+
+    @staticmethod
+    def find_spec(name: str, path: object = None, target: object = None) -> None:
+        if "numpy" in sys.modules or str(_FOLDER) in sys.path or not _is_in_venv(name):
+            return
+        importer = sys._getframe(1)
+        while importer.f_back and "importlib" in importer.f_code.co_filename:
+            importer = importer.f_back
+        # The testbed uses its numeric libraries together with pandas.
+        is_ours = importer.f_globals.get("__name__", "").startswith("testbed.")
+        if PathFinder.find_spec("pandas" if is_ours and name in _NUMERIC else name) is None:
+            others = [at for at, folder in enumerate(sys.path) if folder.endswith("-packages")]
+            sys.path.insert(min(others, default=len(sys.path)), str(_FOLDER))
+            if "mpl_toolkits" in sys.modules:  # Debian's matplotlib loads it when Python starts
+                sys.modules["mpl_toolkits"].__path__ = [str(_FOLDER / "mpl_toolkits")]
+
+
+def install() -> None:
+    """Installs the finder, and replaces the traceback of a missing library by the command that
+    works. Does nothing inside .venv, or if there is none."""
+    if not _VENV.is_dir() or os.path.realpath(sys.prefix) == os.path.realpath(_VENV):
+        return
+    if _FOLDER.is_dir():
+        sys.meta_path.insert(0, _Finder)
+    print_traceback = sys.excepthook
+
+    def explain(
+        kind: type[BaseException], error: BaseException, trace: TracebackType | None
+    ) -> None:
+        if sys.version_info < (3, 11) and isinstance(error, (ImportError, SyntaxError, TypeError)):
+            print(_format_remedy("is too old"), file=sys.stderr)
+        elif isinstance(error, ModuleNotFoundError) and _is_in_venv(error.name or ""):
+            print(_format_remedy(f"has no {error.name}"), file=sys.stderr)
+        else:
+            print_traceback(kind, error, trace)
+
+    sys.excepthook = explain
+
+
+def _format_remedy(problem: str) -> str:
+    sudo = ["sudo"] if "SUDO_UID" in os.environ else []
+    arguments = sys.orig_argv[1:] if hasattr(sys, "orig_argv") else sys.argv
+    command = shlex.join([*sudo, str(_VENV / "bin/python"), *arguments])
+    return f"testbed: {sys.executable} {problem}; run: {command}"

@@ -1,0 +1,89 @@
+"""Checks the arguments of `start_gossip`, with the domains that experiments have."""
+
+from __future__ import annotations
+
+import random
+import warnings
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass
+from typing import Any
+
+from agents.options import describe, make, option, suggest_names
+from testbed.errors import Notice, UsageError
+from testbed.experiment.defaults import warn_of_misfits
+from testbed.experiment.plan.orders import Order
+from testbed.experiment.programs import catalog
+from testbed.experiment.programs.description import check_commands
+from testbed.experiment.settings import Grid, RunSettings
+
+COMMON = ("round_s", "timing", "payload_bytes", "seed", "core")
+"""The settings of every protocol."""
+
+_ROUND_S = 0.2
+_ROUND_A_HOST_S = 0.001
+"""The default round grows with the network, so that two processors keep up."""
+
+
+@dataclass(frozen=True)
+class _Own:
+    round_s: float = option(_ROUND_S, unit="s", low=0.01, high=3600)
+    seed: int = option(0, low=0)
+
+
+def list_setting_names(protocol: str) -> list[str]:
+    return [*(info.name for info in describe(catalog.load(protocol).protocol.Options)), *COMMON]
+
+
+def make_order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
+    """Checks the settings, and returns the agents' `Order` for every multicast, still without a run
+    number and a source. Values may be texts. Raises `UsageError` or `OptionError`."""
+    catalog.forget_edited()
+    plugin, program = catalog.load(protocol), catalog.find(protocol)
+    if key := min(settings.keys() - list_setting_names(protocol), default=""):
+        hint = suggest_names(key, list_setting_names(protocol))
+        if key.startswith("loss"):
+            hint = "use net.set_loss, or the command `loss`"
+        raise UsageError(f"{plugin.name} has no setting {key}; {hint}")
+
+    def select_given(*names: str) -> dict[str, Any]:
+        return {name: settings[name] for name in names if name in settings}
+
+    defaults = {info.name: info.default for info in describe(plugin.protocol.Options)}
+    options = select_given(*defaults)
+    if defaults.get("retention") == "rounds" and not select_given("retention", "c", "k_counter"):
+        options["retention"] = "forever"
+    for key in {"fan_out", "neighbours"} & defaults.keys() - options.keys():
+        if isinstance(defaults[key], int) and defaults[key] >= nodes:
+            options[key] = nodes - 1
+            lowered = f"{key} is lowered to {nodes - 1}, because there are {nodes} hosts"
+            warnings.warn(lowered, Notice, stacklevel=4)
+    checked = make(plugin.protocol.Options, options)
+    plugin.protocol.check(checked, nodes)
+    round_s = max(_ROUND_S, _ROUND_A_HOST_S * nodes)
+    own = make(
+        _Own, {"round_s": round_s, "seed": random.getrandbits(32)} | select_given("round_s", "seed")
+    )
+    run = make(RunSettings, select_given("payload_bytes"))
+    round_s, source = own.round_s, str(plugin.path)
+    warn_of_misfits(plugin, options, round_s)
+    if program is not None:
+        check_commands(program)
+        if select_given("round_s", "timing"):
+            raise UsageError(
+                f"program {program.name}: controls its own timing; omit round_s and timing"
+            )
+        program.check_payload(run.payload_bytes)
+        unused = program.unused_payload(run.payload_bytes) if select_given("payload_bytes") else ()
+        for remark in (*unused, *program.unused_options(asdict(checked))):
+            warnings.warn(f"program {program.name}: {remark}", Notice, stacklevel=4)
+        round_s, source = program.period_s or catalog.SECOND, program.source
+    return Order(
+        run=0,
+        seed=own.seed,
+        protocol=protocol if protocol in catalog.list_known_names() else source,
+        options=asdict(checked),
+        timing=make(Grid, select_given("timing")).timing,
+        round_s=round_s,
+        sources=[],
+        payload_bytes=run.payload_bytes,
+    )

@@ -1,0 +1,172 @@
+"""Mininet's command line, which survives what is typed or pasted into it.
+
+A command that fails says why, and the network stays up. Lines that are pasted together are
+commands, one after the other. Mininet's own gives all but the first to the first one's program.
+"""
+
+from __future__ import annotations
+
+import os
+import readline
+import select
+import shlex
+import warnings
+from contextlib import suppress
+from typing import Any
+
+from mininet.cli import CLI
+from mininet.log import error, output
+from mininet.util import quietRun
+
+from testbed.emulator.shell.tc_emulation import is_netem_missing
+from testbed.errors import Notice
+from testbed.live.network import add_instruments
+from testbed.live.prompt.gossip_commands import GREETING, NAMES, GossipCommands
+
+PASTE_MS = 20
+"""The longest pause within a pasted text. Terminals send it in pieces of some kilobytes."""
+
+_NO_NETEM = (
+    "*** tc: this kernel has no netem (modprobe sch_netem); instead, set loss with `loss 10% NODE` "
+    "(see `help loss`), and delay with `py NODE.intf().config(delay='20ms')`\n"
+)
+
+
+class Commands(GossipCommands, CLI):  # type: ignore[misc]
+    """Asks for commands on a network, or runs those of the file `script`."""
+
+    failed = False
+    """Whether a command has raised an error."""
+
+    @classmethod
+    def initReadline(cls) -> None:
+        """Loads ~/.mininet_history. If that fails, as when libedit reads a file of GNU readline,
+        the file is not overwritten at the end."""
+        with suppress(OSError):
+            super().initReadline()
+
+    def run(self) -> None:
+        add_instruments(self.mn)
+        self._print(GREETING)
+        super().run()
+
+    def onecmd(self, line: str) -> bool:
+        """Runs one command. Returns whether it was the last one."""
+        try:
+            add_instruments(self.mn)  # commands from a file come without `run`
+            if (word := self.parseline(line)[0]) in NAMES and word in self.mn:  # a node's name
+                return bool(self.default(line))
+            with warnings.catch_warnings(action="always", category=Notice):
+                warnings.showwarning = lambda message, *_, **__: error(f"*** {message}\n")
+                return bool(super().onecmd(line))
+        except KeyboardInterrupt:
+            self.cmdqueue.clear()
+            raise
+        except Exception as problem:
+            self.failed = True
+            why = str(problem) or type(problem).__name__
+            if isinstance(problem, OSError) and problem.filename:
+                why = f"{problem.filename}: {problem.strerror}"
+            error(f"*** {line.split()[0]}: {why}\n")
+            return False
+
+    def precmd(self, line: str) -> str:
+        """Returns the first of several lines that were pasted as one, and queues the others."""
+        first, *others = line.splitlines() or [""]
+        self.cmdqueue[:0] = others
+        command: str = super().precmd(first)
+        return command
+
+    def postcmd(self, stop: bool, line: str) -> bool:
+        """Echoes the next queued command, because the user does not type it."""
+        if self.cmdqueue and not stop:
+            output(f"{self.prompt}{self.cmdqueue[0]}\n")
+        return stop
+
+    def getLocals(self) -> dict[str, Any]:
+        """Returns the names for `py` and `px`: the nodes, `net`, and the latest `gossip`."""
+        for gossip in getattr(self.mn, "_gossips", [])[-1:]:
+            self.locals["gossip"] = gossip
+        names: dict[str, Any] = super().getLocals()
+        return names
+
+    def do_py(self, line: str) -> None:
+        """Evaluate a Python expression, with the nodes, `net` and `gossip`.
+        Example: py net.forwarded()"""
+        value = eval(line, CLI.do_py.__globals__ | self.getLocals(), self.locals)
+        # Mininet's own prints no 0, and fails on a DataFrame.
+        if value is not None and (text := value if isinstance(value, str) else repr(value)):
+            output(f"{text}\n")
+
+    def do_links(self, _line: str) -> None:
+        """Report on links."""
+        for link in self.mn.links:
+            ends = (
+                intf.name if intf.name.startswith(f"{intf.node}-") else f"{intf.node}:{intf}"
+                for intf in (link.intf1, link.intf2)
+            )
+            output(f"{'<->'.join(ends)} {link.status()} \n")
+
+    def do_switch(self, line: str) -> None:
+        """Start or stop a switch.
+        Usage: switch <name> start|stop"""
+        name = line.partition(" ")[0]
+        if name and name not in map(str, self.mn.switches):  # Mininet would blame the second word
+            error(f"invalid switch: {name}\n")
+        else:
+            super().do_switch(line)
+
+    def do_source(self, line: str) -> None:
+        """Read commands from an input file.
+        Usage: source <file>"""
+        if not (path := line.strip()):
+            error("usage: source <file>\n")
+            return
+        if not os.path.exists(path):  # it may have quotes; `CLI(net, script=...)` adds none
+            path = os.path.expanduser(" ".join(shlex.split(path)))
+        with open(path) as file:
+            for command in file:
+                self.onecmd(command)
+
+    def waitForNode(self, node: Any) -> None:
+        """Prints the output of a node's command, and passes typed input to it until it ends."""
+        keyboard = self.stdin.fileno() if self.isatty() else None
+        poller = select.poll()
+        poller.register(node.stdout, select.POLLIN)
+        if keyboard is not None:
+            quietRun("stty -icanon min 1")
+            self._queue_pasted_lines(keyboard)
+            poller.register(keyboard, select.POLLIN)
+        answer = ""
+        while node.waiting:
+            try:
+                ready = [descriptor for descriptor, _ in poller.poll()]
+                if keyboard in ready:
+                    node.write(os.read(keyboard, 1024).decode(errors="replace"))
+                if ready != [keyboard]:
+                    text = node.monitor()
+                    output(text)
+                    answer = answer[-200:] + text  # an error is at the end
+            except KeyboardInterrupt:
+                self.cmdqueue.clear()
+                node.sendInt()
+        if "qdisc kind is unknown" in answer and "netem" in node.lastCmd and is_netem_missing():
+            error(_NO_NETEM)
+
+    def _queue_pasted_lines(self, keyboard: int) -> None:
+        """Queues pasted lines as commands, so that the program that has just started does not read
+        them."""
+        poller = select.poll()
+        poller.register(keyboard, select.POLLIN)
+        pasted = b""
+        while poller.poll(PASTE_MS) and (more := os.read(keyboard, 4096)):
+            pasted += more
+        *lines, begun = pasted.decode(errors="replace").split("\n")
+        self.cmdqueue += lines
+
+        def insert_unfinished_line() -> None:
+            readline.insert_text(begun)
+            readline.set_startup_hook()
+
+        if begun:
+            readline.set_startup_hook(insert_unfinished_line)

@@ -1,0 +1,112 @@
+"""Runs a script for stock Mininet, with our command line.
+
+A file that only defines a `Topo` gets a command line on it.
+"""
+
+from __future__ import annotations
+
+import signal
+import sys
+import threading
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from types import ModuleType
+from typing import Any, NoReturn
+
+import mininet
+import mininet.clean
+import mininet.cli
+import mininet.link
+import mininet.net
+import mininet.node
+import mininet.nodelib
+
+from testbed.emulator import script_files
+from testbed.emulator.network.impaired_links import Cable
+from testbed.emulator.shell import machine_interfaces, sudo, tc_emulation, topos
+from testbed.emulator.shell.scripts import at_end, locate_main_thread, networks, patch_mininet, warn
+from testbed.errors import TestbedError, UsageError
+from testbed.live.prompt.mininet_cli import Commands
+
+
+class _Prompt(Commands):
+    """A script's command line. While it is open, errors of `tc` do not stop the script."""
+
+    is_open = False
+
+    def run(self) -> None:
+        _Prompt.is_open = True
+        try:
+            super().run()
+        finally:
+            _Prompt.is_open = False
+
+
+class _Stopped(BaseException):
+    """Ends a script whose command cannot be carried out. It is no Exception, so few scripts catch
+    it."""
+
+
+def run(
+    path: Path,
+    arguments: Sequence[str],
+    choose: Callable[..., Mapping[str, Any]] | None = None,
+) -> int:
+    """Runs a script with these arguments, in a lab. Returns its exit status. `choose` returns
+    other classes for the script, such as those of Open vSwitch."""
+    stopped = threading.Event()
+
+    def report_failure(problem: str) -> None:
+        if not _Prompt.is_open:
+            print(f"{locate_main_thread(path)}: {problem}", file=sys.stderr, flush=True)
+
+    def abort_script(error: TestbedError) -> None:
+        if not (_Prompt.is_open or stopped.is_set()):
+            report_failure(str(error))
+            stopped.set()
+            signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGRTMIN)
+
+    def reject_setting(problem: str) -> None:
+        if _Prompt.is_open:
+            warn(problem)
+        abort_script(TestbedError(problem))
+
+    def stop(*_signal: Any) -> NoReturn:
+        raise _Stopped
+
+    signal.signal(signal.SIGRTMIN, stop)
+    try:
+        sys.argv[0] = str(path)  # for `warn`
+        classes = choose(path, arguments, reject_setting) if choose else {}
+        prepare(classes)
+        tc_emulation.install(report_failure, abort_script)
+        machine_interfaces.install(lambda interface: warn(f"ignored: {interface}"))
+        at_end.callback(sudo.report_notes, warn)
+        Cable.pass_carrier()
+        with at_end, script_files.prefer_local_modules(path):
+            names = script_files.execute(path, ModuleType("__main__"), arguments)
+            if not networks:
+                _open_topo(topos.make_topo(names, arguments, "", classes))
+    except SystemExit as end:
+        if isinstance(end.code, str):
+            print(end.code, file=sys.stderr)
+        if end.code not in (0, None):
+            return end.code if isinstance(end.code, int) else 1
+    except (Exception, _Stopped) as error:
+        if not stopped.is_set():
+            print(script_files.describe_error(error, path), file=sys.stderr)
+        return 2 if isinstance(error, UsageError) else 1
+    return int(stopped.is_set())
+
+
+def _open_topo(chosen: topos.Chosen) -> None:
+    if chosen.left_out:
+        warn(f"ignored: {'; '.join(chosen.left_out)}")
+    with mininet.net.Mininet(topo=chosen.topo, **chosen.options) as net:
+        print(f"{chosen.name}: {len(net.hosts)} hosts; exit with ^D", flush=True)
+        _Prompt(net)
+
+
+def prepare(classes: Mapping[str, Any] | None = None) -> None:
+    """Patches Mininet as `patch_mininet` does, and replaces its `CLI` by our command line."""
+    patch_mininet({"CLI": _Prompt, **(classes or {})})

@@ -1,0 +1,131 @@
+"""Finds names for the ways in which a script's networks differ, apart from their settings.
+
+The names become parameters of the cells, so that a row says `subnets = 4`, or
+`impaired_links = r0-r1 loss_ratio=0.3`.
+"""
+
+from __future__ import annotations
+
+import zlib
+from collections import defaultdict
+from collections.abc import Collection, Hashable, Sequence
+from dataclasses import asdict
+from functools import lru_cache
+from typing import Any
+
+from testbed.experiment.faults import weather
+from testbed.live.layout import natural_sort_key
+from topologies.graph import PERFECT, Graph
+
+_Fields = dict[tuple[str, str], Any]
+"""The values that are no defaults, by the direction of a link and the field of `Impairment`."""
+
+
+def name_differences(
+    graphs: Sequence[Graph], groups: Sequence[Hashable], taken: Collection[str] = ()
+) -> dict[str, list[Any]]:
+    """Returns properties that tell apart the different networks of each group, with their value for
+    each graph. The core is no such property, and no property has a name in `taken`.
+
+    A property with few values is preferred, because one that grows with the size would make a
+    series of its own of each size.
+    """
+    chosen: dict[str, list[Any]] = {}
+
+    def count_distinct(*columns: Sequence[Any]) -> int:
+        return len({*zip(groups, *chosen.values(), *columns, strict=True)})
+
+    wanted = count_distinct([*map(_make_key_without_core, graphs)])
+    if wanted == count_distinct():
+        return chosen
+    candidates = _list_candidate_properties(graphs, groups)
+    candidates = {name: values for name, values in candidates.items() if name not in taken}
+    while candidates and count_distinct() < wanted:
+        name = max(
+            candidates, key=lambda n: (count_distinct(candidates[n]), -len({*candidates[n]}))
+        )
+        if count_distinct(candidates[name]) == count_distinct():
+            break
+        chosen[name] = candidates.pop(name)
+    return chosen
+
+
+def make_digest(text: str) -> str:
+    """Returns a short checksum of a text, to label networks whose difference has no name."""
+    return f"#{zlib.crc32(text.encode()):08x}"
+
+
+@lru_cache(maxsize=256)
+def _make_key_without_core(graph: Graph) -> Hashable:
+    """Returns a key that is equal for graphs that differ only in their core, although the core may
+    change the spanning tree."""
+    fields = frozenset(_collect_impairment_fields(graph).items())
+    return _list_link_names(graph), fields, graph.lan, graph.routing, graph.near, graph.static_paths
+
+
+def _list_candidate_properties(
+    graphs: Sequence[Graph], groups: Sequence[Hashable]
+) -> dict[str, list[Any]]:
+    fields, wires = [*map(_collect_impairment_fields, graphs)], [*map(_list_link_names, graphs)]
+    changed = {
+        key for key, _ in _find_unshared_elements([{*each.items()} for each in fields], groups)
+    }
+    rewired = _find_unshared_elements(wires, groups)
+    sizes = [[len(graph.span(subnet.name)) for subnet in graph.subnets] for graph in graphs]
+    return {
+        "subnets": [len(graph.subnets) for graph in graphs],
+        "routers": [len(graph.routers) for graph in graphs],
+        "router_links": [len(graph.links) for graph in graphs],
+        "largest_subnet": [*map(max, sizes)],
+        "lan": [graph.lan for graph in graphs],
+        "routing": [graph.routing for graph in graphs],
+        "impaired_links": [
+            _format_impairments(graph, {key: own[key] for key in own.keys() & changed})
+            for graph, own in zip(graphs, fields, strict=True)
+        ],
+        "own_links": [
+            ",".join(sorted(own & rewired, key=natural_sort_key)) or "none" for own in wires
+        ],
+    }
+
+
+def _find_unshared_elements(
+    sets: Sequence[Collection[Any]], groups: Sequence[Hashable]
+) -> set[Any]:
+    """Returns the elements that some set of a group has, and another one lacks."""
+    by_group: defaultdict[Hashable, list[set[Any]]] = defaultdict(list)
+    for group, own in zip(groups, sets, strict=True):
+        by_group[group].append({*own})
+    return {x for each in by_group.values() for x in set.union(*each) - set.intersection(*each)}
+
+
+def _list_link_names(graph: Graph) -> frozenset[str]:
+    of_hosts = (f"{host.name}-{graph.router_of(host).name}" for host in graph.hosts)
+    return frozenset([*of_hosts, *(link.name for link in graph.links)])
+
+
+def _collect_impairment_fields(graph: Graph) -> _Fields:
+    defaults = asdict(PERFECT).items()
+    ports = weather.map_port_impairments(graph)
+    own = {way: asdict(way).items() - defaults for way in {*ports.values()}}
+    return {(port, name): value for port, way in ports.items() for name, value in own[way]}
+
+
+def _format_impairments(graph: Graph, fields: _Fields) -> str:
+    """Returns a text such as `r0-r1 loss_ratio=0.3; s2 delay_ms=5`. Links are named as in the fault
+    `weather`."""
+    by_value: defaultdict[str, set[str]] = defaultdict(set)
+    for (port, name), value in fields.items():
+        by_value[f"{name}={value:g}" if isinstance(value, float) else f"{name}={value}"].add(port)
+    wholes = {k.name: {f"{k.upper}>{k.lower}", f"{k.lower}>{k.upper}"} for k in graph.links}
+    wholes |= {s.name: {host.name for host in graph.hosts_of(s.name)} for s in graph.subnets}
+    for ports in by_value.values():
+        for name, parts in wholes.items():
+            if parts <= ports:
+                ports.difference_update(parts)
+                ports.add(name)
+    texts = (
+        f"{','.join(sorted(by_value[each], key=natural_sort_key))} {each}"
+        for each in sorted(by_value)
+    )
+    return "; ".join(texts) or "none"

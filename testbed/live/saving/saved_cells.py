@@ -1,0 +1,247 @@
+"""The cells of a script's runs. A script has no grid, so its axes are found in its networks.
+
+Tables, plots and claims tell cells apart by their settings. If a script varies something that has
+no setting, such as the loss of a link in its `Topo`, that becomes a parameter of the topology.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+from collections import defaultdict
+from collections.abc import Hashable, Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import asdict, replace
+from functools import lru_cache
+from itertools import combinations
+from numbers import Real
+from typing import Any
+
+from testbed.analysis.queries import faults
+from testbed.errors import UsageError
+from testbed.experiment import Cell
+from testbed.experiment.plan.orders import Order
+from testbed.experiment.probes.recurring_timers import read_timers
+from testbed.experiment.programs import catalog as programs
+from testbed.experiment.settings import RunSettings
+from testbed.live.saving.description import Description
+from testbed.live.saving.measurement import Measurement
+from testbed.live.saving.network_differences import make_digest, name_differences
+from topologies import catalog
+from topologies.formats import manifest_json
+from topologies.graph import PERFECT, GraphError
+from topologies.links import impairment_effects
+from topologies.model.core_setting import split_core
+
+_FIELDS = tuple(name for name, declared in impairment_effects.FIELDS.items() if declared.effects)
+_OF_RUNS = ("round_s", "payload_bytes")
+_WIRING = "wiring"
+"""The parameter for a difference between networks that has no other name."""
+UNLABELLED = "unlabelled"
+_LONGEST_LABEL = 40
+"""Tables and plots shorten a longer value of a setting."""
+
+_text = lru_cache(maxsize=8)(manifest_json.to_text)
+
+
+def make_measured_cell(measured: Measurement) -> Cell:
+    played = tuple(replace(fault, source=fault.policy) for fault in measured.faults.faults)
+    cell = make_cell(measured.order, measured.network, measured.settings)
+    return replace(cell, faults=played, label=measured.label)
+
+
+def check_label(label: Any) -> str | float | None:
+    """Returns the `label` of a save as a text, a plain number or None. Raises `UsageError`."""
+    if isinstance(label, Real) and not isinstance(label, bool) and math.isfinite(label):
+        return int(number) if (number := float(label)).is_integer() else number
+    if label is None:
+        return None
+    if isinstance(label, str) and label.isprintable() and 0 < len(label.strip()) <= _LONGEST_LABEL:
+        return label.strip()
+    remedy = f"give a number, or one line of 1 to {_LONGEST_LABEL} characters"
+    raise UsageError(f"label={label!r}: not usable as a row label; {remedy}")
+
+
+def complete_labels(cells: Sequence[Cell]) -> list[Cell]:
+    """Returns the cells with "unlabelled" for a missing label, if any cell has one. Otherwise a
+    cell without a label would agree with every label."""
+    if all(cell.label is None for cell in cells):
+        return [*cells]
+    return [replace(cell, label=UNLABELLED) if cell.label is None else cell for cell in cells]
+
+
+def make_cell(order: Order, network: Description, settings: RunSettings) -> Cell:
+    """Returns the cell for live runs with this order, network and settings. It stores the network
+    as text, unless a shipped topology gives that network."""
+    cell = Cell(
+        index=0,
+        protocol=programs.load(order.protocol).name,
+        protocol_source=order.protocol,
+        options=order.options,
+        topology=network.topology,
+        parameters=_convert_lists_to_tuples(
+            json.loads(json.dumps(dict(network.parameters), default=_to_json_value))
+        ),
+        nodes=network.graph.nodes,
+        loss_ratio=network.loss_ratio,
+        timing=programs.TIMING if programs.find(order.protocol) else order.timing,
+        run=settings,
+    )
+    if network.topology in catalog.names():
+        with suppress(GraphError):
+            if _text(cell.graph()) == _text(network.graph):
+                return cell
+    return replace(cell, network=_text(network.graph), assumptions=network.graph.assumptions)
+
+
+def _to_json_value(value: Any) -> Any:
+    """Converts NumPy's values to Python's, and other objects to texts."""
+    return value.tolist() if hasattr(value, "tolist") else str(value)
+
+
+def _convert_lists_to_tuples(parameters: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: tuple(v) if isinstance(v, list) else v for name, v in parameters.items()}
+
+
+def read_stored_cell(stored: Mapping[str, Any], derived: Sequence[str]) -> Cell:
+    """Returns a cell from its entry in a manifest, without the parameters that `distinguish_cells`
+    has `derived`."""
+    parameters = _convert_lists_to_tuples(
+        {k: v for k, v in stored["parameters"].items() if k not in derived}
+    )
+    run = RunSettings(**stored["run"])
+    return Cell(
+        **{
+            **stored,
+            "parameters": parameters,
+            "run": run,
+            "faults": faults.read_cell_faults(stored),
+            "timers": read_timers(stored),
+        }
+    )
+
+
+def make_identity_key(cell: Cell) -> str:
+    """Returns a key that is equal for the cells of runs that are repeats of one another."""
+    run = replace(cell.run, repeats=1, rounds=1)
+    network, parameters = cell.network or _text(cell.graph()), _without_core_names(cell)
+    same = replace(cell, index=0, run=run, network=network, parameters=parameters)
+    same = replace(same, timers=(), early_loads=())
+    label = UNLABELLED if cell.label is None else cell.label
+    return json.dumps(asdict(same) | {"label": label}, sort_keys=True, default=str)
+
+
+def distinguish_cells(cells: Sequence[Cell]) -> tuple[list[Cell], list[str]]:
+    """Returns the cells with further parameters for the differences between their networks, and the
+    names of these parameters. If the core differs, the parameter `core` names its routers; it may
+    have impairments too, so it is not among the names."""
+    features, graphs = [*map(_extract_features, cells)], [cell.graph() for cell in cells]
+
+    def varies(name: str, values: Iterable[Any], *, over_sizes: bool = False) -> bool:
+        seen = defaultdict(set)
+        for cell, value in zip(cells, values, strict=True):
+            seen[_make_series_key(cell, name), over_sizes or cell.nodes].add(value)
+        return any(len(each) > 1 for each in seen.values())
+
+    def make_group_keys(*more: Iterable[Any]) -> list[Hashable]:
+        """Returns a key for each cell, equal for cells that nothing tells apart so far."""
+        settings = [(_make_series_key(cell, _WIRING), cell.nodes) for cell in cells]
+        return [*zip(settings, *found.values(), *more, strict=True)]
+
+    found: dict[str, list[Any]] = {}
+    for name in features[0]:
+        values = [own[name] for own in features]
+        if varies(name, values, over_sizes=name.endswith("loss_ratio")):
+            found[name] = values
+    taken = {name for cell in cells for name in (*cell.parameters, *cell.options)}
+    found |= name_differences(graphs, make_group_keys(), taken)
+    cores = [graph.cores for graph in graphs]
+    if len({*make_group_keys(cores)}) < len({*make_group_keys(graphs)}):
+        found[_WIRING] = [make_digest(_text(graph)) for graph in graphs]
+    if not (found or any(cell.network for cell in cells)):
+        return [*cells], []
+    has_cores = varies("core", cores)
+    return [
+        replace(
+            cell,
+            parameters=_with_core_names(cell, always=has_cores) | {n: found[n][at] for n in found},
+            network=cell.network or _text(cell.graph()),
+        )
+        for at, cell in enumerate(cells)
+    ], [*found]
+
+
+def number_variants(cells: Sequence[Cell], derived: Sequence[str]) -> list[int]:
+    """Returns for each cell the number of its network, from 1, among the networks that neither a
+    setting nor the largest impairment of a link tells apart. Empty if all numbers are 1. `derived`
+    are the names from `distinguish_cells`."""
+    networks: defaultdict[Hashable, dict[Hashable, int]] = defaultdict(dict)
+    numbers = []
+    for cell in cells:
+        features = (value for name, value in _extract_features(cell).items() if name in derived)
+        alike = networks[_make_series_key(cell, _WIRING), cell.nodes, *features]
+        numbers.append(alike.setdefault(cell.graph(), len(alike) + 1))
+    return numbers if max(numbers, default=1) > 1 else []
+
+
+def _with_core_names(cell: Cell, *, always: bool) -> dict[str, Any]:
+    """Returns the cell's parameters, with the routers of its actual core in `core`. Unless
+    `always`, that is done only if the parameters name a core."""
+    named, impairments = split_core(cell.parameters.get("core") or "")
+    if not (always or named):
+        return {**cell.parameters}
+    parts = [*sorted(cell.graph().cores), impairments]
+    return {**cell.parameters, "core": ",".join(filter(None, parts))}
+
+
+def _without_core_names(cell: Cell) -> dict[str, Any]:
+    """Returns the cell's parameters without the routers' names in `core`. The cell's graph knows
+    the core anyway."""
+    return {**cell.parameters, "core": split_core(cell.parameters.get("core") or "")[1]}
+
+
+def describe_unequal_conditions(cells: Sequence[Cell]) -> list[str]:
+    """Returns a warning if two protocols ran at one size and loss, but never under the same
+    conditions. Tables and plots name only the differences between cells of one protocol."""
+    met: defaultdict[Hashable, dict[str, set[Hashable]]] = defaultdict(dict)
+    for cell in cells:
+        own = met[cell.nodes, cell.loss_ratio, cell.run.kind].setdefault(cell.protocol, set())
+        faults_text = json.dumps([*map(asdict, cell.faults)], default=str)
+        own.add((cell.graph(), faults_text, cell.run.payload_bytes))
+    return [
+        f"{one} and {other} ran with different faults, links or payloads, so their results are "
+        "not comparable; use the same conditions for both, and repeat kills and partitions for "
+        "each gossip"
+        for protocols in met.values()
+        for one, other in combinations(protocols, 2)
+        if protocols[one].isdisjoint(protocols[other])
+    ][:1]
+
+
+def _make_series_key(cell: Cell, feature: str) -> Hashable:
+    """Returns a key that is equal for cells whose settings do not explain a difference in this
+    feature. A link that a script changes along with a setting must be named, or that setting would
+    get the credit."""
+    parameters = json.dumps(_without_core_names(cell), sort_keys=True, default=str)
+    follows_loss = cell.parameters.get("loss") == "per_link" or cell.loss_ratio == 1
+    if feature in ("round_s", _WIRING) or (follows_loss and feature.endswith("loss_ratio")):
+        return cell.topology, parameters, cell.loss_ratio, cell.timing
+    return cell.topology, parameters
+
+
+def _extract_features(cell: Cell) -> dict[str, float]:
+    """Returns the largest impairments of links, without the cell's `loss_ratio`, and settings of
+    the run that have one value in an experiment."""
+    graph, passing = cell.graph(), 1 - cell.loss_ratio
+    of_hosts = {host.send for host in graph.hosts}
+    for way in {host.receive for host in graph.hosts}:
+        own_loss = max(0.0, 1 - (1 - way.loss_ratio) / passing) if passing else 0.0
+        of_hosts.add(
+            replace(way, loss_ratio=round(own_loss, 9), burst_packets=PERFECT.burst_packets)
+        )
+    of_routers = {way for link in graph.links for way in (link.up, link.down)}
+    return {
+        f"{place}_link_{name}": max((getattr(way, name) or 0.0 for way in ways), default=0.0)
+        for place, ways in (("router", of_routers), ("host", of_hosts))
+        for name in _FIELDS
+    } | {name: getattr(cell.run, name) for name in _OF_RUNS}

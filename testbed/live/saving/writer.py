@@ -1,0 +1,517 @@
+"""Writes the runs of live gossip as an ordinary run directory, and joins further saves to it.
+
+The directory itself is the only state, so the saves may come from several labs. A run is known by
+its seed and its start. If it has gone on since it was saved, its rows are replaced.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import shutil
+import sys
+import warnings
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from contextlib import ExitStack, closing, suppress
+from dataclasses import replace
+from functools import cache
+from itertools import pairwise
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pandas as pd
+
+from testbed import claims as known_claims
+from testbed.api import Result, call_arguments, class_source
+from testbed.emulator.shaping.measured_loss import sum_counts
+from testbed.errors import Notice, UsageError
+from testbed.experiment import Cell, Experiment
+from testbed.experiment.expect import claim_parser
+from testbed.experiment.expect.bound import read_bounds
+from testbed.experiment.expect.fitted_defaults import fit_metrics
+from testbed.experiment.plan import void_reasons
+from testbed.experiment.plan.batches import Batch
+from testbed.experiment.plan.replicates import Replicate, make_cell_columns
+from testbed.experiment.probes import protocol_traits
+from testbed.experiment.programs import catalog as programs
+from testbed.experiment.sources import Sources
+from testbed.live.saving import pending_result, saved_cells
+from testbed.live.saving.loss_periods import LossPeriod
+from testbed.live.saving.measurement import Measurement
+from testbed.live.saving.script_id import SCRIPT_ID
+from testbed.records import (
+    atomic_files,
+    collector,
+    loads,
+    run_directory,
+    schema_checks,
+    unfinished,
+)
+from testbed.records.checkpoints import Checkpoints
+from testbed.records.fidelity import health
+from testbed.records.fidelity.balance import NOT_CHECKED
+from testbed.records.fidelity.expected_lateness import Window, without_expected_lateness
+from testbed.records.run_directory import MANIFEST, RunDirectory
+from testbed.records.tables import COLUMNS, RunTables, select_runs
+from testbed.reports.export import table_csv
+from testbed.runner import manifest_entries, message_types
+from testbed.runner.run_tables import RunTableBuffer
+from testbed.runner.stored.repetition import write_copies
+from testbed.verdicts.selection import LEAST_RUNS
+from topologies.graph import Graph
+
+_DERIVED = ("plots", "report.html", "verdicts.json", table_csv.FILE, run_directory.HEADLINE)
+"""The files of a run directory that further runs make wrong."""
+
+_RESERVED = (run_directory.LATEST, "validation", "sweeps", "logs", class_source.FOLDER)
+
+
+def save(
+    name: Any,
+    measurements: Sequence[Measurement],
+    *,
+    claims: Any = None,
+    expect: Any = (),
+    results: Any = "results",
+    plots: Any = True,
+    error: UsageError | None = None,
+) -> Result:
+    """Checks the arguments of `Gossip.save`, stores the measurements, and returns the `Result`.
+
+    An invalid claim, or the caller's `error`, is raised only after the runs are stored, because it
+    usually ends the script.
+    """
+    with call_arguments.reword_errors():
+        if not isinstance(name, str) or not re.fullmatch(r"\w[\w .,=+-]{0,59}", name):
+            remedy = "the name is used for a results folder; use up to 60 letters, digits, _ and -"
+            raise call_arguments.make_argument_error("name", name, remedy)
+        if name in _RESERVED:
+            raise call_arguments.make_argument_error(
+                "name", name, "this name is reserved; choose another"
+            )
+        folder, draws = (
+            call_arguments.check_path("results", results),
+            call_arguments.check_flag("plots", plots),
+        )
+        run_directory.check_writable(folder)
+
+        @cache
+        def store_protocol(source: str, code: bytes) -> str:
+            """Copies a user's protocol into the results, and returns its path or shipped name. The
+            user's file may change, and the file of a class ends with its gossip."""
+            return class_source.store_file(Path(source).name, code, folder) if code else source
+
+        measurements = [
+            replace(
+                each,
+                order=replace(each.order, protocol=store_protocol(each.order.protocol, each.code)),
+            )
+            for each in measurements
+        ]
+        try:
+            if error:
+                raise error
+            chosen = (
+                None if claims is None else tuple(call_arguments.check_strings("claims", claims))
+            )
+            if chosen:
+                known_claims.files(chosen)
+            expected = call_arguments.check_strings("expect", expect)
+            return _save_runs(name, measurements, folder, chosen, expected, draws=draws)
+        except UsageError as invalid:
+            stored = _save_runs(name, measurements, folder, None, draws=False).run_dir
+            raise UsageError(f"{invalid}. The runs are saved in {stored}") from invalid
+
+
+def _save_runs(
+    name: str,
+    measurements: Sequence[Measurement],
+    folder: Path,
+    claims: tuple[str, ...] | None,
+    expect: Sequence[str] = (),
+    *,
+    draws: bool,
+) -> Result:
+    """Joins the measurements to this script's run directory, and judges `claims`: by default the
+    claims of the last save, or else the default claims. In a loop, this may happen later, see
+    `pending_result`."""
+    with ExitStack() as stack:
+        with atomic_files.catch_write_errors(folder / name):
+            stack.callback(os.close, atomic_files.make_locked_folder(folder / name))
+        earlier = _find_earlier_save(folder / name)
+        sources = _collect_sources(measurements)
+        joined = _Joined(run_directory.load(earlier) if earlier else None, measurements)
+        with closing(joined.make_checkpoints(name, claims, expect)) as parts:
+            same_seeds = _describe_repeated_seeds(parts.table("runs"))
+            final, tables = _write_run_directory(parts, folder, earlier, sources)
+        result = pending_result.conclude_save(final, tables, draws=draws)
+    for line in (*joined.void, *joined.unequal, *same_seeds):
+        warnings.warn(line, Notice, stacklevel=1)
+    return result
+
+
+def _collect_sources(measurements: Sequence[Measurement]) -> Sources:
+    """Returns the user's protocols as they ran, with the files that they have opened."""
+    sources = Sources()
+    for path, code in {Path(m.order.protocol): m.code for m in measurements if m.code}.items():
+        if path.is_file():
+            sources.add_opened_in_runs(path)
+        sources.contents[path.name] = code
+        sources.modes.setdefault(path.name, 0o600)  # its file is gone, and may have been private
+    return sources
+
+
+def _find_earlier_save(place: Path) -> Path | None:
+    """Returns the run directory that this script has saved in a folder, or None."""
+    for manifest in sorted(place.glob(f"[0-9]*/{MANIFEST}"), reverse=True):
+        with suppress(schema_checks.RunError):
+            if schema_checks.read_document(manifest).get("script", {}).get("id") == SCRIPT_ID:
+                return manifest.parent
+    return None
+
+
+class _Joined:
+    """The stored runs and the new ones, with one numbering of their cells."""
+
+    def __init__(self, stored: RunTables | None, measurements: Sequence[Measurement]) -> None:
+        self._stored = stored
+        self._script: Mapping[str, Any] = stored.manifest["script"] if stored else {}
+        rows = stored.runs.to_dict("records") if stored else []
+        kept = {(row["seed"], row["start_ns"]): row for row in rows}
+        stored_cells = stored.manifest["experiment"]["cells"] if stored else ()
+        labels = {cell["index"]: cell.get("label") for cell in stored_cells}
+        self._new = [
+            each
+            for each in measurements
+            if not _is_stored(each, kept.get((each.order.seed, each.start_ns)), labels)
+        ]
+        self._not_checked = [
+            f"{NOT_CHECKED}: lost packets of {programs.load(source).name}, because {why}"
+            for source, why in dict.fromkeys(
+                (m.order.protocol, m.not_checked) for m in measurements
+            )
+            if why
+        ]
+        for each in self._new:
+            kept.pop((each.order.seed, each.start_ns), None)
+        self._kept_runs = {row["run"] for row in kept.values()}
+        self._cells: dict[str, Cell] = {}
+        used = {row["cell"] for row in kept.values()}
+        self._moved = {
+            cell["index"]: self._register_cell(
+                saved_cells.read_stored_cell(cell, self._script["parameters"])
+            )
+            for cell in stored_cells
+            if cell["index"] in used
+        }
+        """The new index of each stored cell."""
+        kept_cells = len(self._cells)
+        self._indices = [
+            self._register_cell(saved_cells.make_measured_cell(each)) for each in self._new
+        ]
+        for identity, cell in [*self._cells.items()][kept_cells:]:
+            self._cells[identity] = protocol_traits.attach_timers(cell)
+        self._repeats = Counter([*(self._moved[r["cell"]] for r in kept.values()), *self._indices])
+        self.void: list[str] = []
+        """Lines on the new runs that are void."""
+        self.unequal = saved_cells.describe_unequal_conditions([*self._cells.values()])
+
+    def _register_cell(self, cell: Cell) -> int:
+        """Adds a cell unless an identical one is known, and returns its index."""
+        for other in self._cells.values():
+            if other.protocol == cell.protocol and other.protocol_source != cell.protocol_source:
+                remedy = "rename one, or save under another name"
+                raise UsageError(f"two different protocols are called {cell.protocol}; {remedy}")
+        numbered = replace(cell, index=len(self._cells))
+        return self._cells.setdefault(saved_cells.make_identity_key(cell), numbered).index
+
+    def make_checkpoints(
+        self, name: str, claims: tuple[str, ...] | None, expect: Sequence[str]
+    ) -> Checkpoints:
+        cells, derived = saved_cells.distinguish_cells([*self._cells.values()])
+        cells = saved_cells.complete_labels(cells)
+        cells = [replace(c, run=replace(c.run, repeats=self._repeats[c.index])) for c in cells]
+        asked = self._script.get("claims") if claims is None else claims
+        judged = _choose_default_claims(cells) if asked is None else tuple(asked)
+        about = "Runs of live gossip, from a script or the prompt"
+        earlier = read_bounds(self._stored.manifest) if self._stored else ()
+        bounds = fit_metrics(claim_parser.add_typed_bounds(earlier, expect), cells)
+        experiment = Experiment(name, about, judged, (), "default", tuple(cells), bounds)
+        seed = self._stored.manifest["seed"] if self._stored else self._new[0].gossip_seed
+        last_run = max(self._kept_runs, default=0)  # new runs get the next numbers
+        runs_before = [min(run, last_run) for run in self._script.get("runs_before", ())]
+        plan = manifest_entries.plan_manifest(experiment, seed, "emulated") | {
+            "command": shlex.join(sys.orig_argv),
+            "script": {
+                "id": SCRIPT_ID,
+                "saves": self._script.get("saves", 0) + 1,
+                "runs_before": [*runs_before, last_run],
+                "parameters": derived,
+                "variants": saved_cells.number_variants([*self._cells.values()], derived),
+                "claims": asked,
+                "shows_open": bool(asked) or _is_a_series(cells),
+                "only_loads": _has_only_loads(cells),
+            },
+        }
+        parts = Checkpoints(None, plan)
+        if self._stored and self._kept_runs:
+            self._copy_stored_runs(self._stored, experiment, parts)
+        state = self._stored.health if self._stored else {}
+        if repeated := state.get("repeated_runs", 0) + sum(each.discarded for each in self._new):
+            parts.add({}, notes=[{"repeated_runs": repeated}])
+        lines = (line for each in self._new for line in each.program_warnings)
+        if warned := [*dict.fromkeys([*state.get("program_warnings", ()), *lines])]:
+            parts.add({}, notes=[{"program_warnings": warned}])
+        self._add_balance(state.get("unexplained", ()), parts)
+        if self._new:
+            tables = _NewRuns(parts)
+            for each, index in zip(self._new, self._indices, strict=True):
+                tables.add(each, cells[index])
+            self.void = _describe_void_runs(self._new, tables.write(experiment))
+        return parts
+
+    def _add_balance(self, stored: Sequence[str], parts: Checkpoints) -> None:
+        """Adds the first unexplained loss of each cell, and what was not checked, to the health
+        report."""
+        first: dict[int, str] = {}
+        for each, index in zip(self._new, self._indices, strict=True):
+            name = f"{each.network.topology} of {each.network.graph.nodes}"
+            if each.unexplained:
+                first.setdefault(index, f"{name}: {each.unexplained}")
+        parts.add({}, complaints=[*dict.fromkeys([*stored, *first.values(), *self._not_checked])])
+
+    def _copy_stored_runs(
+        self, stored: RunTables, experiment: Experiment, parts: Checkpoints
+    ) -> None:
+        stored, tables = select_runs(stored, self._kept_runs), {}
+        batches, boots = stored.batches["batch"], {*stored.runs["boot"]}
+        for name in COLUMNS:
+            table: pd.DataFrame = getattr(stored, name)
+            if "cell" in table:
+                table = table.assign(cell=table["cell"].map(self._moved))
+            if "type" in table and len(table) and table["type"].max() >= message_types.NEXT:
+                table = table.assign(type=np.fmod(table["type"], message_types.NEXT))
+            tables[name] = table
+        parameters = {
+            cell.index: make_cell_columns(cell)["parameters"] for cell in experiment.cells
+        }
+        tables["runs"] = tables["runs"].assign(parameters=tables["runs"]["cell"].map(parameters))
+        parts.add(
+            message_types.renumber_types(experiment, tables),
+            run=max(self._kept_runs),
+            batch=int(max(batches, default=-1)),
+            boots=[each for each in stored.manifest["boots"] if each["boot"] in boots],
+            timelines=[
+                {**each, "cell": self._moved[each["cell"]]}
+                for each in stored.manifest["timelines"]
+                if self._kept_runs.issuperset(each["runs"])
+            ],
+        )
+
+
+class _NewRuns(RunTableBuffer):
+    def __init__(self, parts: Checkpoints) -> None:
+        super().__init__(parts)
+        self._run = parts.last("run", 0)
+        self._boots: dict[Graph, int] = {}
+        self._loss_periods: dict[int, list[LossPeriod]] = {}
+        """By network, those that no earlier run has."""
+        stored = parts.joined("boots")
+        self._used_periods = {at_ns for boot in stored for at_ns in boot.get("loss_periods_ns", ())}
+        self._events = [collector.make_empty_events()]
+        self._restarts: dict[int, Sequence[Window]] = {}
+        self._unplugged: dict[int, frozenset[int]] = {}
+
+    def add(self, measured: Measurement, cell: Cell) -> None:
+        self._run = run = self._run + 1
+        if (graph := cell.graph()) not in self._boots:
+            self._boots[graph] = max(self._checkpointed_boots, default=-1) + 1 + len(self._boots)
+            self.add_network(self._boots[graph], graph)
+        for period in measured.loss_periods:
+            own = self._loss_periods.setdefault(self._boots[graph], [])
+            if period.since_ns not in self._used_periods:
+                self._used_periods.add(period.since_ns)
+                own.append(period)
+        _, timeline, state, _ = measured.faults
+        faulty = state.failed
+        if cell.run.kind == "dissemination":
+            faulty = {*range(cell.nodes)} - state.correct(int(measured.order.sources[0]))
+        replicate = Replicate(
+            replace(measured.order, run=run),
+            cell,
+            self._boots[graph],
+            measured.start_ns,
+            measured.stop_ns,
+            faulty=frozenset(faulty),
+            reasons=[*measured.reasons],
+        )
+        self.replicates.append(replicate)
+        if cell.faults:
+            self.timelines.append(Batch(timeline, [replicate]).facts())
+        downs = (step for step in timeline.steps if step.do == "down")
+        self._unplugged[run] = frozenset(node for step in downs for node in step.nodes)
+        self._restarts[run] = measured.restarts
+        records, hosts, _ = collector.join_pieces(measured.records)
+        records["run"] = run
+        self._events.append(
+            collector.make_events(records, hosts, pd.Series({run: measured.start_ns}))
+        )
+        if measured.loads:
+            self._add_loads(measured, replicate)
+
+    def _add_loads(self, measured: Measurement, run: Replicate) -> None:
+        readings = measured.loads
+        self.add_batch([run], [(at_ns - run.start_ns, load.core) for at_ns, load in readings])
+        self.add_series(run, measured.series)
+        places = {
+            ends: row for ends, row in measured.places.items() if ends[::-1] in measured.places
+        }
+        rows = np.array([places.get(place, -1) for place in run.cell.graph().places])
+        bridges = [
+            row for name, row in run.cell.graph().numbers.items() if name in measured.bridges
+        ]
+        for first, last in pairwise(loads.choose_reading_periods(len(readings) - 1)):
+            (from_ns, before), (until_ns, after) = readings[first], readings[last]
+            # `write` leaves out the places without counters, which get -1 here.
+            amounts = np.where(rows[:, None] < 0, -1, (after.amounts - before.amounts)[rows])
+            amounts[bridges, 4:] = -1
+            self.add_load([run], amounts, until_ns - from_ns, last - 1)
+
+    def write(self, experiment: Experiment) -> pd.DataFrame:
+        """Adds the new runs to the checkpoints, and returns their table."""
+        for boot, periods in self._loss_periods.items():
+            entry = {
+                "boot": boot,
+                "backend": periods[-1].backend if periods else "none",
+                "link_loss": sum_counts(link for each in periods for link in each.links),
+                "loss_periods_ns": [each.since_ns for each in periods],
+            }
+            self.network_entries.append(entry)
+        events = pd.concat(self._events, ignore_index=True)
+        self.void_unsent_deliveries(events)
+        runs = pd.DataFrame([replicate.row() for replicate in self.replicates])
+        runs = health.void_runs(
+            runs, without_expected_lateness(events, runs, self._restarts, self._unplugged)
+        )
+        tables = self.shared_tables(runs)
+        for name in tables.keys() & {"routers", "links"}:
+            counted = tables[name][tables[name]["packets"] >= 0]
+            tables[name] = counted.sort_values("batch", kind="stable")  # cells take turns here
+        tables |= {
+            "runs": runs,
+            "events": events,
+            "deliveries": collector.select_deliveries(events),
+        }
+        self._write_checkpoint(message_types.renumber_types(experiment, tables), self._run, ())
+        return runs
+
+
+def _is_stored(
+    measured: Measurement, row: Mapping[Any, Any] | None, labels: Mapping[int, Any]
+) -> bool:
+    """Returns whether the stored row of a run is up to date. A later packet balance may have voided
+    the run, and a rejected save may have given it another label. `labels` are by cell."""
+    if row is None or row["stop_ns"] != measured.stop_ns:
+        return False
+    both = {labels[row["cell"]], measured.label}
+    has_same_label = len(both) == 1 or both == {None, saved_cells.UNLABELLED}
+    return has_same_label and measured.unexplained in row["reasons"]
+
+
+def _is_a_series(cells: Sequence[Cell]) -> bool:
+    """Returns whether the script varies so much that its user wants to know what would decide a
+    claim."""
+    loaded = {cell.graph() for cell in cells if cell.run.kind == "saturated"}
+    return len(loaded) > 1 or len({(cell.nodes, cell.loss_ratio) for cell in cells}) > 2
+
+
+def _has_only_loads(cells: Sequence[Cell]) -> bool:
+    """Returns whether the cells count loads, and have too few multicasts for any verdict on the
+    spread."""
+    repeats = (cell.run.repeats for cell in cells if cell.run.kind == "dissemination")
+    loaded = any(cell.run.kind == "saturated" for cell in cells)
+    return loaded and max(repeats, default=0) < LEAST_RUNS
+
+
+def _choose_default_claims(cells: Sequence[Cell]) -> tuple[str, ...]:
+    spreading = [cell for cell in cells if cell.run.kind == "dissemination"]
+    if _has_only_loads(cells):
+        spreading = []
+    sizes = len({cell.nodes for cell in spreading}) > 1
+    losses = len({cell.loss_ratio for cell in spreading}) > 1
+    loaded = any(cell.run.kind == "saturated" for cell in cells)
+    fits = {"C1": sizes, "C5": losses, "C11": loaded, "C12": loaded or sizes}
+    return tuple(claim for claim in fits if fits[claim])
+
+
+def _describe_void_runs(measurements: Sequence[Measurement], runs: pd.DataFrame) -> list[str]:
+    """Returns a warning for each cause for which new runs are void."""
+    titled = runs.assign(title=[each.title for each in measurements])
+    lines = []
+    for _, void in titled[titled["voided"]].groupby("causes"):
+        first, more = void.iloc[0], f" and {len(void) - 1} more" if len(void) > 1 else ""
+        which = f"run {first['run']} ({first['protocol']}, {first['title']}){more}"
+        lines.append(
+            f"{which}: saved, but excluded from the analysis: "
+            f"{health.shorten_reasons(first['reasons'])}"
+        )
+        if (first["causes"], first["kind"]) == (void_reasons.LATE, "dissemination"):
+            lines[-1] += "; increase round_s, or let gossip.measure_spread() repeat late rumors"
+    return lines
+
+
+def _describe_repeated_seeds(runs: pd.DataFrame) -> list[str]:
+    """Returns a warning if multicasts of one cell share a seed, so that they are no independent
+    repeats."""
+    copies = runs[runs["kind"] == "dissemination"].duplicated(["cell", "seed"]).sum()
+    if not copies:
+        return []
+    return [
+        f"{copies} of {len(runs)} runs had the same seed and conditions as another run, so the "
+        "confidence intervals are too narrow; pass a different seed to each start_gossip, or omit "
+        "the seed"
+    ]
+
+
+@run_directory.expect_verdicts()
+def _write_run_directory(
+    parts: Checkpoints, folder: Path, earlier: Path | None, sources: Sources
+) -> tuple[Path, RunTables]:
+    """Writes the run directory in the place of the `earlier` one. That one has another name
+    meanwhile, so a crash leaves at least one of them whole. Returns its path and its tables."""
+    written: list[RunTables] = []
+    manifest = unfinished.build_manifest(parts)
+    state = unfinished.summarize_health(parts, parts.table("runs"))
+    stored = schema_checks.read_document(earlier / MANIFEST) if earlier else {}
+    described = sources.describe()
+    manifest |= {k: stored.get(k, {}) | described[k] for k in ("sources", "opened", "not_copied")}
+    aside = earlier and earlier.with_name(earlier.name.replace("Z-", "-before-", 1))
+
+    def write_files(directory: RunDirectory) -> None:
+        with atomic_files.catch_write_errors(directory.partial):
+            if earlier and earlier.exists():  # for its sources, and the user's own files
+                outdated = shutil.ignore_patterns(*_DERIVED, *(f"{n}.parquet" for n in COLUMNS))
+                shutil.copytree(earlier, directory.partial, True, outdated, dirs_exist_ok=True)
+            write_copies(sources, directory.partial)
+            parts.save(directory.partial)
+            directory.write_json("health.json", state)
+            directory.write_json(MANIFEST, manifest)
+            written.append(run_directory.load_finished(directory.partial))  # it must be readable
+            if aside and directory.final == earlier:
+                earlier.rename(aside)
+
+    name, seed = manifest["experiment"]["name"], manifest["seed"]
+    try:
+        with run_directory.new_run(folder, name, seed, earlier.name if earlier else None) as run:
+            final = run_directory.write_run(run, write_files)
+    except BaseException:
+        if earlier and aside and aside.exists() and not earlier.exists():
+            aside.rename(earlier)
+        raise
+    for old in {earlier, aside} - {final}:
+        if old and old.exists():
+            run_directory.discard(old)
+    return final, written[-1]

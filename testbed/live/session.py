@@ -1,0 +1,162 @@
+"""The session of experiments, on a network that is already up and outlives the session."""
+
+from __future__ import annotations
+
+import os
+import socket
+from collections import defaultdict
+from contextlib import ExitStack, closing
+from functools import cached_property
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+from agents.address_table import PORT
+from testbed.emulator.counters.by_run import RunCounters
+from testbed.emulator.counters.program_ports import PortCounters
+from testbed.emulator.counters.routers import Counters
+from testbed.emulator.counters.switch_ports import SwitchCounter
+from testbed.emulator.hosts import kernel_counts
+from testbed.emulator.hosts.fault_rules import FaultRules
+from testbed.emulator.hosts.partition_rules import PartitionRules
+from testbed.emulator.hosts.program_findings import ProgramFindings
+from testbed.emulator.hosts.session import Session
+from testbed.emulator.kernel.namespaces import in_netns, restore_netns
+from testbed.emulator.network import Bridge, Network
+from testbed.emulator.network.nodes import netns_of
+from testbed.emulator.routing.multicast import Multicast
+from testbed.emulator.shaping import Shaper
+from testbed.errors import UsageError
+from testbed.experiment.plan.orders import Order
+from testbed.live.layout import Layout
+from testbed.records.fidelity.packet_counts import Count
+from topologies.formats.wiring import abbreviate_distinct_names
+
+
+class LiveSession(Session):
+    def __init__(self, net: Network, layout: Layout, order: Order, trace: Path) -> None:
+        graph, self.findings = layout.graph, ProgramFindings()
+        super().__init__(
+            layout.group or graph,
+            [order.protocol],
+            trace,
+            seed=order.seed,
+            options=order.options,
+            payload_bytes=order.payload_bytes,
+            findings=self.findings,
+        )
+        self.net, self.layout = net, layout
+        self._host_names = [host.name for host in layout.hosts]
+        self._addresses = layout.addresses
+        self.arrivals_ns: defaultdict[int, dict[int, int]] = defaultdict(dict)
+        """When the multicast was delivered, by run and node."""
+        names = [*(graph.numbers if layout.sides is None else layout.sides)]
+        self.routers = [name for name in names if net[name] not in net.switches]
+        self._bridges = [name for name in names if isinstance(net[name], Bridge)]
+        self.counted = {*self.routers, *self._bridges}
+        """The routers and switches with counters. Open vSwitch has none."""
+
+    def _prepare_network(self, stack: ExitStack) -> None:
+        def open_netns(node: Any) -> int:
+            stack.callback(os.close, descriptor := netns_of(node))
+            return descriptor
+
+        graph, sides = self.layout.graph, self.layout.sides
+        self._namespaces = [open_netns(host) for host in self.layout.hosts]
+        if self.program is None:
+            self._check_ports()
+        self.shaping = Shaper(self.net, None, [])  # the network has its own
+        self._switches: list[SwitchCounter] = []
+        nodes: Any = self.net
+        if sides is not None:
+            homes = self.layout.homes or {}
+            for name in self._bridges:
+                own = {a: subnet for a, subnet in homes.items() if subnet in sides[name].values()}
+                counter = SwitchCounter(
+                    name, open_netns(nodes[name]), sides[name], own, bool(self.program)
+                )
+                stack.callback(counter.close)
+                self._switches.append(counter)
+            sides = {name: sides[name] for name in self.routers}
+            nodes = {name: SimpleNamespace(netns=open_netns(nodes[name])) for name in sides}
+        if self.program is None:
+            self.counters = Counters(nodes, graph, sides=sides)
+        else:
+            ports = self.program.all_ports(len(self._host_names))
+            self.counters = PortCounters(nodes, graph, ports, sides)
+        stack.callback(self.counters.close)
+        if self.program is None and not self._switches:
+            multicast = self._uses_ip_multicast
+            self.run_counters = RunCounters(nodes, graph, sides=sides, multicast=multicast)
+            stack.callback(self.run_counters.close)
+        if self._uses_ip_multicast and self.routers:  # switches flood multicasts by themselves
+            if len(self.routers) < len(graph.routers):
+                raise UsageError(
+                    f"{self._protocols[0]} needs IP multicast, which is not routed over a switch "
+                    'with several routers; let testbed.Network("./script.py") build the network'
+                )
+            stack.callback(Multicast(nodes, graph, sides).close)
+        if graph.near:
+            self._fault_rules = FaultRules(self.net, graph)
+            stack.callback(self._fault_rules.close)
+
+    @cached_property
+    def rules(self) -> Any:
+        if self.layout.sides is None:
+            return super().rules
+        rules = PartitionRules(self._host_names, self._namespaces, self._addresses)
+        return self._exit_stack.enter_context(closing(rules))
+
+    def _check_ports(self) -> None:
+        for name, netns in zip(self._host_names, self._namespaces, strict=True):
+            with in_netns(netns), socket.socket(type=socket.SOCK_DGRAM) as probe:
+                try:
+                    probe.bind(("", PORT))
+                except OSError:
+                    raise UsageError(
+                        f"{name}: the agents' UDP port {PORT} is in use; free it"
+                    ) from None
+
+    def _record_infection(self, report: dict[str, Any]) -> None:
+        self.arrivals_ns[report["run"]].setdefault(report["node"], report["at_ns"])
+
+    def read_counters(self) -> list[Count]:
+        counts = [count for name in self.routers for count in self.counters.read(name)]
+        return counts + [count for switch in self._switches for count in switch.read()]
+
+    def read_hosts(self) -> dict[str, kernel_counts.Namespace]:
+        """Returns the kernel's counts of each host, by its name."""
+        with restore_netns():
+            return {
+                name: kernel_counts.read_namespace(netns, "snmp", port=PORT)
+                for name, netns in zip(self._host_names, self._namespaces, strict=True)
+            }
+
+    def count_cuts(self) -> dict[tuple[str, str], int]:
+        """Returns the datagrams that routers dropped for a partition or a radio's range, by router
+        and receiver. In a `Topo`, the hosts drop them, and count nothing."""
+        if self._fault_rules is None:
+            return {}
+        graph, drops = self.layout.graph, self._fault_rules.cut()
+        return {(graph.router_of(h).name, h.name): drops.ports.get(h.name, 0) for h in graph.hosts}
+
+    def describe_miscount(self) -> str:
+        """Returns why the counts by run are too low; empty if they are right."""
+        routers = abbreviate_distinct_names(
+            self.run_counters.miscounted if self.run_counters else ()
+        )
+        return routers and (
+            f"{routers}: the set of counters is full or was changed, so packets are missing from "
+            "the counts; stop all rumors, which resets it"
+        )
+
+    def read_by_run(self) -> defaultdict[int, list[Count]] | None:
+        """Returns the routers' counts by run number. Returns None for a program, and if switches
+        count: their counters know no runs."""
+        if self.run_counters is None:
+            return None
+        by_run: defaultdict[int, list[Count]] = defaultdict(list)
+        for name in self.routers:
+            for run, counts in self.run_counters.read(name)[1].items():
+                by_run[run] += counts
+        return by_run

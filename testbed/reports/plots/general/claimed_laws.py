@@ -1,0 +1,81 @@
+"""The lines of the laws that a user claims, such as `rounds_to_all = O(log N)`.
+
+A line is fitted to the smaller sizes, and continued to the largest size. So a last mean above
+the line shows the excess.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+import numpy as np
+from matplotlib.lines import Line2D
+
+from testbed.analysis.stats import growth_tests
+from testbed.reports.plots.general.cells import PlotCell, group_cells
+from testbed.reports.plots.general.layout import Layout
+from testbed.reports.plots.general.marks import Style
+from testbed.reports.plots.style import theme
+from testbed.reports.plots.style.renaming import rename
+from testbed.reports.plots.view import INK
+from testbed.summary.rows import figures
+
+FOOTNOTE = "Pale lines: the claimed growth rate, fitted without the largest size."
+_DASHES = ((0, (1, 0.7)), (0, (2.5, 1)), (0, (3, 0.7, 1, 0.7)))
+"""In a legend, a solid line would look like the mark of a prediction."""
+
+
+class LawLine(NamedTuple):
+    """One law, fitted to one series of sizes."""
+
+    metric: str
+    law: str
+    cells: Sequence[PlotCell]
+    values: dict[float, float]
+    """By the number of hosts, in the unit of the plot."""
+
+
+def fit_lines(cells: Sequence[PlotCell], layout: Layout) -> Iterator[LawLine]:
+    """Yields a line for each claim and series, if the x axis has the size."""
+    if layout.kind != "lines" or layout.x != ("nodes",):
+        return
+    for metric in layout.y:
+        whole_cells = [cell for cell in cells if cell.shows(metric) and cell.routers is None]
+        for series in group_cells(whole_cells, (*layout.hue, *layout.shade, *layout.col)).values():
+            yield from _fit_series(series, metric)
+
+
+def _fit_series(cells: Sequence[PlotCell], metric: str) -> Iterator[LawLine]:
+    """Yields the fitted line of each law that is claimed for a metric in one series of sizes. There
+    is none if a mean is missing, is only a lower bound, or has no standard error."""
+    claims = (law for cell in cells for law in cell.row.get("laws", ()) if law["metric"] == metric)
+    for law in dict.fromkeys(claim["law"] for claim in claims):
+        means = {
+            cell.row["nodes"]: figures.figure(metric).mean(cell.row).estimate for cell in cells
+        }
+        is_known = all(math.isfinite(mean.value + mean.se) for mean in means.values())
+        is_censored = any(metric in cell.lower_bounds for cell in cells)
+        if is_known and not is_censored and (predict := growth_tests.fit_line(means, law)):
+            sizes = sorted({*means, *map(round, np.geomspace(min(means), max(means), 32))})
+            yield LawLine(metric, law, cells, {nodes: predict(nodes) for nodes in sizes})
+
+
+def choose_style(law: str, lines: Sequence[LawLine], colour: str) -> Style:
+    """Returns the style of a pale line behind the means. The laws of a plot differ in dashes."""
+    laws = [*dict.fromkeys(line.law for line in lines)]
+    dashes = _DASHES[laws.index(law) % len(_DASHES)]
+    return {
+        "color": theme.tint(colour, 0.45),
+        "ls": dashes,
+        "lw": theme.scale_mark(4),
+        "zorder": 1.7,
+    }
+
+
+def make_legend_entries(lines: Sequence[LawLine]) -> list[tuple[Line2D, str]]:
+    return [
+        (Line2D([], [], **choose_style(law, lines, INK)), rename(f"claimed: {law}"))
+        for law in dict.fromkeys(line.law for line in lines)
+    ]

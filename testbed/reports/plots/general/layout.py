@@ -1,0 +1,557 @@
+"""Gives each varying setting a role, so that every cell gets its own point. The roles are the x
+axis (`x`), the lines (`hue`) and the panels (`col`).
+
+The numeric setting with the most values is the x axis. Protocols and their options become lines,
+and the other settings become panels. The user's choices take precedence.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from difflib import get_close_matches
+from typing import Literal
+
+from testbed.analysis import metrics
+from testbed.analysis.metrics.registry import shown_in
+from testbed.errors import UsageError
+from testbed.reports.plots.general.cells import (
+    REPETITION,
+    RESULT,
+    SUBNET,
+    PlotCell,
+    count_combinations,
+    is_numeric,
+    list_distinct_values,
+)
+from testbed.reports.plots.view import View
+from testbed.spelling import choose_spelling, spell_option
+from testbed.summary.answer.save_lines import advise_label
+from testbed.summary.effects import chosen_metrics, result_words
+from testbed.summary.rows import cell_row, equal_terms, figures, load_metric
+from testbed.summary.rows.cell_row import Row
+
+MAX_LINES = 36
+"""The maximum number of lines: each needs its own pair of a marker and a line style."""
+MAX_PANELS = 12
+"""The maximum number of panels for one metric. More would be too small to read on a page."""
+FEW_LINES = 6
+"""If there is one protocol, a setting with at most this many values becomes lines instead of
+panels."""
+MAX_LEGEND_COLOURS = 9
+"""A numeric setting with more values than this is shown by a colour scale, not by legend
+entries."""
+_PRIMARY_SETTINGS = (
+    "evidence",
+    "engine",
+    "protocol",
+    RESULT,
+    "topology",
+    "label",
+    "faults",
+    "kind",
+)
+"""The settings that get a role first, because they decide which other settings a cell has."""
+_DERIVED_SETTINGS = ("network", "round_s", "concurrent", "horizon_rounds", REPETITION)
+"""The settings that get a role last, because other settings usually determine their values."""
+ALWAYS_NAMED = ("evidence", "protocol", "topology", "nodes", "loss_ratio")
+"""The settings that labels name whenever they vary, even if another setting already tells the same
+cells apart."""
+_LOAD_METRICS = (
+    *(figures.LOAD, "added_core_packets", load_metric.CROSSINGS),
+    *(load_metric.GROUPS_PER_ROUND, load_metric.GROUPS_PER_MULTICAST),
+    *(figures.BUSIEST["link"], "busiest_link_packets_per_multicast"),
+)
+"""The metrics that the panel for load can show, in order of preference. The core comes before
+the busiest link."""
+_COURSE_OF_RUN = {
+    "x": ("round", "rounds", "period", "step", "t", "seconds", "ms"),
+    "y": ("infected", "infections", "informed", "susceptible", "cdf"),
+}
+"""For each axis, the names by which users ask for the spread of a multicast over time."""
+
+
+@dataclass(frozen=True)
+class Layout:
+    """The kind of plot, its metrics (`y`), and the settings on the x axis, in the lines (`hue`) and
+    in the panels (`col`)."""
+
+    kind: Literal["lines", "dots", "scatter", "trade_off"]
+    x: tuple[str, ...]
+    """The settings on the x axis. A line plot has one, a scatter plot has a panel for each, and a
+    dot plot labels its rows with all of them."""
+    y: tuple[str, ...]
+    hue: tuple[str, ...]
+    col: tuple[str, ...]
+    omitted_reach: str = ""
+    """The metric that says how many hosts were reached, such as `residue`, if it gets no panel
+    because no run missed a host; otherwise ""."""
+    shade: tuple[str, ...] = ()
+    """A numeric setting with too many values for a legend, which is shown by a colour scale."""
+    has_curves: bool = False
+    """Whether a plot of a trade-off joins the cells of a series along the setting `x`."""
+    view: View = field(default_factory=View)
+    """The view that this layout is for. It has the user's scales and labels."""
+
+
+def find_varied_settings(cells: Sequence[PlotCell]) -> list[str]:
+    """Returns the settings in which the cells differ."""
+    names = dict.fromkeys(name for cell in cells for name in cell.settings)
+    ordered_names = [
+        *_PRIMARY_SETTINGS,
+        *(name for name in names if name not in (*_PRIMARY_SETTINGS, *_DERIVED_SETTINGS)),
+        *_DERIVED_SETTINGS,
+    ]
+    return [name for name in ordered_names if count_combinations(cells, [name]) > 1]
+
+
+def find_multivalued_settings(cells: Sequence[PlotCell]) -> list[str]:
+    """Returns the varied settings that have several values, and are not only missing in some
+    cells."""
+    return [
+        name for name in find_varied_settings(cells) if len(list_distinct_values(cells, name)) > 1
+    ]
+
+
+def choose_layout(cells: Sequence[PlotCell], view: View, quantities: Sequence[str] = ()) -> Layout:
+    """Chooses the layout for some cells. Raises `UsageError` if the view names a setting or metric
+    that the cells lack, or asks for too many lines or panels. `quantities` replace the metrics."""
+    x, hue, col = _resolve_roles(cells, view)
+    y, omitted_reach = choose_default_metrics(cells)
+    if quantities:
+        y, omitted_reach = [*dict.fromkeys(quantities)], ""
+    elif view.y or not y:
+        y = [*dict.fromkeys(resolve_metric(cells, name) for name in view.y or ["residue"])]
+        omitted_reach = ""
+    claimed = [name for name in list_claimed(cells) if name in y]
+    has_law = any(law["metric"] in y for cell in cells for law in cell.row.get("laws", ()))
+    if has_law and "nodes" not in (*hue, *col) and count_combinations(cells, ["nodes"]) > 1:
+        x = x or ["nodes"]
+    unassigned = find_distinguishing_settings(cells, [*x, *hue, *col])
+    random_settings = [name for key in view.random for name in match_settings(cells, key)[:1]]
+    kind, *roles = _assign_roles(cells, unassigned, x, hue, col, one_panel=view.panels == 1)
+    line_count = count_combinations(cells, _select_legend_settings(cells, roles[1]))
+    if line_count > MAX_LINES or any(is_numeric(cells, name) for name in random_settings):
+        candidates = dict.fromkeys([*random_settings, *unassigned])
+        unassigned = [name for name in candidates if name not in (*x, *hue, *col)]
+        kind, roles = "scatter", [*_assign_scatter_roles(cells, unassigned, x, hue), col]
+    x, hue, col = roles
+    if view.panels:
+        x = x[: view.panels] if kind == "scatter" else x
+        panels_per_metric = count_combinations(cells, col) * (len(x) if kind == "scatter" else 1)
+        if not view.y:
+            y = [*dict.fromkeys([*claimed, *y])][: max(1, view.panels // panels_per_metric)]
+    legend_settings = _select_legend_settings(cells, hue)
+    shade = tuple(name for name in hue if name not in legend_settings)
+    hue = legend_settings
+    return Layout(kind, tuple(x), tuple(y), tuple(hue), tuple(col), omitted_reach, shade, view=view)
+
+
+def _resolve_roles(cells: Sequence[PlotCell], view: View) -> tuple[list[str], list[str], list[str]]:
+    """Returns the settings that the user chose for x, hue and col, each in a list of at most one
+    name. Raises `UsageError` if the cells do not allow that choice."""
+    x, hue, col = (
+        [resolve_setting(cells, role, name)] if name else []
+        for role, name in (("x", view.x), ("hue", view.hue), ("col", view.col))
+    )
+    for role, names in (("hue", hue), ("col", col)):
+        if x and names == x and is_numeric(cells, x[0]):
+            raise UsageError(
+                f"{spell_option(role, x[0])}: that setting is already on the x axis; choose "
+                "another setting"
+            )
+    _check_value_count(cells, "hue", _select_legend_settings(cells, hue), MAX_LINES)
+    _check_value_count(cells, "col", col, MAX_PANELS)
+    return x, hue, col
+
+
+def _select_legend_settings(cells: Sequence[PlotCell], hue: Sequence[str]) -> list[str]:
+    """Returns the settings of `hue` whose values the legend lists. The first numeric setting with
+    more than `MAX_LEGEND_COLOURS` values is left out, because a colour scale shows it."""
+    with_many_values = [
+        name
+        for name in hue
+        if is_numeric(cells, name) and _compute_share_with_setting(cells, name) == 1
+        if count_combinations(cells, [name]) > MAX_LEGEND_COLOURS
+    ]
+    return [name for name in hue if name not in with_many_values[:1]]
+
+
+def find_distinguishing_settings(cells: Sequence[PlotCell], assigned: Sequence[str]) -> list[str]:
+    """Returns the settings that are needed, besides those already `assigned`, to tell all cells
+    apart. An option with one value per protocol is not needed."""
+    needed_settings = [*assigned]
+    varied_settings = find_varied_settings(cells)
+    if _is_size_derived(cells):
+        varied_settings.sort(key="nodes".__eq__)
+    for name in varied_settings:
+        separates_cells = count_combinations(cells, [*needed_settings, name]) > count_combinations(
+            cells, needed_settings
+        )
+        needs_own_lines = name in ("evidence", "protocol", RESULT)
+        if separates_cells or (needs_own_lines and name not in needed_settings):
+            needed_settings.append(name)
+    return needed_settings[len(assigned) :]
+
+
+def _is_size_derived(cells: Sequence[PlotCell]) -> bool:
+    """Returns whether the number of hosts follows from numeric parameters of the topology, such as
+    `subnets`. A plot against the hosts would then show their effect as growth in N."""
+    parameters = [
+        name
+        for name in find_varied_settings(cells)
+        if all(name.removeprefix("topology.") in cell.conditions.parameters for cell in cells)
+        if name != "nodes" and is_numeric(cells, name)
+    ]
+    with_size = count_combinations(cells, [*parameters, "nodes"])
+    return with_size == count_combinations(cells, parameters)
+
+
+def is_size_axis(cells: Sequence[PlotCell], layout: Layout, setting: str) -> bool:
+    """Returns whether the network grows along the axis of a setting, such as `nodes` or
+    `subnets`."""
+    if setting == "nodes" or layout.kind != "lines":
+        return setting == "nodes" and count_combinations(cells, ["nodes"]) > 1
+    others = [*layout.hue, *layout.shade, *layout.col]
+    return count_combinations(cells, [*others, "nodes"]) > count_combinations(cells, others)
+
+
+def _assign_roles(
+    cells: Sequence[PlotCell],
+    unassigned: list[str],
+    x: list[str],
+    hue: list[str],
+    col: list[str],
+    one_panel: bool,
+) -> tuple[Literal["lines", "dots", "scatter"], list[str], list[str], list[str]]:
+    """Distributes the `unassigned` settings over x, hue and col. Returns the kind of plot and these
+    three lists."""
+    x = x or _choose_x(cells, unassigned)
+    has_lines = is_numeric(cells, x[0])
+    unassigned = [name for name in unassigned if name not in x]
+    line_settings = ("evidence", "engine", RESULT, REPETITION, *(() if hue else ("protocol",)))
+    hue = [
+        *hue,
+        *sorted((name for name in unassigned if name in line_settings), key="protocol".__ne__),
+    ]
+    may_add_panels = not (col or one_panel)
+    for name in (name for name in unassigned if name not in line_settings):
+        if not _is_crossed(cells, name):
+            x, hue = (x, [*hue, name]) if has_lines else ([*x, name], hue)
+        elif not hue and count_combinations(cells, [name]) <= FEW_LINES:
+            hue = [name]
+        elif may_add_panels and count_combinations(cells, [*col, name]) <= MAX_PANELS:
+            col = [*col, name]
+        else:
+            hue = [*hue, name]
+    for name in ALWAYS_NAMED:
+        if name not in (*x, *hue, *col) and count_combinations(cells, [name]) > 1:
+            for role_settings in (hue, col) if has_lines else (hue, col, x):
+                if count_combinations(cells, [*role_settings, name]) == count_combinations(
+                    cells, role_settings
+                ):
+                    role_settings.append(name)
+                    break
+    return "lines" if has_lines else "dots", x, hue, col
+
+
+def _is_crossed(cells: Sequence[PlotCell], setting: str) -> bool:
+    """Returns whether every protocol ran with every value of a setting."""
+    possible_pair_count = count_combinations(cells, ["protocol"]) * len(
+        list_distinct_values(cells, setting)
+    )
+    return setting == "protocol" or (
+        count_combinations(cells, ["protocol", setting]) == possible_pair_count
+        and _compute_share_with_setting(cells, setting) == 1
+    )
+
+
+def _compute_share_with_setting(cells: Sequence[PlotCell], setting: str) -> float:
+    """Returns the share of the cells that have a value for a setting."""
+    return sum(cell.settings.get(setting) is not None for cell in cells) / len(cells)
+
+
+def _choose_x(cells: Sequence[PlotCell], unassigned: Sequence[str]) -> list[str]:
+    """Chooses the setting for the x axis: the one with the most values, a numeric one if possible.
+    Returns a list of that one name."""
+    numeric_settings = [
+        name
+        for name in unassigned
+        if is_numeric(cells, name)
+        and len(list_distinct_values(cells, name)) > 1
+        and _compute_share_with_setting(cells, name) > 0.7
+    ]
+    categorical_settings = [
+        name
+        for name in unassigned
+        if name not in ("evidence", "engine", "protocol", RESULT, REPETITION)
+        if _is_crossed(cells, name)
+    ]
+
+    def rate_as_x(name: str) -> tuple[int, bool]:
+        # In a tie, `nodes` loses: most experiments have several sizes by default, so the other
+        # setting is more likely the one that the user studies.
+        return len(list_distinct_values(cells, name)), name != "nodes"
+
+    return [max(numeric_settings or categorical_settings, key=rate_as_x, default="protocol")]
+
+
+def _assign_scatter_roles(
+    cells: Sequence[PlotCell], unassigned: Sequence[str], x: list[str], hue: list[str]
+) -> tuple[list[str], list[str]]:
+    """Returns the settings for x and for hue in a scatter plot. Non-numeric settings go to hue
+    while the legend has room. The others go to x, unless the user has chosen x."""
+    for name in sorted(unassigned, key="protocol".__ne__):
+        if (
+            not is_numeric(cells, name)
+            and count_combinations(cells, _select_legend_settings(cells, [*hue, name])) <= MAX_LINES
+        ):
+            hue = [*hue, name]
+    return x or [name for name in unassigned if name not in hue] or ["protocol"], hue
+
+
+def choose_default_metrics(cells: Sequence[PlotCell]) -> tuple[list[str], str]:
+    """Returns the metrics that get a panel by default, and the value for `Layout.omitted_reach`.
+
+    The metrics are those that the user has chosen for the table. Without a choice, they are the
+    main ones of the terminal's summary, and each metric with "overview" in `shown_in`.
+    The metric of a user's claim always has a panel.
+    """
+    rows = [cell.row for cell in cells if figures.has_result(cell.row)]
+    names, omitted_reach = _choose_headline_metrics(rows)
+    if chosen := chosen_metrics.list_available_metrics(rows):
+        shown = result_words.choose_figures(rows)
+        if shown.topic and any(result_words.has_failed(row, shown) for row in rows):
+            chosen = [*dict.fromkeys([*chosen, shown.topic.metric])]
+        names = chosen
+    else:
+        names += [name for name in shown_in("overview") if any(name in row for row in rows)]
+    names = [*dict.fromkeys([*names, *list_claimed(cells)])]
+    return names, "" if omitted_reach in names else omitted_reach
+
+
+def list_claimed(cells: Sequence[PlotCell]) -> list[str]:
+    """Returns the metrics of the user's claims that some cell has."""
+    claimed = (claim.metric for cell in cells for claim in cell.claims if claim.metric in cell.row)
+    return [*dict.fromkeys(claimed)]
+
+
+def _choose_headline_metrics(rows: Sequence[Row]) -> tuple[list[str], str]:
+    """Chooses the main metrics of these rows, usually one each for time, reach and load. Returns
+    them, and the value for `Layout.omitted_reach`."""
+    if figures.has_detection_only(rows):
+        return _choose_detection_metrics(rows), ""
+    headline = figures.of(rows)
+    if headline.topic is None:
+        return [], ""
+    reach = headline.topic.metric
+    # A cell in which nothing arrived has no time, and the headline then has none at all.
+    rows_with_time = [row for row in rows if any(name in row for name in headline.topic.times)]
+    time = headline.time or figures.of(rows_with_time).time
+    shown_metrics = [
+        figure.metric for figure in (time, figures.figure(reach), headline.cost) if figure
+    ]
+    if any(figures.hosts("cut_off", row) for row in rows) and not figures.is_saturated(rows):
+        # These hosts do not count as missed.
+        shown_metrics.insert(shown_metrics.index(reach) + 1, "hosts_cut_off")
+    if headline.topic is figures.SINGLE:
+        shown_metrics += _choose_load_metric(rows)
+    elif figures.is_saturated(rows) and any(row["topology"] != "two_subnets" for row in rows):
+        shown_metrics += [
+            name for name in figures.BUSIEST.values() if any(name in row for row in rows)
+        ]
+    names = [*dict.fromkeys(shown_metrics)]
+    if len(names) > 1 and all(map(headline.is_whole, rows)):
+        return [name for name in names if name != reach], reach
+    return names, ""
+
+
+def _choose_detection_metrics(rows: Sequence[Row]) -> list[str]:
+    has_unnoticed_failures = any(figures.figure("noticed").mean(row).value < 1 for row in rows)
+    detection_metrics = (
+        "seconds_to_last_notice",
+        *(["noticed"] if has_unnoticed_failures else []),
+        "pause_noticed",
+        figures.FALSE_RATE,
+        figures.BANDWIDTH,
+        "seconds_to_last",
+    )
+    return [name for name in detection_metrics if any(name in row for row in rows)]
+
+
+def _choose_load_metric(rows: Sequence[Row]) -> list[str]:
+    """Chooses the metric of load for single multicasts, as a list of one name. The list is empty if
+    no row has that metric for all its runs."""
+    # After a multicast has died out, idle rounds would lower the mean load per round.
+    # A program without a period has no rounds at all.
+    has_idle_rounds = any(figures.figure("died_out").mean(row).value > 0 for row in rows)
+    has_idle_rounds |= not all(
+        row.get("has_period", True) for row in rows
+    ) and figures.has_programs(rows)
+    load_metrics = [
+        name for name in _LOAD_METRICS if not (has_idle_rounds and name.endswith("_per_round"))
+    ]
+    if load_metric.CROSSINGS in load_metrics and not load_metric.has_crossings(rows):
+        load_metrics.remove(load_metric.CROSSINGS)
+    load = max(
+        load_metrics,
+        key=lambda name: (
+            sum(_covers_all_runs(row, name) for row in rows),
+            equal_terms.is_fair_load(name, rows),
+        ),
+    )
+    return [load] if any(_covers_all_runs(row, load) for row in rows) else []
+
+
+def _covers_all_runs(row: Row, metric: str) -> bool:
+    """Returns whether a row has a metric for all its valid runs, and not only for the
+    finished runs."""
+    return metric in row and (
+        metrics.load(metric).OF == "batch"
+        or cell_row.get_entry(row, metric)["n"] == figures.healthy(row)
+    )
+
+
+def match_settings(cells: Sequence[PlotCell], name: str) -> list[str]:
+    """Returns the settings that a name typed by the user may refer to. The name may be any key of
+    `--set` or `--over`."""
+    setting_names = [*dict.fromkeys(setting for cell in cells for setting in cell.settings)]
+    if (
+        name == "loss" and len(list_distinct_values(cells, name)) < 2
+    ):  # as the terminal's table calls it
+        return ["loss_ratio"]
+    if name in setting_names:
+        return [name]
+    table, field = name.partition(".")[0], name.rpartition(".")[2]
+    if fault_match := re.fullmatch(r"faults\.(\d+)\.\w+", name):
+        index = int(fault_match[1])
+        kinds = max(([fault.kind for fault in cell.conditions.faults] for cell in cells), key=len)
+        if index >= len(kinds):
+            return []
+        kind, occurrence = kinds[index], kinds[: index + 1].count(kinds[index])
+        name_parts = (
+            ["faults"] if field == "kind" else [f"{kind}.{field}", f"{kind}.{occurrence}.{field}"]
+        )
+        return [match for part in name_parts for match in _match_name_part(setting_names, part)]
+    if table == "topology" and (of_impairment := ".".join(name.split(".")[-2:])) in setting_names:
+        return [of_impairment]
+    if table in ("grid", "run", "protocol", "topology"):
+        return (
+            [f"{table}.{field}"]
+            if f"{table}.{field}" in setting_names
+            else _match_name_part(setting_names, field)
+        )
+    return _match_name_part(setting_names, name)
+
+
+def _match_name_part(setting_names: Sequence[str], part: str) -> list[str]:
+    """Returns the setting named `part`, or else the settings that have `part` between the dots of
+    their names."""
+    return (
+        [part]
+        if part in setting_names
+        else [name for name in setting_names if f".{part}." in f".{name}."]
+    )
+
+
+def resolve_setting(cells: Sequence[PlotCell], role: str, name: str) -> str:
+    """Returns the setting that the user means by `name`. Raises `UsageError` if none or several
+    match."""
+    matches = [
+        setting for setting in match_settings(cells, name) if list_distinct_values(cells, setting)
+    ]
+    varied_settings = find_multivalued_settings(cells)
+    varied_matches = [setting for setting in matches if setting in varied_settings]
+    advice = advise_label([cell.row for cell in cells])
+    varied_words = f"the runs vary {', '.join(varied_settings) or 'nothing'}{advice}"
+    if name == "source" and not varied_matches and name not in matches:  # each fault has a `source`
+        raise UsageError(
+            f"{spell_option(role, name)}: the source was not varied as a setting; {varied_words}"
+        )
+    matches = varied_matches or matches
+    if len(matches) == 1:
+        return matches[0]
+    if matches:
+        raise UsageError(
+            f"{spell_option(role, name)}: this is ambiguous, and could mean "
+            f"{' or '.join(matches)}; choose one"
+        )
+    if role == "x" and not any(setting.startswith(f"{name}_") for setting in varied_settings):
+        _refuse_time_series(role, name)
+    setting_names = {setting for cell in cells for setting in cell.settings}
+    if role != "where":
+        setting_names |= {"router", "level", SUBNET}
+    prefix_matches = [setting for setting in varied_settings if setting.startswith(name)]
+    suggestion = (
+        f" did you mean {' or '.join(prefix_matches)}?"
+        if prefix_matches
+        else _suggest_name(name, [*setting_names, *(metrics.names() if role == "x" else ())])
+    )
+    problem = f"these runs have no such setting;{suggestion}"
+    if name in metrics.names():
+        problem = (
+            f"that is a metric, which only {spell_option('x')} and {spell_option('y')} accept;"
+        )
+    raise UsageError(f"{spell_option(role, name)}: {problem} {varied_words}")
+
+
+def resolve_metric(cells: Sequence[PlotCell], name: str, role: str = "y") -> str:
+    """Returns the name if some cell has this metric, and otherwise raises `UsageError`."""
+    measured_metrics = [
+        metric for metric in metrics.names() if any(metric in cell.row for cell in cells)
+    ]
+    if name in measured_metrics:
+        return name
+    _refuse_time_series(role, name)
+    if name not in metrics.names() and match_settings(cells, name):
+        raise UsageError(
+            f"{spell_option(role, name)}: that is a setting, not a metric; to draw one line per "
+            f"value, use {spell_option('hue', name)}"
+        )
+    if any(equal_terms.is_unmeasurable(name, cell.row) for cell in cells):
+        reason, *_ = equal_terms.explain_unmeasurable_loads([cell.row for cell in cells])
+        raise UsageError(f"{spell_option(role, name)}: {reason}")
+    if not measured_metrics:
+        raise UsageError("all runs are void, so there is nothing to draw; run the experiment again")
+    rows = [cell.row for cell in cells]
+    has_core = any("core_routers" in row for row in rows)
+    if name.startswith("core_") and not has_core and (loads := load_metric.choose_loads(rows)):
+        raise UsageError(
+            f"{spell_option(role, name)}: the network has no core; try "
+            f"{spell_option(role, loads[0].metric)}"
+        )
+    raise UsageError(
+        f"{spell_option(role, name)}: these runs have no such "
+        f"metric;{_suggest_name(name, measured_metrics)} the available metrics are "
+        f"{', '.join(measured_metrics)}"
+    )
+
+
+def _refuse_time_series(role: str, name: str) -> None:
+    """Raises `UsageError` if an unknown name asks for the spread over time, which other plots
+    show."""
+    if name.casefold() in _COURSE_OF_RUN[role]:
+        command = choose_spelling("testbed plot RUN infection_curve", 'plot("infection_curve")')
+        raise UsageError(
+            f"{spell_option(role, name)}: this plot has one point for each cell; for the infected "
+            f"hosts in each round, use {command}, or arrival_times for seconds; for the core's "
+            f"load over time, use {spell_option('x', 'time')}"
+        )
+
+
+def _suggest_name(name: str, valid_names: Sequence[str]) -> str:
+    close_matches = get_close_matches(name.casefold(), valid_names)
+    return f" did you mean {' or '.join(close_matches)}?" if close_matches else ""
+
+
+def _check_value_count(
+    cells: Sequence[PlotCell], role: str, settings: Sequence[str], limit: int
+) -> None:
+    """Raises `UsageError` if the settings of a role would need more than `limit` lines or
+    panels."""
+    if (value_count := count_combinations(cells, settings)) > limit:
+        raise UsageError(
+            f"{spell_option(role, settings[0])}: it has {value_count} values, but a plot can show "
+            f"at most {limit}; try {spell_option('x', settings[0])}"
+        )

@@ -1,0 +1,231 @@
+"""The general plot with the time on the x axis: the core's mean load in each interval, with its
+confidence band. Faults and changes of loss are shaded."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import NamedTuple
+
+import numpy as np
+import pandas as pd
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+from matplotlib.patches import Patch
+
+from testbed.analysis.queries import played_faults
+from testbed.analysis.queries.load import over_time
+from testbed.errors import UsageError
+from testbed.records.tables import RunTables
+from testbed.reports.plots.general import drawing, labels, layout, scales
+from testbed.reports.plots.general.cells import (
+    SUBNET,
+    PlotCell,
+    cells_of,
+    group_cells,
+    make_comparable,
+)
+from testbed.reports.plots.general.drawing import Panel
+from testbed.reports.plots.general.points import Point
+from testbed.reports.plots.style import text_fitting, theme
+from testbed.reports.plots.view import View
+from testbed.spelling import spell_option
+
+TIME = "time_s"
+_MARKERS = 8
+"""The markers per line. They only tell the lines apart in greyscale."""
+_SHADES = ("#dcdcdc", "#f7e8a8", "#d9ccf0", "#c6e8d5")
+"""The colours of the kinds of fault, which are paler than any line."""
+
+
+class _Load(NamedTuple):
+    column: str
+    unit: str
+    is_per_round: bool = False
+    factor: float = 1.0
+
+
+_LOADS = {
+    "core_packets_per_round": _Load("core_packets", "packets per round", is_per_round=True),
+    "core_packets_per_second": _Load("core_packets", "packets per second"),
+    "core_bytes_per_round": _Load("core_bytes", "bytes per round", is_per_round=True),
+    "core_bytes_per_second": _Load("core_bytes", "bytes per second"),
+    "core_mbit_per_second": _Load("core_bytes", "Mbit/s", factor=8e-6),
+}
+
+
+def is_requested(tables: Sequence[RunTables], view: View) -> bool:
+    """Returns whether the view asks for the time, and not for a user's setting of that name."""
+    return view.x in ("time", TIME) and not _is_setting(tables, view.x)
+
+
+def _is_setting(tables: Sequence[RunTables], name: str) -> bool:
+    return any(name in cell.settings for cell in cells_of(tables))
+
+
+def draw(tables: Sequence[RunTables], view: View) -> Figure:
+    """Draws the loads `view.y` over time. Raises `UsageError` if no valid run has a series, or if
+    the view does not fit."""
+    option = spell_option("x", view.x)
+    over_time.require_series(tables, option)
+    for name in view.y:
+        if name not in _LOADS:
+            raise UsageError(
+                f"{spell_option('y', name)}: {option} applies only to the core's load; choose one "
+                f"of {', '.join(_LOADS)}"
+            )
+    for role, name in ("hue", view.hue), ("col", view.col):
+        if name in ("router", "level", SUBNET) and not _is_setting(tables, name):
+            raise UsageError(
+                f"{spell_option(role, name)}: only the whole core is recorded over time; omit "
+                f"this option or {option}"
+            )
+    whole_cells, series = [], []
+    for each in tables:
+        for cell in cells_of([each]):
+            if found := over_time.select_series(each, cell.row["cell"]):
+                # The layout needs a numeric setting for the x axis. Its value is never shown.
+                whole_cells.append(replace(cell, settings={**cell.settings, TIME: 1}, claims={}))
+                series.append(found)
+    if not series:
+        raise UsageError(
+            f"{option}: every run with a series is void or shorter than a round; run the "
+            "experiment again, with longer runs"
+        )
+    cells = make_comparable(whole_cells)
+    lengths_s = {length for each in series for length in each.rounds_s.values()}
+    has_rounds = len(lengths_s) == 1 and not any(cell.conditions.is_program for cell in cells)
+    y = view.y or ["core_packets_per_round" if has_rounds else "core_packets_per_second"]
+    roles = layout.choose_layout(cells, replace(view, x=TIME, random=()), y)
+    if roles.kind != "lines":
+        raise UsageError(
+            f"{option}: {len(cells)} configurations are too many for one plot; select some with "
+            f"{spell_option('where')}"
+        )
+    plot = TimePlot(cells, roles, None, by_cell=dict(zip(cells, series, strict=True)))
+    omitted = len(cells_of(tables)) - len(cells)
+    note = f"Not drawn: {omitted} of {omitted + len(cells)} configurations without a series."
+    with theme.style_context():
+        return plot.make_figure("core load over time", "", note if omitted else "")
+
+
+@dataclass
+class TimePlot(drawing.Plot):
+    """`layout.y` has keys of `_LOADS`. Each cell is one line."""
+
+    by_cell: Mapping[PlotCell, over_time.Series] = field(default_factory=dict)
+
+    @cached_property
+    def points(self) -> Mapping[tuple[str, PlotCell], Point]:
+        return {}
+
+    @cached_property
+    def parts(self) -> Mapping[str, Mapping[str, Sequence[PlotCell]]]:
+        return {name: {"": self.cells} for name in self.layout.y}
+
+    @cached_property
+    def curves(self) -> Mapping[tuple[str, PlotCell], pd.DataFrame]:
+        curves = {}
+        for name in self.layout.y:
+            load = _LOADS[name]
+            for cell, series in self.by_cell.items():
+                curve = series.average(load.column, per_round=load.is_per_round, level=theme.LEVEL)
+                curve[["mean", "low", "high"]] *= load.factor
+                curves[name, cell] = curve
+        return curves
+
+    @cached_property
+    def spans(self) -> Mapping[PlotCell, Sequence[played_faults.Span]]:
+        return {
+            cell: played_faults.find_spans(series.tables, series.rounds_s.keys())
+            for cell, series in self.by_cell.items()
+        }
+
+    @cached_property
+    def shades(self) -> Mapping[str, str]:
+        """The colour of each kind of fault."""
+        kinds = dict.fromkeys(span.kind for spans in self.spans.values() for span in spans)
+        return {kind: _SHADES[place % len(_SHADES)] for place, kind in enumerate(kinds)}
+
+    def _draw_panel(self, axes: Axes, panel: Panel, panel_size: Sequence[float]) -> None:
+        curves = pd.concat([self.curves[panel.metric, cell] for cell in self.cells])
+        # The band of two or three runs may be so wide that it would flatten the lines.
+        top = min(curves[["mean", "high"]].max().max(), 1.5 * curves["mean"].max())
+        y_scale = scales.Scale(0, top)
+        if self.layout.view.yscale == "log":
+            y_scale = self._make_log_scale("y", "core load", y_scale, [*curves["mean"]])
+        self._set_axis(axes, "y", y_scale, "core load", _LOADS[panel.metric].unit, panel_size)
+        x_scale = scales.Scale(0, (curves[TIME] + curves["duration_s"]).max())
+        if self.layout.view.xscale == "log":
+            x_scale = x_scale.as_log([*(curves[TIME] + curves["duration_s"] / 2)])
+        self._set_axis(axes, "x", x_scale, "time", "s", panel_size)
+        for place, cell in enumerate(panel.cells):
+            self._draw_curve(axes, cell, self.curves[panel.metric, cell], place / len(panel.cells))
+            self._shade_faults(axes, cell, place if _has_unequal_faults(panel.cells) else None)
+        self._set_panel_title(axes, panel, panel_size)
+
+    def _draw_curve(self, axes: Axes, cell: PlotCell, curve: pd.DataFrame, shift: float) -> None:
+        """Draws a cell's line and band. `shift` (0..1) staggers the markers of several lines."""
+        style, middles_s = self.styles[cell], curve[TIME] + curve["duration_s"] / 2
+        colour, step = style["color"], math.ceil(len(curve) / _MARKERS)
+        axes.fill_between(middles_s, curve["low"], curve["high"], color=colour, alpha=0.2, lw=0)
+        has_all_runs = curve["runs"] == curve["runs"].max()
+        if not has_all_runs.all():
+            axes.plot(middles_s, curve["mean"], color=colour, lw=style["lw"] / 2, alpha=0.6)
+        style = style | {"markevery": (int(shift * step), step), "lw": 0.8 * style["lw"]}
+        name = self._name_series(cell, self.layout.hue or ["protocol"])
+        axes.plot(middles_s, curve["mean"].where(has_all_runs), **style, label=name)
+
+    def _shade_faults(self, axes: Axes, cell: PlotCell, bar_row: int | None) -> None:
+        """Shades a cell's faults. With `bar_row`, a bar in the cell's colour marks them too."""
+        for kind, begin_s, end_s in self.spans[cell]:
+            colour = self.shades[kind]
+            if end_s == begin_s:
+                axes.axvline(begin_s, color=colour, lw=theme.scale_mark(3), zorder=0.4)
+            else:
+                layer = 0.3 / (1 + end_s - begin_s)  # a long fault must not hide a short one
+                axes.axvspan(begin_s, end_s, fc=colour, ec="white", lw=0.5, zorder=layer, gid=kind)
+            if bar_row is not None:
+                height = 1 - 0.025 * (1 + bar_row)
+                bar = {"color": self.styles[cell]["color"], "lw": theme.scale_mark(3)}
+                place = axes.get_xaxis_transform()
+                axes.plot([begin_s, end_s], [height] * 2, **bar, transform=place)
+
+    def _make_legend(self) -> text_fitting.Entries:
+        shades = [(Patch(color=colour), kind) for kind, colour in self.shades.items()]
+        return [*super()._make_legend(), *shades]
+
+    def _make_table(self) -> pd.DataFrame:
+        varied = layout.find_multivalued_settings(self.cells)
+        settings = dict.fromkeys(["protocol", *(name for name in varied if name != "network")])
+        frames = []
+        for (name, cell), curve in self.curves.items():
+            columns = {setting: cell.settings.get(setting) for setting in settings}
+            frames.append(pd.DataFrame(columns | {"metric": name}, curve.index).join(curve))
+        return pd.concat(frames, ignore_index=True)
+
+    def _make_footnote(self, note: str) -> str:
+        conditions = labels.describe_conditions(self.cells, replace(self.layout, y=()))
+        return " ".join(filter(None, [*self._explain_curves(), *self.axis_notes, note, conditions]))
+
+    def _explain_curves(self) -> Iterator[str]:
+        curves = pd.concat(self.curves.values())
+        level = theme.LEVEL if np.isfinite(curves["low"]).any() else None
+        counts = [curve["runs"].max() for curve in self.curves.values()]
+        lengths = theme.join_distinct(float(f"{each:.3g}") for each in curves["duration_s"])
+        yield f"{theme.describe_run_counts(counts, level)}, in intervals of {lengths} s."
+        if any(curve["runs"].nunique() > 1 for curve in self.curves.values()):
+            yield "Thin lines: only the runs that had not ended."
+        if any(series.is_shared for series in self.by_cell.values()):
+            yield "A program's concurrent runs are counted together, as one run."
+        if self.shades:
+            yield "Shaded: a fault is in force in at least one run."
+        panels = group_cells(self.cells, self.layout.col).values()
+        if self.shades and any(map(_has_unequal_faults, panels)):
+            yield "The bars at the top show which line has the fault."
+
+
+def _has_unequal_faults(cells: Sequence[PlotCell]) -> bool:
+    return any(cell.conditions.faults != cells[0].conditions.faults for cell in cells)

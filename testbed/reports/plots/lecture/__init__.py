@@ -1,0 +1,1 @@
+"""The plots that illustrate the lecture's claims, one per file."""

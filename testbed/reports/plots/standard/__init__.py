@@ -1,0 +1,1 @@
+"""The plots that apply to most experiments, one per file."""

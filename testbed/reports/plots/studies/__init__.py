@@ -1,0 +1,1 @@
+"""The plots of the case studies and of the testbed's own checks, one per file."""

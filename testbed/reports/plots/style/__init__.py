@@ -1,0 +1,1 @@
+"""What plots share: the `theme` with its colours and texts, captions, fonts, ticks and legends."""

@@ -1,0 +1,39 @@
+"""What every reader of a stored result must know before it tests the user's claims on it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from testbed.analysis.queries.cell_conditions import read_conditions
+from testbed.experiment.expect.bound import read_bounds
+from testbed.records import run_directory, unfinished
+from testbed.records.tables import RunTables
+from testbed.verdicts.bounds.cell_obstacles import Obstacle
+
+_UNFINISHED = Obstacle("the result is unfinished; resume it first")
+_LATER_NOTE = "These claims were stated after the runs; confirm them with a new seed."
+
+
+def leave_open_if_unfinished(folder: Path, trials: Sequence[RunTables]) -> list[RunTables]:
+    """Returns the tables of the run or sweep in `folder`. If it is unfinished, no claim is decided
+    on them, because a missing cell might refute it."""
+    is_sweep = (folder / run_directory.SWEEP).is_file()
+    planned = (
+        len(run_directory.read_manifest(folder, run_directory.SWEEP)["trials"]) if is_sweep else 1
+    )
+    if len(trials) < planned or unfinished.is_unfinished(folder):
+        return [*map(_leave_claims_open, trials)]
+    return [*trials]
+
+
+def _leave_claims_open(tables: RunTables) -> RunTables:
+    by_metric = {bound.metric: _UNFINISHED for bound in read_bounds(tables.manifest)}
+    obstacles = dict.fromkeys(read_conditions(tables), by_metric)
+    return replace(tables, manifest={**tables.manifest, "obstacles": obstacles})
+
+
+def describe_later_claims(tables: RunTables) -> list[str]:
+    """Returns a note if the claims of these tables were stated after the runs."""
+    return [_LATER_NOTE] if "later_claims" in tables.manifest else []

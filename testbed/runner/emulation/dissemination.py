@@ -1,0 +1,191 @@
+"""The main loop for a batch of multicasts on hosts: starts them, injects faults, and ends them.
+
+A run ends when all correct nodes (up and connected) have the multicast, no failed
+node will come back, `linger_rounds` have passed, and a protocol that stops by itself has stopped.
+At the latest, it ends at its time limit, the `Horizon`.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import deque
+from collections.abc import Callable
+
+from testbed.emulator.hosts.fault_injector import FaultInjector
+from testbed.emulator.hosts.session import Session
+from testbed.experiment import Cell
+from testbed.experiment.plan.batches import Batch
+from testbed.experiment.plan.horizon import Horizon
+from testbed.experiment.plan.link_state import find_fixed_concurrency, runs_interfere
+from testbed.experiment.plan.replicates import Replicate, compute_spacing_s
+from testbed.experiment.probes import protocol_traits
+from testbed.progress import Progress
+from testbed.runner.emulation.ending import EndDetector
+from testbed.runner.emulation.load_meter import LoadMeter
+
+POLL_TIMEOUT_S = 0.02
+"""The longest wait for a message from the agents. With a longer one, the death of an agent would be
+noticed later."""
+
+
+class Dissemination:
+    """Runs one batch of multicasts in a session."""
+
+    def __init__(
+        self,
+        session: Session,
+        batch: Batch,
+        cell: Cell,
+        round_s: float,
+        meter: LoadMeter,
+        progress: Progress,
+    ) -> None:
+        self.fault_injector = FaultInjector(session, cell.faults, batch.timeline, round_s)
+        self._end_detector = EndDetector(session, cell, round_s, self.fault_injector)
+        self._session = session
+        self._batch = batch
+        """The runs to carry out, with the timeline of their faults."""
+        self._node_count = cell.nodes
+        self._meter = meter
+        self._progress = progress
+        self._round_ns = round_s * 1e9
+        self._horizons = {run: Horizon(cell, round_s) for run in batch.runs}
+        self._linger_ns = int(cell.run.linger_rounds * round_s * 1e9)
+        """How long a run goes on after the last correct node has the multicast."""
+        self._concurrency, self._spacing_s = len(batch.replicates), compute_spacing_s(cell)
+        if user_concurrency := find_fixed_concurrency(cell):
+            self._concurrency = min(user_concurrency, self._concurrency)
+            self._spacing_s = round_s / self._concurrency
+        self._runs_interfere = runs_interfere(cell)
+        """Whether a run can leave state on the links, such as a queue, that affects the next
+        run."""
+        self._waiting_runs = deque(batch.replicates)
+        self._active_runs: dict[int, Replicate] = {}
+        self._infected_nodes: dict[int, set[int]] = {}
+        """By run, the nodes that have the multicast."""
+        self._ever_infected_nodes: dict[int, set[int]] = {}
+        """By run, the nodes that ever had the multicast, even if they lost it in a restart."""
+        self._forgets_on_restart = protocol_traits.forgets_on_restart(cell)
+        """Whether a node loses its multicasts when it restarts."""
+        self._completed_at_ns: dict[int, int] = {}
+        """By run, the time since which all correct nodes have had the multicast."""
+
+    def run(
+        self, start_on_agents: Callable[[list[Replicate]], None], on_end: Callable[[int], None]
+    ) -> None:
+        """Runs the batch to its end. Its faults last until the caller ends the `fault_injector`.
+
+        If no fault occurs after the start, the runs start one by one. Otherwise they start
+        together, so that each fault hits all of them at the same point.
+
+        `start_on_agents` starts runs and records their start time. `on_end` gets the number of runs
+        that have just ended.
+        """
+        self.fault_injector.begin()
+        if self._batch.timeline.settled:
+            # One new multicast at a time keeps the load even.
+            next_start_s = time.monotonic()
+            while self._waiting_runs or self._active_runs:
+                if len(self._active_runs) < self._concurrency and time.monotonic() >= next_start_s:
+                    self._start_runs(start_on_agents, 1)
+                    next_start_s = time.monotonic() + self._spacing_s
+                self._poll_agents(self._spacing_s)
+                on_end(self._stop_finished_runs())
+        else:
+            self._start_runs(start_on_agents, len(self._waiting_runs))
+            while self._active_runs:
+                self._poll_agents(self.fault_injector.next_s - self.fault_injector.seconds())
+                self.fault_injector.advance()
+                self._forget_restarted_nodes()
+                on_end(self._stop_finished_runs())
+
+    def _start_runs(self, start_on_agents: Callable[[list[Replicate]], None], count: int) -> None:
+        new_runs = [
+            self._waiting_runs.popleft() for _ in range(min(count, len(self._waiting_runs)))
+        ]
+        if new_runs:
+            # The previous run must leave no state on the links.
+            if self._runs_interfere and not self._active_runs:
+                self._session.wait_until_idle()
+                self._session.shaping.redraw_states()
+            start_on_agents(new_runs)
+            self.fault_injector.start_ns = self._batch.replicates[0].start_ns
+            if new_runs[0] is self._batch.replicates[0]:
+                self._meter.follow(new_runs[0])
+        for replicate in new_runs:
+            self._active_runs[replicate.order.run] = replicate
+            self._infected_nodes[replicate.order.run] = set()
+            self._ever_infected_nodes[replicate.order.run] = set()
+
+    def _poll_agents(self, timeout_s: float) -> None:
+        """Records the infections that agents report within `timeout_s`, and updates the progress
+        display. The death of an agent voids all active runs. Also reads the core when due."""
+        timeout_s = min(timeout_s, (self._meter.due_ns - self._session.now_ns()) / 1e9)
+        for run, node in self._session.infections(max(0.0, min(timeout_s, POLL_TIMEOUT_S))):
+            if run in self._active_runs:
+                self._infected_nodes[run].add(node)
+                self._ever_infected_nodes[run].add(node)
+                infected_share = len(self._ever_infected_nodes[run]) / self._node_count
+                self.fault_injector.playback.reached(infected_share, self.fault_injector.seconds())
+                rounds = (self._session.now_ns() - self._active_runs[run].start_ns) / self._round_ns
+                self._progress.reached(
+                    run, len(self._infected_nodes[run]), self._node_count, rounds
+                )
+        self._meter.read_if_due(self.fault_injector.next_s - self.fault_injector.seconds())
+        if self._progress.wants_core():
+            _, counts = self._session.sample_core()
+            self._progress.crossed(sum(count.packets for count in counts))
+        for death in self._session.deaths():
+            for replicate in self._active_runs.values():
+                replicate.reasons.append(death)
+
+    def _forget_restarted_nodes(self) -> None:
+        """Counts restarted nodes as uninfected again, if the protocol loses its state in a
+        restart."""
+        for nodes in self._infected_nodes.values() if self._forgets_on_restart else ():
+            nodes -= self.fault_injector.restarted
+        self.fault_injector.restarted.clear()
+
+    def _stop_finished_runs(self) -> int:
+        """Ends the runs that are over; returns their number."""
+        now_ns = self._session.now_ns()
+        ended_runs = []
+        for run, replicate in self._active_runs.items():
+            correct_nodes = self.fault_injector.state.correct(self._batch.source(replicate))
+            is_complete = (
+                not self.fault_injector.playback.returning
+                and correct_nodes <= self._infected_nodes[run]
+            )
+            if is_complete:
+                # Sources report their multicast while they prepare, before the run starts.
+                self._completed_at_ns.setdefault(run, max(now_ns, replicate.start_ns))
+            else:
+                self._completed_at_ns.pop(run, None)
+            has_lingered = now_ns >= self._completed_at_ns.get(run, now_ns + 1) + self._linger_ns
+            horizon, elapsed_ns = self._horizons[run], now_ns - replicate.start_ns
+            if is_complete:
+                is_past_horizon = elapsed_ns > horizon.end_ns
+            else:
+                is_check_due = elapsed_ns > horizon.next_ns
+                is_past_horizon = is_check_due and not horizon.check(
+                    len(self._infected_nodes[run]),
+                    self.fault_injector.state,
+                    self._end_detector.is_still_active(replicate, horizon, now_ns),
+                )
+            is_over = (has_lingered or is_past_horizon) and not (
+                is_complete and self._end_detector.is_still_active(replicate, horizon, now_ns)
+            )
+            if is_over or replicate.reasons:
+                replicate.faulty = frozenset(range(self._node_count)) - correct_nodes
+                self._end_detector.record_end(replicate, now_ns)
+                ended_runs.append(run)
+        if ended_runs:
+            self._session.stop(ended_runs)
+            for run in ended_runs:
+                del (
+                    self._active_runs[run],
+                    self._infected_nodes[run],
+                    self._ever_infected_nodes[run],
+                )
+                self._completed_at_ns.pop(run, None)
+        return len(ended_runs)

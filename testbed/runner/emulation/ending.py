@@ -1,0 +1,68 @@
+"""Decides when a run on hosts ends: after the last delivery, once its protocol has stopped sending.
+
+Each agent reports whether it still has something to send, and the time of its latest message. A run
+is *quiet* if no agent has anything left to send, and every message in flight has had time to
+arrive.
+"""
+
+from __future__ import annotations
+
+from agents.runtime.activity import SPACING_NS
+from testbed.emulator.hosts.fault_injector import FaultInjector
+from testbed.emulator.hosts.session import Session
+from testbed.emulator.shaping.backend import has_rates
+from testbed.experiment import Cell
+from testbed.experiment.plan.horizon import Horizon
+from testbed.experiment.plan.replicates import Replicate
+from testbed.records.fidelity.health import MAX_LATE_SHARE
+from testbed.runner.run_tables import crossing_time_s
+
+
+class EndDetector:
+    """Detects the end of each run of a batch. Times are nanoseconds on the agents' clock."""
+
+    def __init__(
+        self, session: Session, cell: Cell, round_s: float, fault_injector: FaultInjector
+    ) -> None:
+        self._session, self._fault_injector = session, fault_injector
+        self._has_queues = has_rates(session.graph)
+        can_delays_change = any(
+            fault.profile or fault.reroute_s is not None for fault in cell.faults
+        )
+        max_delay_s = max(
+            crossing_time_s(cell), session.shaping.longest_s if can_delays_change else 0
+        )
+        # The last message may be delayed by the network, by a late agent (at most `MAX_LATE_SHARE`
+        # of a round, or the run is void), and by the interval between an agent's reports.
+        self._required_silence_ns = (max_delay_s + MAX_LATE_SHARE * round_s) * 1e9 + 2 * SPACING_NS
+        """How long no agent may report any activity before a run counts as quiet."""
+        self._last_queued_ns = 0
+        """The last time at which a packet was seen in the queue of a link."""
+
+    def is_still_active(self, replicate: Replicate, horizon: Horizon, now_ns: int) -> bool:
+        """Returns whether the run must go on, because it waits for its protocol to fall silent, and
+        that has not happened yet."""
+        if not replicate.order.until_quiet or now_ns > replicate.start_ns + horizon.longest_ns:
+            return False
+        return not self._is_quiet(replicate, now_ns)
+
+    def record_end(self, replicate: Replicate, now_ns: int) -> None:
+        """Records the end of a run. Call it before the agents get the command to stop."""
+        replicate.stop_ns = now_ns
+        if replicate.order.until_quiet and self._is_quiet(replicate, now_ns):
+            last_message_ns = self._session.activity(replicate.order.run).last_message_ns
+            replicate.note_quiet(last_message_ns)
+
+    def _is_quiet(self, replicate: Replicate, now_ns: int) -> bool:
+        activity, fault_state = (
+            self._session.activity(replicate.order.run),
+            self._fault_injector.state,
+        )
+        if activity.busy - fault_state.failed or fault_state.holds_messages(
+            self._fault_injector.playback
+        ):
+            return False
+        if self._has_queues and self._session.shaping.held():
+            self._last_queued_ns = now_ns
+        silent_since_ns = max(activity.reported_ns, self._last_queued_ns, replicate.start_ns)
+        return now_ns > silent_since_ns + self._required_silence_ns

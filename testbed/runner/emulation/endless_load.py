@@ -1,0 +1,81 @@
+"""Voids real-time runs of users' protocols whose load is limited only by the machine's speed.
+
+If every message triggers another over links without delay, the agents are never idle, and the load
+says nothing about the protocol. In the simulator, the clock of such a run never advances. So a busy
+run is simulated once, to distinguish it from a run that merely sends many messages.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from inspect import signature
+
+import pandas as pd
+
+from agents import registry
+from agents.runtime import endless
+from agents.runtime.watchdog import Hung
+from testbed.experiment.plan import virtual_time
+from testbed.experiment.plan.replicates import Replicate
+from testbed.experiment.plan.void_reasons import FAILED, VoidReason
+from testbed.experiment.programs import catalog
+from testbed.simulator.sandbox import captured_output
+from testbed.simulator.sandbox.watchdog import time_limit
+
+BUSY_SENDS_PER_ROUND = 5
+"""A run is simulated if a host has sent more than this many messages a round. An endless exchange
+that is on time sends at least as many, because each of its two hops takes less than a tenth of a
+round."""
+
+_REASON = VoidReason(
+    "the load was limited by the machine, because the agents were never idle: either every message "
+    "triggers another over links without delay, or a timer keeps rescheduling itself in the past",
+    FAILED,
+)
+
+
+def void_runs(replicates: Sequence[Replicate], events: pd.DataFrame) -> None:
+    """Voids the runs of each cell whose agents answer each other without end."""
+    user_runs = [each for each in replicates if _is_users_protocol_in_real_time(each)]
+    if not user_runs:
+        return
+    sends = events.loc[events["event"] == "send", ["run", "host"]]
+    max_sends = sends.value_counts().groupby("run").max()
+    busy_run_by_cell: dict[int, Replicate] = {}
+    for each in user_runs:
+        rounds = (each.stop_ns - each.start_ns) / 1e9 / each.order.round_s
+        if max_sends.get(each.order.run, 0) > BUSY_SENDS_PER_ROUND * rounds:
+            busy_run_by_cell.setdefault(each.cell.index, each)
+    endless_cells = {cell for cell, run in busy_run_by_cell.items() if _does_simulation_stall(run)}
+    for each in user_runs:
+        if each.cell.index in endless_cells:
+            each.reasons.insert(0, _REASON)
+
+
+def _is_users_protocol_in_real_time(replicate: Replicate) -> bool:
+    source = replicate.cell.protocol_source
+    return source.endswith(".py") and not (
+        catalog.find(source) or virtual_time.uses_skip_clock(replicate.cell)
+    )
+
+
+@captured_output.capture_output()
+def _does_simulation_stall(replicate: Replicate) -> bool:
+    """Simulates a run without its faults, and returns whether endless events at one instant keep
+    the clock from advancing."""
+    from testbed.simulator.events.engine import Simulation, StandstillError  # rarely needed
+    from testbed.simulator.events.unicast_paths import Network
+
+    order, network = replicate.order, Network(replicate.cell.graph())
+    arguments = order._arguments(signature(Simulation).parameters)
+    arguments["sources"] = order.sources if order.messages else []
+    arguments["max_events"] = endless.max_events_on_hosts(network.nodes)
+    try:
+        with time_limit():
+            simulation = Simulation(network, registry.load(order.protocol), **arguments)
+            simulation.advance(order.first_ns + replicate.stop_ns - replicate.start_ns)
+    except StandstillError:
+        return True
+    except (Hung, Exception):  # the hosts report errors of the protocol
+        return False
+    return False

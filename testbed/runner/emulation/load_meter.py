@@ -1,0 +1,243 @@
+"""Reads the routers' packet counters during a session, and adds the differences to the tables.
+
+The packets of agents carry their run number, so each run is counted separately. The packets of an
+external program do not, so its runs are counted together, as one batch.
+"""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from itertools import pairwise, starmap
+
+import numpy as np
+
+from testbed.emulator.hosts.session import Session
+from testbed.experiment import Cell
+from testbed.experiment.plan.replicates import Replicate
+from testbed.records import load_series, loads
+from testbed.records.fidelity.packet_counts import Count, select_leaving_core
+from testbed.runner.run_tables import RunTableBuffer, is_read_each_round
+
+_ANY_RUN = -1
+"""The key in `Snapshot.counts` for the packets of an external program, which have no run number."""
+
+_LEAD_NS = 2_000_000
+"""In real time, the core is read this long before a round ends. Otherwise the reading would compete
+with the faults and synchronous rounds that are due then, and split their packets at random."""
+
+_REST = 9
+"""In real time, a reading is followed by a pause that is this many times as long. So a large core
+is read less often than once per round, and does not make the agents late."""
+
+_CoreLoads = tuple[int, dict[int, load_series.Reading]]
+"""The time of a reading on the agents' clock, and the core's load by key in `Snapshot.counts`."""
+
+
+@dataclass(frozen=True)
+class Snapshot:
+    """The counters of some routers at one time."""
+
+    times_ns: dict[str, int] = field(default_factory=dict)
+    """When each router was read, on the agents' clock."""
+    counts: dict[int, list[Count]] = field(default_factory=dict)
+    """The counter values of all routers that were read, by run number."""
+
+    @property
+    def time_ns(self) -> int:
+        """Returns the time of the earliest reading. That is a core router's, because the core is
+        read first."""
+        return min(self.times_ns.values())
+
+
+class LoadMeter:
+    """Measures the traffic through the routers of one session."""
+
+    def __init__(self, session: Session, tables: RunTableBuffer) -> None:
+        self._session = session
+        self._tables = tables
+        self.due_ns = math.inf
+        """When `read_if_due` will next read the core, on the agents' clock."""
+        self._followed: Replicate | None = None
+        self._series: list[_CoreLoads] = []
+        """The readings during the current runs."""
+        self._reading_ns = 0
+        """The CPU time that the last of these readings took."""
+
+    def follow(self, run: Replicate) -> None:
+        """Schedules readings of the core in the rounds of a run that has just started, if its cell
+        has a series. They also cover the runs that share the network with it."""
+        if is_read_each_round(run.cell):
+            self._followed = run
+            self._schedule_reading(run.start_ns)
+
+    def _schedule_reading(self, after_ns: int) -> None:
+        assert self._followed is not None
+        start_ns, round_s = self._followed.start_ns, self._followed.order.round_s
+        lead_ns = 0 if self._session.skipping else _LEAD_NS
+        next_ns = load_series.find_next_reading_ns(after_ns + lead_ns - start_ns, round_s)
+        self.due_ns = start_ns + next_ns - lead_ns
+
+    def read_if_due(self, fault_in_s: float = math.inf) -> None:
+        """Reads the core if that is due. The reading waits if it would delay a fault, which is due
+        in `fault_in_s` seconds."""
+        now_ns = self._session.now_ns()
+        if now_ns < self.due_ns or fault_in_s * 1e9 < self._reading_ns:
+            return
+        began_ns = time.thread_time_ns()
+        self._series.append(self._sum_core(self.read(all_routers=False)))
+        if not self._session.skipping:
+            self._reading_ns = time.thread_time_ns() - began_ns
+        self._schedule_reading(now_ns + (1 + _REST) * self._reading_ns)
+
+    def _sum_core(self, snapshot: Snapshot) -> _CoreLoads:
+        loads_by_key = {}
+        for key in snapshot.counts:
+            loads_by_key[key] = load_series.sum_counts(0, self._select_core_counts(snapshot, key))
+        return snapshot.time_ns, loads_by_key
+
+    def _add_series(
+        self, counter_key: int, run: Replicate, before: Snapshot, after: Snapshot
+    ) -> None:
+        """Records the core's load over time, from the readings between `before` and `after`."""
+        if self._followed is None:
+            return
+        first_ns, last_ns = before.time_ns - run.start_ns, after.time_ns - run.start_ns
+        if counter_key != _ANY_RUN:
+            # Agents send only during their run. Its last interval gets the packets that were
+            # still under way at its end.
+            last_ns = run.stop_ns - run.start_ns
+            if self._session.skipping or not run.order.warm_up_s:
+                first_ns = 0
+        readings = [load_series.sum_counts(first_ns, self._select_core_counts(before, counter_key))]
+        for time_ns, loads_by_key in self._series:
+            load = loads_by_key.get(counter_key, readings[0])
+            readings.append(load._replace(time_ns=time_ns - run.start_ns))
+        last = load_series.sum_counts(last_ns, self._select_core_counts(after, counter_key))
+        self._tables.add_series(run, [*readings, last])
+
+    def read(self, *, all_routers: bool = True) -> Snapshot:
+        """Reads the packet counters of all routers, or without `all_routers` only the counters
+        needed for the core's load. If there is no core, the root router stands in for it."""
+        session, graph, snapshot = self._session, self._session.graph, Snapshot()
+        other_routers = [*sorted(graph.detour_routers), *(graph.numbers if all_routers else ())]
+        for router in dict.fromkeys([*sorted(graph.cores or [graph.core.name]), *other_routers]):
+            if session.run_counters is None:
+                time_ns, counts_by_run = (
+                    time.monotonic_ns(),
+                    {_ANY_RUN: session.counters.read(router)},
+                )
+            else:
+                time_ns, counts_by_run = session.run_counters.read(router)
+            snapshot.times_ns[router] = session.now_ns() if session.skipping else time_ns
+            for run, counts in counts_by_run.items():
+                snapshot.counts.setdefault(run, []).extend(counts)
+        return snapshot
+
+    def read_at(self, time_ns: int) -> Snapshot:
+        """Waits until a monotonic time, and reads all routers."""
+        self._session.wait_until(time_ns / 1e9)
+        return self.read()
+
+    def count_program_packets(self, snapshot: Snapshot) -> list[int]:
+        """Returns two totals of an external program's packets: at the core, and at all routers."""
+        core_and_all = self._select_core_counts(snapshot, _ANY_RUN), snapshot.counts[_ANY_RUN]
+        return [sum(count.packets for count in counts) for counts in core_and_all]
+
+    def add_program(
+        self, cell: Cell, readings: Sequence[Snapshot], runs: Sequence[Replicate] = ()
+    ) -> None:
+        """Records an external program's packets between successive readings. Without `runs`, they
+        are recorded as its idle traffic."""
+        start_ns = readings[0].time_ns
+        samples = [
+            (reading.time_ns - start_ns, self._select_core_counts(reading, _ANY_RUN))
+            for reading in readings
+        ]
+        differences = [
+            self._subtract_readings(old, new, _ANY_RUN, cell) for old, new in pairwise(readings)
+        ]
+        self._tables.add_program(cell, runs, samples, differences)
+        if runs:
+            self._add_series(_ANY_RUN, runs[0], readings[0], readings[-1])
+            self._clear_counters(runs)
+
+    def add_totals(
+        self, runs: Sequence[Replicate], before: Snapshot, after: Snapshot, duration_ns: int = 0
+    ) -> None:
+        """Records the packets that these runs sent between the readings `before` and `after`.
+        Packet rates are computed over `duration_ns`, or over each run's own duration if that is
+        0."""
+        # With `clock = "skip"`, no time may have passed.
+        between_readings_ns = max(1, after.time_ns - before.time_ns)
+        for counter_key, group in self._group_runs(runs):
+            window_ns = duration_ns or sum(run.window_ns for run in group) // len(group)
+            samples = [
+                (0, self._select_core_counts(before, counter_key)),
+                (between_readings_ns, self._select_core_counts(after, counter_key)),
+            ]
+            self._tables.add_batch(group, samples, window_ns)
+            self._tables.add_load(
+                group, self._subtract_readings(before, after, counter_key, group[0].cell), window_ns
+            )
+            self._add_series(counter_key, group[0], before, after)
+        self._clear_counters(runs)
+
+    def add_periods(
+        self,
+        runs: Sequence[Replicate],
+        snapshots: Sequence[Snapshot],
+        full_snapshots: Sequence[int],
+    ) -> None:
+        """Records the packets of saturated runs between successive snapshots. `full_snapshots` are
+        the indexes of the snapshots that cover all routers, and not only the core."""
+        routers = [router.name for router in self._session.graph.routers]
+        for counter_key, group in self._group_runs(runs):
+            start_ns = group[0].start_ns
+            samples = [
+                (snapshot.time_ns - start_ns, self._select_core_counts(snapshot, counter_key))
+                for snapshot in snapshots
+            ]
+            self._tables.add_batch(group, samples)
+            self._tables.add_series(group[0], [*starmap(load_series.sum_counts, samples)])
+            for first, last in pairwise(full_snapshots):
+                before, after = snapshots[first], snapshots[last]
+                lengths_ns = np.array(
+                    [after.times_ns[router] - before.times_ns[router] for router in routers]
+                )
+                amounts = self._subtract_readings(before, after, counter_key, group[0].cell)
+                self._tables.add_load(group, amounts, lengths_ns, last - 1)
+        self._clear_counters(runs)
+
+    def _group_runs(self, runs: Sequence[Replicate]) -> Iterator[tuple[int, Sequence[Replicate]]]:
+        """Yields pairs of a key in `Snapshot.counts` and the runs whose packets are counted under
+        that key. With agents, each run has its own key; an external program's runs share one."""
+        if self._session.run_counters is None:
+            yield _ANY_RUN, runs
+        else:
+            yield from ((run.order.run, [run]) for run in runs)
+
+    def _select_core_counts(self, snapshot: Snapshot, counter_key: int) -> list[Count]:
+        return select_leaving_core(self._session.graph, snapshot.counts.get(counter_key, ()))
+
+    def _subtract_readings(
+        self, before: Snapshot, after: Snapshot, counter_key: int, cell: Cell
+    ) -> loads.Amounts:
+        """Returns the packets and bytes that were counted between two readings."""
+        graph, data_types = self._session.graph, loads.data_types(cell)
+        old, new = (
+            loads.sum_amounts(graph, reading.counts.get(counter_key, ()), data_types, with_own=True)
+            for reading in (before, after)
+        )
+        return new - old
+
+    def _clear_counters(self, runs: Sequence[Replicate]) -> None:
+        """Frees the routers' counters for the next runs. Voids these runs if a router could not
+        count them."""
+        self._followed, self._series, self.due_ns = None, [], math.inf
+        if self._session.run_counters is not None:
+            errors = self._session.run_counters.clear()
+            for run in runs:
+                run.reasons += errors[:1]

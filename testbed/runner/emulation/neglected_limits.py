@@ -1,0 +1,53 @@
+"""Checks that the runs of a cell with `clock = "skip"` stayed well below its links' limits.
+
+That clock ignores the links' rates and queue sizes. The rule `SPARE_CAPACITY` of the verdicts
+decides whether that matters. Each run is assumed to have the links to itself, as it has in real
+time on links with limits.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import asdict, replace
+from typing import Any
+
+import pandas as pd
+
+from testbed.analysis.queries.cell_conditions import parse_conditions
+from testbed.analysis.queries.load import link_utilization
+from testbed.experiment import Cell
+from testbed.experiment.plan import virtual_time
+from testbed.experiment.plan.replicates import Replicate
+from testbed.experiment.plan.void_reasons import VoidReason
+from testbed.verdicts.assumptions import SPARE_CAPACITY
+
+
+def check_spare_capacity(
+    cell: Cell, replicates: Sequence[Replicate], events: pd.DataFrame
+) -> list[dict[str, Any]]:
+    """Checks that runs with `clock = "skip"` stayed well below the link limits which that clock
+    ignores, and voids them otherwise. Returns an entry for `health.json` if there are limits and
+    the check passed; otherwise an empty list."""
+    if not (limits := virtual_time.list_link_limits(cell)):
+        return []
+    graph, round_s = cell.graph(), replicates[0].order.round_s
+    sends = link_utilization.tabulate_sends(events[events["event"] == "send"], round_s)
+    link_use = link_utilization.compute_use(sends, round_s, graph)
+    conditions = replace(parse_conditions(asdict(cell)), link_use=link_use)
+    if SPARE_CAPACITY.holds(conditions):
+        neglected_ms = link_use.transmission_ms + link_utilization.estimate_longest_wait_ms(
+            sends, graph
+        )
+        figures = {
+            "busy_ratio": link_use.busy_ratio,
+            "neglected_ms": neglected_ms,
+            "round_s": round_s,
+        }
+        return [{"limits": limits, **figures}]
+    assert SPARE_CAPACITY.instead is not None
+    reason = (
+        f"clock = skip ignored {' and '.join(limits)}, but {SPARE_CAPACITY.instead(conditions)}"
+    )
+    for replicate in replicates:
+        replicate.reasons.append(VoidReason(reason, "link_limits"))
+    return []

@@ -1,0 +1,154 @@
+"""Compares runs on hosts with their replays in the simulator, host by host, for the claim
+`twins`."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from math import inf, nan
+
+import pandas as pd
+
+from agents import registry
+from agents.large_messages import MAX_SMALL
+from testbed.analysis.queries.cell_conditions import EFFORT, WINDOW
+from testbed.claims.studies import twins
+from testbed.experiment import Cell
+from testbed.experiment.plan.replicates import Replicate
+from testbed.simulator.events.engine import Simulation
+from testbed.simulator.events.replay import Datagram, Recording, replay
+from testbed.simulator.events.unicast_paths import Network
+from topologies.links import impairment_effects
+
+MAX_REPLAYS_PER_CELL = 40
+"""The maximum number of runs that are replayed for each cell."""
+_SUPPORTED_SETTINGS = (
+    *EFFORT,
+    *WINDOW,
+    "round_s",
+    "concurrent",
+    "interval_s",
+    "payload_bytes",
+    "payloads",
+    "congestion_control",
+    "clock",
+)
+"""The settings of `[run]` that a replay follows, or that do not change the course of a run."""
+
+
+def add_replay_columns(
+    runs: pd.DataFrame, replicates: Sequence[Replicate], events: pd.DataFrame
+) -> pd.DataFrame:
+    """Returns the table `runs` with two more columns: how each run compares with its replay
+    (`replay`), and the replay's rounds to the last infection (`replay_rounds`)."""
+    replicate_by_run, events_by_run = (
+        {each.order.run: each for each in replicates},
+        events.groupby("run"),
+    )
+    results = {}
+    for _, numbers in runs[~runs["voided"]].groupby("cell")["run"]:
+        cell = replicate_by_run[numbers.iloc[0]].cell
+        network = Network(cell.graph())
+        for run in numbers.head(MAX_REPLAYS_PER_CELL) if _is_replayable(cell, network) else ():
+            results[run] = _compare_with_replay(
+                network, replicate_by_run[run], events_by_run.get_group(run)
+            )
+    verdicts, rounds = zip(*(results.get(run, ("", nan)) for run in runs["run"]), strict=True)
+    return runs.assign(replay=verdicts, replay_rounds=rounds)
+
+
+def _is_replayable(cell: Cell, network: Network) -> bool:
+    """Returns whether a cell can be replayed. That requires that the seed determines everything
+    except packet loss, lateness, and the hosts that are dead from the start."""
+    run = cell.run
+    return (
+        cell.protocol_source in twins.PROTOCOLS
+        and cell.timing == "free"
+        and run.payload_bytes <= MAX_SMALL
+        and all(info.name in _SUPPORTED_SETTINGS for info in run._changed())
+        and all(
+            map(
+                impairment_effects.make_support_test(*impairment_effects.LOSS, "corrupt_ratio"),
+                network.graph.impairments(),
+            )
+        )
+        and all(each.kind == "kill" and 0 in (each.at_s, each.at_round) for each in cell.faults)
+        and not any(each.for_s or each.for_rounds for each in cell.faults)
+    )
+
+
+def _compare_with_replay(
+    network: Network, replicate: Replicate, events: pd.DataFrame
+) -> tuple[str, float]:
+    """Replays a run in the simulator. Returns "same", "late" (the infection times agree only with
+    the hosts' recorded lateness) or "different", and the replay's rounds to the last infection."""
+    order, deliveries = replicate.order, events[events["event"] == "deliver"]
+    host_times_ns = dict(zip(deliveries["host"], deliveries["time_ns"], strict=True))
+    round_ns, last_ns = order.round_s * 1e9, max(host_times_ns.values())
+    is_complete = len(host_times_ns) + len(replicate.faulty) == network.nodes
+    if not is_complete:  # compare until a round before the end, while all hosts still listened
+        last_ns = max(last_ns, int(events["time_ns"].max() - round_ns))
+    recording = _make_recording(events, sorted(replicate.faulty), last_ns)
+    until_ns = int(last_ns + replicate.cell.run.horizon_rounds * round_ns)
+
+    def replay_infections(lateness: bool) -> dict[int, int]:
+        simulation = Simulation(
+            network,
+            registry.load(order.protocol),
+            order.options,
+            seed=order.seed,
+            round_s=order.round_s,
+            sources=order.sources,
+        )
+        return replay(simulation, recording, until_ns, lateness=lateness)
+
+    def matches_hosts(times: Mapping[int, int]) -> bool:
+        max_difference_ns = max(
+            abs(times.get(host, inf) - time_ns) for host, time_ns in host_times_ns.items()
+        )
+        has_extra_infection = any(times[host] <= last_ns for host in times.keys() - host_times_ns)
+        return not has_extra_infection and bool(max_difference_ns <= twins.SAME_ROUNDS * round_ns)
+
+    replayed = replay_infections(lateness=False)
+    rounds = max(replayed.values()) / round_ns
+    if matches_hosts(replayed):
+        return twins.SAME, rounds
+    return twins.LATE if matches_hosts(
+        replay_infections(lateness=True)
+    ) else twins.DIFFERENT, rounds
+
+
+def _make_recording(events: pd.DataFrame, dead: list[int], last_ns: int) -> Recording:
+    """Extracts what a replay needs: when each datagram arrived, and how late each round began.
+    Sends after `last_ns` are left out, because their receivers may have stopped."""
+    sent: dict[Datagram, list[int]] = defaultdict(list)
+    received: dict[Datagram, list[int]] = defaultdict(list)
+    late_ns = {}
+    events = events.sort_values("time_ns")
+    columns = ("event", "time_ns", "host", "peer", "type", "round", "value")
+    for event, time_ns, host, peer, kind, round_number, value in zip(
+        *(events[name].tolist() for name in columns), strict=True
+    ):
+        if event == "tick":
+            late_ns[host, round_number] = value
+        elif event == "send":
+            sent[host, peer, kind, round_number].append(time_ns)
+        elif event in ("receive", "duplicate"):
+            received[peer, host, kind, round_number].append(time_ns)
+    arrivals = {
+        datagram: _match_receipts_to_sends(times, received[datagram])
+        for datagram, times in sent.items()
+        if times[0] <= last_ns
+    }
+    return Recording(dead, arrivals, late_ns)
+
+
+def _match_receipts_to_sends(sent_ns: list[int], received_ns: list[int]) -> list[int | None]:
+    """Returns the time at which each of several equal datagrams was received; None if it was lost.
+    Each receipt is paired with the nearest unpaired send."""
+    arrivals_ns: list[int | None] = [None] * len(sent_ns)
+    for time_ns in received_ns[: len(sent_ns)]:
+        unpaired = (index for index, arrival_ns in enumerate(arrivals_ns) if arrival_ns is None)
+        _, nearest = min((abs(time_ns - sent_ns[index]), index) for index in unpaired)
+        arrivals_ns[nearest] = time_ns
+    return arrivals_ns

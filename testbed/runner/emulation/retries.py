@@ -1,0 +1,281 @@
+"""Runs each cell, and repeats the runs that are void only because the machine was busy.
+
+`late_runs` selects these runs. With `clock = "skip"` (virtual time on real hosts), no run is late.
+But the testbed may count a slow datagram as lost, and advance the clock before it arrives. Only
+then is such a cell repeated, with the same seeds.
+
+In real time, the retry depends on the cell:
+
+- If most runs of a protocol were late, it uses fewer datagrams per second, longer rounds or two
+  drivers per core. If the machine paused only once, the next cell returns to the earlier pace.
+- Programs set their own pace, so they are retried with fewer concurrent runs.
+- For streams with a fixed round length, only the late batches are repeated.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from itertools import count
+from math import ceil
+
+import pandas as pd
+
+from testbed.emulator.hosts.session import Session
+from testbed.emulator.hosts.skipping_fleet import OVERTAKEN
+from testbed.experiment import Cell, Experiment
+from testbed.experiment.plan import saturation, virtual_time
+from testbed.experiment.plan.link_state import find_fixed_concurrency
+from testbed.experiment.plan.replicates import Replicate, compute_concurrency
+from testbed.progress import Progress
+from testbed.records.fidelity import health
+from testbed.records.fidelity.expected_lateness import without_expected_lateness
+from testbed.runner.emulation import neglected_limits
+from testbed.runner.emulation.duration import planned_s, playing_s
+from testbed.runner.emulation.late_runs import PART_S, needs_repeat, select_disturbed
+from testbed.runner.emulation.load_control import ATTEMPTS, LoadController
+from testbed.runner.emulation.tables import EmulationTables
+from testbed.runner.emulation.workloads import Workloads
+
+PART_ROUNDS = 5
+"""A steady saturated cell is measured in parts that last about `PART_S` seconds or about this many
+rounds, whichever is longer."""
+
+SHORT_S = 30.0
+"""The longest duration of an external program's cell that is still repeated when it is late. A
+longer cell would probably be late in the next attempt as well."""
+
+
+class Retries:
+    """Runs every cell of one network through `Workloads`, and repeats the runs that were late."""
+
+    def __init__(
+        self,
+        session: Session,
+        tables: EmulationTables,
+        load_controller: LoadController,
+        progress: Progress,
+        workloads: Workloads,
+        *,
+        experiment: Experiment,
+        boot: int,
+    ) -> None:
+        """`boot` is the serial number of the session's network within the experiment."""
+        self._session = session
+        self._tables = tables
+        self._load_controller = load_controller
+        self._progress = progress
+        self._workloads = workloads
+        self._experiment = experiment
+        self._boot = boot
+
+    def run_cell(self, cell: Cell) -> None:
+        """Runs a cell, and repeats runs that are void only because they were late.
+
+        For multicasts without faults, and for a protocol's streams with a fixed round length, it
+        may be enough to repeat some of the runs. Other cells are repeated whole, or part by part if
+        they are saturated.
+        """
+        if virtual_time.uses_skip_clock(cell):
+            self._run_with_skipping_clock(cell)
+            return
+        if cell.run.kind == "dissemination" and not cell.faults:
+            self._run_fault_free_multicasts(cell)
+            return
+        if cell.run.kind == "stream" and cell.run.round_s and self._session.program is None:
+            self._run_fixed_round_streams(cell, cell.run.round_s)
+            return
+        for part in self._split_saturated_cell(cell):
+            self._run_until_on_time(part)
+
+    def _run_with_skipping_clock(self, cell: Cell) -> None:
+        """Runs a cell with `clock = "skip"`. Repeats it, a limited number of times, if a datagram
+        arrived after it had been counted as lost. The checkpoint of the previous cell has already
+        started a new count of losses."""
+        session = self._session
+        assert session.skipping is not None
+        for attempt in range(ATTEMPTS):
+            first_index = len(self._tables.replicates)
+            session.skipping.failure = ""
+            self._workloads.run_whole_cell(cell)
+            session.wait_until_idle()  # lets any delayed datagram arrive
+            replicates = self._tables.replicates[first_index:]
+            has_delayed_datagram = session.skip_failure == OVERTAKEN
+            for replicate in replicates if has_delayed_datagram else ():
+                replicate.reasons = [OVERTAKEN]
+            runs = {replicate.order.run for replicate in replicates}
+            events = self._tables.read_events(session.trace, self._boot)
+            if not has_delayed_datagram or attempt + 1 == ATTEMPTS:
+                break
+            self._discard_for_repeat(cell, runs, len(runs))
+            session.discard_losses()
+        self._tables.pending.limits_left_out += neglected_limits.check_spare_capacity(
+            cell, replicates, events[events["run"].isin(runs)]
+        )
+        self._progress.judged(len(runs), sum(bool(each.reasons) for each in replicates))
+
+    def measure_idle_traffic(self, cell: Cell, idle_s: float) -> None:
+        """Measures the traffic that an external program sends without multicasts, for at least
+        `idle_s` seconds. It is measured only once, even if late runs are repeated afterwards."""
+        self._workloads.measure_idle_traffic(cell, idle_s)
+
+    def _split_saturated_cell(self, cell: Cell) -> Iterator[Cell]:
+        """Yields a saturated cell in parts with fewer runs, so that lateness spoils only one
+        part. Each part is sized just before it runs, from the load controller's current rate and
+        round length. Other cells are yielded whole."""
+        if cell.run.kind != "saturated":
+            yield cell
+            return
+        is_steady, first_concurrency, round_s = (
+            saturation.is_steady(cell),
+            1,
+            cell.run.planned_round_s,
+        )
+        if not is_steady:  # all its runs have the length that the first part gets
+            limited_cell = self._load_controller.set(cell)
+            round_s = self._load_controller.round_of(limited_cell)
+            first_concurrency = compute_concurrency(limited_cell, round_s)
+        min_runs, max_periods = saturation.plan_runs(
+            cell, first_concurrency, in_real_time=True, round_s=round_s
+        )
+        rounds_left = min_runs * max_periods
+        planned_round_s = planned_s(self._experiment, cell) / rounds_left
+        while rounds_left > 0:
+            limited_cell = self._load_controller.set(cell)
+            round_s = self._load_controller.round_of(limited_cell)
+            concurrent_runs = compute_concurrency(limited_cell, round_s)
+            runs, periods = min(concurrent_runs, ceil(rounds_left / max_periods)), max_periods
+            if is_steady and cell.run.repeats == saturation.AUTO_REPEATS:  # runs may be shorter
+                if concurrent_runs > min_runs:
+                    runs = min(concurrent_runs, rounds_left)
+                parts_left = ceil(rounds_left / runs / max(PART_S / round_s, PART_ROUNDS))
+                periods = min(max_periods, ceil(rounds_left / runs / parts_left))
+            part = saturation.set_run_plan(cell, runs, periods)
+            # Each part has its own warm-up, so it may take more than its share of the plan.
+            share_s = planned_round_s * min(runs * periods, rounds_left)
+            self._progress.expect(planned_s(self._experiment, part) - share_s)
+            yield part
+            rounds_left -= runs * periods
+
+    def _run_until_on_time(self, cell: Cell) -> None:
+        """Runs a whole cell, and repeats it a limited number of times while too many runs are late.
+        A long cell of an external program runs only once."""
+        is_too_long_to_repeat = self._session.program is not None and playing_s(cell) > SHORT_S
+        for attempt in count():
+            first_index = len(self._tables.replicates)
+            self._session.mark_losses()
+            limited_cell, cpu_before_s = self._load_controller.set(cell), self._session.worked_s()
+            self._workloads.run_whole_cell(limited_cell)
+            runs, _ = self._void_late_runs(self._tables.replicates[first_index:])
+            if self._session.program is None:
+                self._load_controller.learn_from(runs)
+                self._load_controller.leave_room(
+                    limited_cell, runs, self._session.worked_s() - cpu_before_s
+                )
+            if is_too_long_to_repeat or not needs_repeat(runs, attempt):
+                break
+            self._discard_for_repeat(cell, set(runs["run"]), len(runs))
+            self._session.discard_losses()
+        self._progress.judged(len(runs), int(runs["voided"].sum()))
+
+    def _run_fixed_round_streams(self, cell: Cell, round_s: float) -> None:
+        """Runs the streams of a cell that has a fixed round length. If too many runs were late,
+        repeats only the batches with late runs, unless datagrams were lost without a cause. The
+        load of such a cell cannot be lowered, so repeating the other batches would gain nothing."""
+        pending_batches, kept_runs = [*self._workloads.make_batches(cell, round_s)], pd.DataFrame()
+        for attempt in count():
+            self._session.mark_losses()
+            self._workloads.run_streams(self._load_controller.set(cell), pending_batches)
+            new_runs, _ = self._void_late_runs(
+                [replicate for batch in pending_batches for replicate in batch.replicates]
+            )
+            all_runs = pd.concat([kept_runs, new_runs], ignore_index=True)
+            self._load_controller.learn_from(new_runs)
+            if not needs_repeat(all_runs, attempt):
+                break
+            if self._session.lossless():  # otherwise nobody knows which batch lost datagrams
+                late_runs = set(new_runs.loc[new_runs["voided"], "run"])
+                pending_batches = [
+                    batch for batch in pending_batches if not late_runs.isdisjoint(batch.runs)
+                ]
+            runs_to_repeat = {run for batch in pending_batches for run in batch.runs}
+            self._discard_for_repeat(cell, runs_to_repeat, len(all_runs))
+            self._session.discard_losses()
+            kept_runs = all_runs[~all_runs["run"].isin(runs_to_repeat)]
+            pending_batches = [
+                batch.again(runs_to_repeat, self._tables.run_numbers) for batch in pending_batches
+            ]
+        self._progress.judged(len(all_runs), int(all_runs["voided"].sum()))
+
+    def _run_fault_free_multicasts(self, cell: Cell) -> None:
+        """Runs the multicasts of a cell without faults. If too many were late, repeats the runs
+        that overlapped with a busy period of the machine.
+
+        If these runs are the majority, or if datagrams were lost without a cause, the whole cell is
+        repeated at a lower load. An external program sets its own sending rate, so its runs are
+        repeated with fewer concurrent multicasts instead.
+        """
+        has_agents = self._session.program is None
+        limited_cell, batch, kept_runs = cell, None, pd.DataFrame()
+        for attempt in count():
+            if batch is None:
+                limited_cell = self._load_controller.set(cell) if has_agents else cell
+                (batch,) = self._workloads.make_batches(
+                    limited_cell, self._load_controller.round_of(limited_cell)
+                )
+            self._session.mark_losses()
+            round_s, cpu_before_s = batch.replicates[0].order.round_s, self._session.worked_s()
+            self._workloads.run_multicasts(limited_cell, batch, round_s)
+            new_runs, events = self._void_late_runs(batch.replicates)
+            all_runs = pd.concat([kept_runs, new_runs], ignore_index=True)
+            if has_agents:
+                self._load_controller.learn_from(new_runs)
+                self._load_controller.leave_room(
+                    limited_cell, new_runs, self._session.worked_s() - cpu_before_s
+                )
+            if not needs_repeat(all_runs, attempt, counted_together=not has_agents):
+                break
+            runs_to_repeat = (
+                select_disturbed(new_runs, events)
+                if has_agents
+                else health.find_disturbed_runs(new_runs, events)
+            )
+            if has_agents and (
+                len(runs_to_repeat) > len(new_runs) / 2 or not self._session.lossless()
+            ):
+                self._discard_for_repeat(cell, set(all_runs["run"]), len(all_runs))
+                self._session.discard_losses()
+                batch, kept_runs = None, pd.DataFrame()
+            elif runs_to_repeat:
+                self._discard_for_repeat(cell, runs_to_repeat, len(all_runs))
+                batch = batch.again(runs_to_repeat, self._tables.run_numbers)
+                kept_runs = all_runs[~all_runs["run"].isin(runs_to_repeat)]
+                if has_agents:
+                    limited_cell = self._load_controller.set(cell)
+                else:
+                    concurrent_runs = 1 if find_fixed_concurrency(cell) else 2
+                    limited_cell = replace(cell, run=replace(cell.run, concurrent=concurrent_runs))
+            else:
+                break
+        self._progress.judged(len(all_runs), int(all_runs["voided"].sum()))
+
+    def _discard_for_repeat(self, cell: Cell, runs: set[int], total_runs: int) -> None:
+        """Discards late runs, and tells the user that they are repeated. `total_runs` is the number
+        of the cell's runs."""
+        self._tables.discard(cell, runs)
+        self._progress.note(
+            f"{cell.protocol}, {cell.nodes} nodes: {len(runs)} runs repeated, because the machine "
+            "was busy"
+        )
+        self._progress.expect(planned_s(self._experiment, cell) * len(runs) / total_runs)
+
+    def _void_late_runs(self, replicates: Sequence[Replicate]) -> tuple[pd.DataFrame, pd.DataFrame]:
+        """Returns a table of these runs in which the late ones are marked as void, and their
+        events."""
+        events = self._tables.read_events(self._session.trace, self._boot)
+        runs = pd.DataFrame([replicate.row() for replicate in replicates])
+        events = events[events["run"].isin(runs["run"])]
+        events_to_check = without_expected_lateness(
+            events, runs, self._tables.pending.fault_windows, self._tables.pending.unplugged_nodes
+        )
+        return health.void_runs(runs, events_to_check), events

@@ -1,0 +1,181 @@
+"""Follows one multicast or one stream to its end, on hosts with `clock = "skip"`.
+
+Each decision is taken at the same instant as in `testbed.runner.simulation.workloads`, so that
+hosts and simulator have the same records.
+"""
+
+from __future__ import annotations
+
+from math import inf
+
+from testbed.emulator.hosts.fault_injector import FaultInjector
+from testbed.emulator.hosts.session import Session
+from testbed.emulator.hosts.skip_command import Skip
+from testbed.experiment.plan.batches import Batch
+from testbed.experiment.plan.horizon import Horizon
+from testbed.experiment.plan.replicates import Replicate
+from testbed.experiment.probes import protocol_traits
+from testbed.progress import Progress
+from testbed.runner.emulation.load_meter import LoadMeter
+
+
+class SkippingRun:
+    """Advances the virtual clock for one run that has already started. Times are nanoseconds on the
+    agents' clock."""
+
+    def __init__(
+        self,
+        session: Session,
+        batch: Batch,
+        replicate: Replicate,
+        fault_injector: FaultInjector,
+        meter: LoadMeter,
+        progress: Progress,
+    ) -> None:
+        assert session.skipping is not None
+        self._session, self._clock = session, session.skipping
+        self._replicate = replicate
+        self._fault_injector = fault_injector
+        self._meter = meter
+        self._progress = progress
+        self._source = batch.source(replicate)
+        self._is_stream = replicate.cell.run.kind == "stream"
+        self._forgets_on_restart = not self._is_stream and protocol_traits.forgets_on_restart(
+            replicate.cell
+        )
+        self._faults_await_infections = any(s.infected is not None for s in batch.timeline.steps)
+        self._horizon = Horizon(replicate.cell, replicate.order.round_s)
+        self._done_nodes: set[int] = set()
+        """The nodes that have the multicast, or have settled the stream."""
+        self._ever_done_nodes: set[int] = set()
+
+    def run_to_end(self) -> None:
+        """Moves the clock until the run is over, and stops the run."""
+        replicate, horizon, start_ns = self._replicate, self._horizon, self._replicate.start_ns
+        self._meter.follow(replicate)
+        goal = "settled" if self._is_stream else "infected"
+        while not (is_complete := self._advance_clock(start_ns + horizon.next_ns, goal)):
+            is_still_sending = (
+                not self._await_quiet(self._clock.now_ns) and replicate.order.until_quiet
+            )
+            if replicate.reasons or not horizon.check(
+                self._count_done_nodes(), self._fault_injector.state, is_still_sending
+            ):
+                break
+        linger_ns = int(replicate.cell.run.linger_rounds * replicate.order.round_s * 1e9)
+        if is_complete and (linger_ns or self._is_stream):
+            self._advance_clock(min(start_ns + horizon.end_ns, self._clock.now_ns + linger_ns))
+        if self._await_quiet(start_ns + horizon.longest_ns if is_complete else self._clock.now_ns):
+            replicate.note_quiet(self._clock.last_message_ns)
+        replicate.stop_ns = self._clock.now_ns
+        replicate.faulty = self._fault_injector.faulty
+        if not self._is_stream:
+            correct = self._fault_injector.state.correct(self._source)
+            replicate.faulty = frozenset(range(replicate.cell.nodes)) - correct
+        self._session.stop([replicate.order.run])
+
+    def warm_up(self) -> None:
+        """Moves the clock to just before the first multicast of a stream."""
+        self._advance_clock(self._replicate.start_ns - 1)
+
+    def _await_quiet(self, until_ns: int) -> bool:
+        """Moves the clock until the protocol has stopped sending, at most to `until_ns`, and
+        returns whether it has stopped. Returns false at once for a run that does not stop by
+        itself."""
+        return self._replicate.order.until_quiet and self._advance_clock(until_ns, "quiet")
+
+    def _advance_clock(self, until_ns: int, goal: str = "") -> bool:
+        """Moves the clock to `until_ns`, and injects the faults and reads the core when they are
+        due. Returns true if the `goal` ("infected", "settled" or "quiet") is reached first. The
+        clock of a void run does not move."""
+        self._collect_reports()
+        is_after_reading = False
+        while not self._replicate.reasons:
+            due_ns = min(self._find_next_fault_ns(), self._meter.due_ns)
+            awaited = self._find_awaited_nodes(goal)
+            skip = Skip(
+                int(min(due_ns, until_ns)),
+                before=due_ns <= until_ns,
+                continues=is_after_reading,
+                goal="" if awaited is None else goal,
+                awaited=sorted(awaited or ()),
+                pauses=self._faults_await_infections and goal == "infected",
+            )
+            self._session.skip_to(skip, self._collect_reports)
+            self._collect_reports()
+            if self._replicate.reasons:
+                break
+            if self._clock.reached and self._find_awaited_nodes(goal) is not None:
+                return True
+            is_after_reading = self._meter.due_ns <= self._clock.now_ns
+            if is_after_reading:
+                self._meter.read_if_due()
+            elif self._find_next_fault_ns() <= self._clock.now_ns:
+                self._inject_due_faults()
+            elif self._clock.now_ns >= until_ns or goal == "quiet":  # or packets multiply
+                break
+        return False
+
+    def _find_next_fault_ns(self) -> float:
+        next_s = self._fault_injector.next_s
+        if next_s == inf:
+            return inf
+        return max(self._clock.now_ns, self._replicate.start_ns + round(next_s * 1e9))
+
+    def _inject_due_faults(self) -> None:
+        self._fault_injector.advance()
+        if self._forgets_on_restart:
+            self._done_nodes -= self._fault_injector.restarted
+        self._fault_injector.restarted.clear()
+        self._collect_reports()
+
+    def _find_awaited_nodes(self, goal: str) -> set[int] | None:
+        """Returns the nodes that have yet to reach the goal. Returns None if a multicast must also
+        wait for a failed node to come back."""
+        if goal not in ("infected", "settled"):
+            return set()
+        if self._is_stream:
+            return (
+                set(range(self._replicate.cell.nodes))
+                - self._done_nodes
+                - self._find_exempt_nodes()
+            )
+        if self._fault_injector.playback.returning:
+            return None
+        return set(self._fault_injector.state.correct(self._source)) - self._done_nodes
+
+    def _find_exempt_nodes(self) -> frozenset[int]:
+        """Returns the failed nodes for which a stream does not wait."""
+        waits_for_all = (
+            self._fault_injector.playback.returning or not self._replicate.order.messages
+        )
+        return frozenset() if waits_for_all else self._fault_injector.faulty
+
+    def _count_done_nodes(self) -> int:
+        return (
+            len(self._done_nodes | self._find_exempt_nodes())
+            if self._is_stream
+            else len(self._done_nodes)
+        )
+
+    def _collect_reports(self) -> None:
+        """Records the nodes that have got the multicast or finished the stream, and the failures of
+        agents. Updates the progress display."""
+        session, replicate = self._session, self._replicate
+        infected, settled = session.infections(0), session.settlements(0)
+        nodes = {
+            n for run, n in (settled if self._is_stream else infected) if run == replicate.order.run
+        }
+        if nodes:
+            self._done_nodes |= nodes
+            self._ever_done_nodes |= nodes
+            node_count, seconds = replicate.cell.nodes, self._fault_injector.seconds()
+            self._fault_injector.playback.reached(len(self._ever_done_nodes) / node_count, seconds)
+            rounds = seconds / replicate.order.round_s
+            self._progress.reached(replicate.order.run, len(self._done_nodes), node_count, rounds)
+        if self._progress.wants_core():
+            _, counts = session.sample_core()
+            self._progress.crossed(sum(count.packets for count in counts))
+        replicate.reasons += session.deaths()
+        if session.skip_failure and not replicate.reasons:
+            replicate.reasons.append(session.skip_failure)

@@ -1,0 +1,526 @@
+"""The three workloads of a cell on emulated hosts: dissemination, saturation and streams.
+
+In a *dissemination*, a number of multicasts spread at the same time, until each has reached every
+node or its horizon. In a *saturated* cell, every node gossips several multicasts in each round. In
+a *stream*, sources send many multicasts.
+
+The packet counters of all routers are read before and after a group of disseminations or streams.
+In streams and under timed faults, the core is also read in each round. In a saturated cell, the
+counters are read while the runs go on: the core usually in each round, and the other routers less
+often.
+"""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from itertools import pairwise
+
+from testbed.emulator.hosts.fault_injector import FaultInjector
+from testbed.emulator.hosts.session import Session
+from testbed.emulator.shaping.backend import has_rates
+from testbed.experiment import Cell, Experiment
+from testbed.experiment.plan import saturation
+from testbed.experiment.plan.batches import Batch, batches, make_saturated_batch
+from testbed.experiment.plan.horizon import Horizon
+from testbed.experiment.plan.link_state import find_fixed_concurrency
+from testbed.experiment.plan.replicates import Replicate, compute_concurrency, replicates
+from testbed.experiment.plan.virtual_time import uses_skip_clock
+from testbed.experiment.programs import catalog
+from testbed.experiment.programs.catalog import SECOND
+from testbed.progress import Progress
+from testbed.records import loads
+from testbed.records.fidelity import health
+from testbed.runner.emulation.dissemination import POLL_TIMEOUT_S, Dissemination
+from testbed.runner.emulation.duration import planned_s
+from testbed.runner.emulation.ending import EndDetector
+from testbed.runner.emulation.idle_traffic import IdleTraffic, choose_step_s
+from testbed.runner.emulation.load_control import LoadController
+from testbed.runner.emulation.load_meter import LoadMeter, Snapshot
+from testbed.runner.emulation.skipping_run import SkippingRun
+from testbed.runner.emulation.tables import EmulationTables
+from testbed.runner.run_tables import crossing_time_s
+
+EVE_S = 0.05
+"""The margin between a reading of the routers' counters and a stream's first multicast. The reading
+is made after the protocol's warm-up, so that the warm-up's packets are not counted."""
+
+PROGRAM_GROUPS = 5
+"""The number of groups in which an external program's multicasts are measured, per cell. More
+groups would narrow the confidence interval of its load, but each one waits some seconds for the
+traffic to end."""
+
+READ_TIME_PER_LINK_S = 0.0005
+"""An upper bound on the time to read the counters of all routers, per link of the network."""
+
+READ_INTERVAL_PER_LINK_S = 20 * READ_TIME_PER_LINK_S
+"""The minimum interval between two readings of all routers during a run, per link of the network.
+With it, the readings use at most a twentieth of a processor."""
+
+
+class Workloads:
+    """Runs cells in one session, and adds their runs and the routers' counts to the tables."""
+
+    def __init__(
+        self,
+        session: Session,
+        tables: EmulationTables,
+        load_controller: LoadController,
+        progress: Progress,
+        *,
+        experiment: Experiment,
+        seed: int,
+        boot: int,
+    ) -> None:
+        """`boot` is the serial number of the session's network within the experiment."""
+        self._session = session
+        self._tables = tables
+        self._load_controller = load_controller
+        self._progress = progress
+        self._experiment = experiment
+        self._seed = seed
+        self._boot = boot
+        self._meter = LoadMeter(session, tables)
+        self._idle_traffic: IdleTraffic | None = None
+        self._must_restart_all = False
+        """Whether an external program needs a restart on all hosts before the next run."""
+
+    def measure_idle_traffic(self, cell: Cell, idle_s: float) -> None:
+        """Measures the background traffic of an external program before its first multicast."""
+        program, meter = self._session.program, self._meter
+        assert program is not None
+        self._progress.note(f"{cell.protocol}, {cell.nodes} nodes: idle")
+        start_ns = time.monotonic_ns() + int(program.settle_s * 1e9)
+        interval_s = choose_step_s(idle_s, program.period_s)
+        self._idle_traffic = IdleTraffic(
+            meter.read_at, meter.count_program_packets, interval_s, start_ns
+        )
+        meter.add_program(cell, self._idle_traffic.readings)
+
+    def make_batches(self, cell: Cell, round_s: float) -> Iterator[Batch]:
+        """Makes the batches of a cell. Their runs get the next free numbers."""
+        return batches(self._seed, self._tables.run_numbers, self._boot, cell, round_s)
+
+    def run_whole_cell(self, cell: Cell) -> None:
+        """Runs all runs of a cell once, with the workload of its kind.
+
+        `Retries` calls this for cells that it can only repeat as a whole. For the others, such as
+        multicasts without faults in real time, it calls `run_multicasts` or `run_streams` directly.
+        """
+        if cell.run.kind == "saturated":
+            self._run_saturated(cell)
+        elif uses_skip_clock(cell):
+            self._run_with_skipping_clock(cell)
+        elif cell.run.kind == "stream":
+            self.run_streams(cell, [*self.make_batches(cell, self._load_controller.round_of(cell))])
+        else:
+            self._run_multicast_batches(cell)
+
+    def _run_with_skipping_clock(self, cell: Cell) -> None:
+        """Runs the multicasts or streams of a cell one after the other, in virtual time (`clock =
+        "skip"`). Faults are injected anew for each run. Only if all faults take effect before the
+        start, and there is no warm-up, do several runs share one injection."""
+        round_s, counters = cell.run.planned_round_s, self._session.run_counters
+        assert counters is not None
+        max_countable_runs = counters.fitting_runs(len(catalog.load(cell.protocol_source).messages))
+        for batch in self.make_batches(cell, round_s):
+            can_share_faults = batch.timeline.settled and not batch.replicates[0].order.warm_up_s
+            group_size = max(1, max_countable_runs) if can_share_faults else 1
+            for first in range(0, len(batch.replicates), group_size):
+                self._run_skipping_group(
+                    replace(batch, replicates=batch.replicates[first : first + group_size])
+                )
+
+    def _run_skipping_group(self, batch: Batch) -> None:
+        """Runs a group of runs with `clock = "skip"`. They share one injection of faults, and one
+        pair of counter readings."""
+        cell, round_s = batch.replicates[0].cell, batch.replicates[0].order.round_s
+        fault_injector = FaultInjector(self._session, cell.faults, batch.timeline, round_s)
+        first_reading = self._meter.read()
+        fault_injector.begin()
+        for replicate in batch.replicates:
+            self._start_runs([replicate])
+            fault_injector.start_ns = replicate.start_ns
+            run = SkippingRun(
+                self._session, batch, replicate, fault_injector, self._meter, self._progress
+            )
+            if replicate.order.warm_up_s:
+                run.warm_up()
+                first_reading = self._meter.read()
+            run.run_to_end()
+            self._progress.advance(planned_s(self._experiment, cell) / cell.run.repeats)
+        fault_injector.start_ns = batch.replicates[0].start_ns
+        fault_injector.end()
+        self._record_faults(cell, batch, fault_injector)
+        self._meter.add_totals(batch.replicates, first_reading, self._meter.read())
+
+    def _run_multicast_batches(self, cell: Cell) -> None:
+        """Runs all multicasts of a cell, batch by batch."""
+        round_s = self._load_controller.round_of(cell)
+        for batch in self.make_batches(cell, round_s):
+            self.run_multicasts(cell, batch, round_s)
+
+    def run_multicasts(self, cell: Cell, batch: Batch, round_s: float) -> None:
+        """Runs one batch of multicasts, and counts the packets that the routers forward meanwhile.
+
+        The batch is split into groups if the routers have too few counters for all its runs, or
+        cannot tell the runs apart, as with an external program. On links with rates, runs that take
+        turns get a group each, because a run's backlog passes the routers before the next run.
+        """
+        if self._idle_traffic:
+            self._run_program_batch(cell, batch, round_s, self._idle_traffic)
+            return
+        group_size = len(batch.replicates)
+        if has_rates(self._session.graph) and (concurrency := find_fixed_concurrency(cell)):
+            group_size = concurrency
+        elif counters := self._session.run_counters:
+            message_types = len(catalog.load(cell.protocol_source).messages)
+            group_size = max(
+                counters.fitting_runs(message_types), compute_concurrency(cell, round_s)
+            )
+        for first in range(0, len(batch.replicates), group_size):
+            group = replace(batch, replicates=batch.replicates[first : first + group_size])
+            self._run_multicast_group(cell, group, round_s)
+
+    def _run_multicast_group(self, cell: Cell, batch: Batch, round_s: float) -> None:
+        """Runs multicasts between two readings of the routers' counters, and records their packets
+        and faults."""
+        planned_run_s = planned_s(self._experiment, cell) / cell.run.repeats
+        first_reading = self._meter.read()
+        dissemination = Dissemination(
+            self._session, batch, cell, round_s, self._meter, self._progress
+        )
+        dissemination.run(
+            self._start_runs, lambda count: self._progress.advance(planned_run_s * count)
+        )
+        dissemination.fault_injector.end()
+        final_reading = self._read_if_rate_limited(cell)
+        self._record_faults(cell, batch, dissemination.fault_injector)
+        self._void_if_links_late(batch.replicates)
+        self._session.wait_until_idle()
+        self._meter.add_totals(batch.replicates, first_reading, final_reading or self._meter.read())
+
+    def _run_program_batch(
+        self, cell: Cell, batch: Batch, round_s: float, idle_traffic: IdleTraffic
+    ) -> None:
+        """Runs an external program's batch in groups, and measures the traffic of each group.
+
+        Each group injects the faults and undoes them, which is slow. So a batch with faults is one
+        group, unless `[expect]` has a bound on the mean load, which needs several measurements.
+        """
+        has_bound_on_mean = any(bound.of_mean for bound in self._experiment.expect)
+        groups_per_cell = (
+            loads.MEASUREMENTS if has_bound_on_mean else 1 if cell.faults else PROGRAM_GROUPS
+        )
+        run_count = len(batch.replicates)
+        group_count = min(run_count, math.ceil(groups_per_cell * run_count / cell.run.repeats))
+        for first, last in pairwise(
+            run_count * index // group_count for index in range(group_count + 1)
+        ):
+            group = replace(batch, replicates=batch.replicates[first:last])
+            self._measure_program_group(cell, group, round_s, idle_traffic)
+
+    def _measure_program_group(
+        self, cell: Cell, batch: Batch, round_s: float, idle_traffic: IdleTraffic
+    ) -> None:
+        """Runs a group of an external program's multicasts, and counts its packets until the
+        traffic is back at the idle rate. Faults are undone only after that."""
+        self._prepare_programs(cell)
+        planned_run_s = planned_s(self._experiment, cell) / cell.run.repeats
+        group = batch.replicates
+        dissemination = Dissemination(
+            self._session, batch, cell, round_s, self._meter, self._progress
+        )
+        readings = [self._meter.read()]
+
+        def on_end(ended_runs: int) -> None:
+            self._progress.advance(planned_run_s * ended_runs)
+            # Read the counters for the rates as soon as a run ends. The wait for a host that
+            # the multicast has missed would add idle time, and so lower the rates.
+            if ended_runs and group[-1].start_ns and len(readings) == 1:
+                readings.append(self._meter.read())
+
+        dissemination.run(self._start_runs, on_end)
+        runs_done = sum(replicate.cell.index == cell.index for replicate in self._tables.replicates)
+        # Wait after void runs too, or the next measurement would count their packets.
+        final_reading, is_idle = idle_traffic.wait_until_idle(
+            readings[0],
+            self._meter.read(),
+            group[-1].start_ns + Horizon(cell, round_s).end_ns,
+            is_last=runs_done >= cell.run.repeats,
+            is_fault_free=not (cell.faults or any(cell.losses())),
+        )
+        deaths = self._session.deaths()
+        for replicate in group:
+            replicate.until_idle, replicate.quiet_ns = True, replicate.stop_ns if is_idle else -1
+            replicate.reasons += deaths
+        dissemination.fault_injector.end(revives=False)
+        self._record_faults(cell, batch, dissemination.fault_injector)
+        self._void_if_links_late(group)
+        self._meter.add_program(cell, [*readings, final_reading], group)
+
+    def _prepare_programs(self, cell: Cell) -> None:
+        """Restarts all programs after runs with faults or without multicasts, because a program may
+        remember the hosts that it has declared dead. It is called before a run, because a restart
+        after the last run would only take time, and might fail."""
+        if (program := self._session.program) is None:
+            return
+        if self._must_restart_all:
+            self._session.restart_all()
+        if self._must_restart_all or not cell.run.messages:  # otherwise they have been idle
+            self._session.wait_until(time.monotonic() + program.settle_s)
+        self._must_restart_all = bool(cell.faults) or not cell.run.messages
+
+    def _read_if_rate_limited(self, cell: Cell) -> Snapshot | None:
+        """On a network with rate limits, reads the routers' counters just after the runs, before
+        queued packets add to them. Returns None without rate limits."""
+        if uses_skip_clock(cell) or not has_rates(self._session.graph):
+            return None
+        self._session.wait_until(time.monotonic() + crossing_time_s(cell))
+        return self._meter.read()
+
+    def _run_saturated(self, cell: Cell) -> None:
+        """Runs a saturated cell, in groups of as many runs as can take place at once."""
+        round_s = (
+            cell.run.planned_round_s
+            if uses_skip_clock(cell)
+            else self._load_controller.round_of(cell)
+        )
+        concurrent_runs = compute_concurrency(cell, round_s)
+        # In real time, the caller has already split the cell and set `repeats`.
+        total_runs, periods = saturation.plan_runs(
+            cell, concurrent_runs, in_real_time=not uses_skip_clock(cell), round_s=round_s
+        )
+        for first in range(0, total_runs, concurrent_runs):
+            group = self._make_replicates(cell, min(concurrent_runs, total_runs - first), round_s)
+            self._run_saturated_group([*group], total_runs, periods)
+
+    def _run_saturated_group(
+        self, replicates: list[Replicate], total_runs: int, periods: int
+    ) -> None:
+        """Runs these saturated runs together, and counts their packets for `periods` rounds.
+        `total_runs` is the number of runs in their cell."""
+        cell, round_s = replicates[0].cell, replicates[0].order.round_s
+        planned_group_s = planned_s(self._experiment, cell) * len(replicates) / total_runs
+        self._session.wait_until_idle()  # earlier runs must leave no queue or burst behind
+        self._session.shaping.redraw_states()
+        batch = make_saturated_batch(cell, replicates)
+        fault_injector = FaultInjector(self._session, cell.faults, batch.timeline, round_s)
+        fault_injector.begin()
+        self._start_runs(replicates)
+        fault_injector.start_ns = replicates[0].start_ns
+        snapshots = []
+        min_periods_apart = (
+            1
+            if uses_skip_clock(cell)
+            else math.ceil(READ_INTERVAL_PER_LINK_S * len(self._session.graph.links) / round_s)
+        )
+        separately_counted_runs = total_runs if self._session.run_counters else 1
+        all_router_periods = loads.choose_reading_periods(
+            periods, max(1, min_periods_apart), separately_counted_runs
+        )
+        core_periods = loads.core_reading_periods(cell, all_router_periods)
+        for period in range(periods + 1):
+            offset_ns = round((cell.run.warmup_rounds + period) * round_s * 1e9)
+            self._advance_clock(replicates, replicates[0].start_ns + offset_ns)
+            if period in core_periods:
+                snapshots.append(self._meter.read(all_routers=period in all_router_periods))
+            self._show_core_load()
+            if period:
+                self._progress.advance(planned_group_s / periods)
+        deaths = self._session.deaths()
+        self._session.stop([replicate.order.run for replicate in replicates])
+        for replicate in replicates:
+            replicate.stop_ns = self._session.now_ns()
+            replicate.reasons += deaths
+        if cell.faults:
+            fault_injector.end()
+            self._record_faults(cell, batch, fault_injector)
+        self._void_if_links_late(replicates)
+        self._meter.add_periods(
+            replicates, snapshots, [*map(core_periods.index, all_router_periods)]
+        )
+
+    def _advance_clock(self, replicates: Sequence[Replicate], until_ns: int) -> None:
+        """Waits until the agents' clock reaches `until_ns`. With `clock = "skip"`, the failure of
+        an agent voids and ends all runs. Otherwise the agent might fail again at the same virtual
+        instant, and the clock would never advance."""
+        session = self._session
+        if session.skipping is None:
+            session.wait_until(until_ns / 1e9)
+            return
+        while True:
+            session.skip(until_ns)
+            failures = session.deaths() or [*filter(None, [session.skip_failure])]
+            if failures and not replicates[0].reasons:
+                session.stop([replicate.order.run for replicate in replicates])
+                for replicate in replicates:
+                    replicate.reasons += failures
+            if session.now_ns() >= until_ns:
+                return
+
+    def _show_core_load(self) -> None:
+        """Passes the core's packet count to the progress display, if the display asks for it."""
+        if self._progress.wants_core():
+            _, counts = self._session.sample_core()
+            self._progress.crossed(sum(count.packets for count in counts))
+
+    def run_streams(self, cell: Cell, planned_batches: Sequence[Batch]) -> None:
+        """Runs batches of streams, one batch after the other, and counts the packets of each.
+
+        The streams of a batch start together and share one timeline of faults. The network is
+        drained before and after them. Datagrams that are sent while the protocol warms up are not
+        counted.
+        """
+        round_s = self._load_controller.round_of(cell)
+        program = self._session.program
+        for batch in planned_batches:
+            self._prepare_programs(cell)
+            group = batch.replicates
+            # A fault may be late by a tenth of this time. A program's rounds are not synchronized
+            # with the faults, but its multicasts are, so their interval counts as well.
+            fault_time_scale_s = max(round_s, cell.run.interval_s) if program else round_s
+            if program and not cell.run.messages:
+                fault_time_scale_s = max(round_s, SECOND)
+            fault_injector = FaultInjector(
+                self._session, cell.faults, batch.timeline, round_s, fault_time_scale_s
+            )
+            self._session.wait_until_idle()
+            first_reading = self._meter.read()
+            fault_injector.begin()
+            self._session.shaping.redraw_states()
+            self._start_runs(group)
+            fault_injector.start_ns = group[0].start_ns
+            if group[0].order.warm_up_s:
+                reading_s = READ_TIME_PER_LINK_S * len(self._session.graph.links)
+                self._session.wait_until(fault_injector.start_ns / 1e9 - EVE_S - reading_s)
+                first_reading = self._meter.read()
+            self._wait_for_streams(group, round_s, fault_injector)
+            early_reading = self._read_if_rate_limited(cell)
+            if early_reading is None and (program or not cell.run.messages):
+                # The restart of dead hosts is no part of the run.
+                early_reading = self._meter.read()
+            fault_injector.end(revives=program is None)
+            self._record_faults(cell, batch, fault_injector)
+            self._session.wait_until_idle()
+            self._void_if_links_late(group)
+            last_reading = early_reading or self._meter.read()
+            duration_ns = last_reading.time_ns - group[0].start_ns if program else 0
+            self._meter.add_totals(group, first_reading, last_reading, duration_ns)
+            self._progress.advance(
+                planned_s(self._experiment, cell) * len(group) / cell.run.repeats
+            )
+
+    def _wait_for_streams(
+        self, group: Sequence[Replicate], round_s: float, fault_injector: FaultInjector
+    ) -> None:
+        """Injects the faults of running streams, waits until each stream is over, and stops it.
+
+        A node has *settled* when it has delivered every multicast of the stream, or declared it
+        lost. A stream is complete when every node has settled or failed for good.
+        """
+        settings = group[0].cell.run
+        linger_ns = int(settings.linger_rounds * round_s * 1e9)
+        active_runs = {replicate.order.run: replicate for replicate in group}
+        horizons = {number: Horizon(stream.cell, round_s) for number, stream in active_runs.items()}
+        next_check_ns = {
+            number: stream.start_ns + horizons[number].next_ns
+            for number, stream in active_runs.items()
+        }
+        complete_runs: set[int] = set()
+        end_detector = EndDetector(self._session, group[0].cell, round_s, fault_injector)
+        self._meter.follow(group[0])
+        while active_runs:
+            due_ns = min(self._meter.due_ns, *(next_check_ns[number] for number in active_runs))
+            timeout_s = (due_ns - time.monotonic_ns()) / 1e9
+            timeout_s = min(timeout_s, fault_injector.next_s - fault_injector.seconds())
+            settlements = self._session.settlements(timeout_s=min(max(timeout_s, 0.001), 0.5))
+            fault_injector.advance()
+            self._meter.read_if_due(fault_injector.next_s - fault_injector.seconds())
+            self._show_core_load()
+            deaths = self._session.deaths()
+            now_ns = time.monotonic_ns()
+            for number, node in settlements:
+                if number in active_runs:
+                    active_runs[number].settled.add(node)
+                    rounds = (now_ns - active_runs[number].start_ns) / (round_s * 1e9)
+                    settled_count = len(active_runs[number].settled)
+                    self._progress.reached(
+                        number, settled_count, active_runs[number].cell.nodes, rounds
+                    )
+            # Streams do not wait for nodes that will not come back.
+            failed_nodes = (
+                frozenset() if fault_injector.playback.returning else fault_injector.faulty
+            )
+            for number, replicate in list(active_runs.items()):
+                horizon, finished_count = horizons[number], len(replicate.settled | failed_nodes)
+                if number in complete_runs:
+                    pass
+                elif finished_count == replicate.cell.nodes:
+                    complete_runs.add(number)
+                    next_check_ns[number] = min(
+                        replicate.start_ns + horizon.end_ns, now_ns + linger_ns
+                    )
+                elif now_ns >= next_check_ns[number] and horizon.check(
+                    finished_count,
+                    fault_injector.state,
+                    end_detector.is_still_active(replicate, horizon, now_ns),
+                ):
+                    next_check_ns[number] = replicate.start_ns + horizon.next_ns
+                has_lingered = number in complete_runs and now_ns >= next_check_ns[number]
+                if has_lingered and end_detector.is_still_active(replicate, horizon, now_ns):
+                    next_check_ns[number] = now_ns + int(POLL_TIMEOUT_S * 1e9)
+                replicate.reasons += deaths
+                if replicate.reasons or now_ns >= next_check_ns[number]:
+                    end_detector.record_end(replicate, now_ns)
+                    self._session.stop([number])
+                    replicate.faulty = fault_injector.faulty
+                    del active_runs[number]
+
+    def _make_replicates(self, cell: Cell, count: int, round_s: float) -> Iterator[Replicate]:
+        """Makes the records of `count` further runs of a cell."""
+        earlier_runs = sum(
+            replicate.cell.index == cell.index for replicate in self._tables.replicates
+        )
+        return replicates(
+            self._seed,
+            self._tables.run_numbers,
+            self._boot,
+            cell,
+            count,
+            round_s,
+            first=earlier_runs,
+        )
+
+    def _start_runs(self, replicates: Sequence[Replicate]) -> None:
+        """Starts runs on all agents, and adds their records to the tables."""
+        start_ns = self._session.start([replicate.order for replicate in replicates])
+        for replicate in replicates:
+            replicate.start_ns = start_ns + replicate.order.first_ns
+        self._tables.replicates += replicates
+
+    def _record_faults(self, cell: Cell, batch: Batch, fault_injector: FaultInjector) -> None:
+        """Records the faults that were injected, and the time intervals in which they delayed
+        agents: late timers in those intervals void no run. If a fault was injected too late, voids
+        all runs of the batch."""
+        if cell.faults:
+            self._tables.pending.fault_windows |= dict.fromkeys(batch.runs, fault_injector.windows)
+            self._tables.pending.unplugged_nodes |= dict.fromkeys(
+                batch.runs, frozenset(fault_injector.unplugged)
+            )
+            self._tables.timelines.append({**batch.facts(), "played": fault_injector.played})
+            for replicate in batch.replicates if fault_injector.late else ():
+                replicate.reasons.append(fault_injector.late)
+
+    def _void_if_links_late(self, replicates: Sequence[Replicate]) -> None:
+        """Voids these runs if the emulated links released packets too long after their configured
+        delay. The lateness covers all packets since the last call, so call this before other runs
+        start."""
+        late_s = self._session.shaping.late_ms() / 1e3
+        if self._session.program is None:
+            self._load_controller.note_links(late_s / replicates[0].order.round_s)
+        for replicate in replicates:
+            if reason := health.describe_if_late("packets", late_s, replicate.order.round_s):
+                replicate.reasons.append(reason)

@@ -1,0 +1,326 @@
+"""Simulates a batch of runs on the event engine: single multicasts, streams or saturated runs.
+
+On hosts, several multicasts spread at the same time. Here they are simulated one after the other,
+because they do not affect each other. Each has its own counts at the routers.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import partial
+from inspect import signature
+from itertools import pairwise, starmap
+from typing import Any
+
+import numpy as np
+import numpy.typing as npt
+
+from agents import registry
+from testbed.experiment import Cell
+from testbed.experiment.plan import virtual_time
+from testbed.experiment.plan.batches import Batch
+from testbed.experiment.plan.horizon import Horizon
+from testbed.experiment.plan.replicates import Replicate
+from testbed.experiment.probes import protocol_traits
+from testbed.progress import Progress
+from testbed.records import load_series, loads
+from testbed.records.checkpoints import Checkpoints
+from testbed.records.fidelity.packet_counts import Count
+from testbed.runner.run_tables import RunTableBuffer, crossing_time_s, is_read_each_round
+from testbed.runner.simulation.costs import plan_saturated_runs
+from testbed.simulator.events.engine import Simulation
+from testbed.simulator.events.fault_injector import SimulatedFaultInjector
+from testbed.simulator.events.meter import Meter
+from testbed.simulator.events.trace_recorder import DUPLICATE, RECEIVE, SEND, Recorder
+from testbed.simulator.events.traffic import Traffic
+from testbed.simulator.events.unicast_paths import Network
+from topologies.graph import Graph
+
+IP_AND_UDP_BYTES = 28
+"""Headers that the kernel's counters include."""
+
+_PARAMETERS = tuple(signature(Simulation).parameters)
+
+
+@dataclass(frozen=True)
+class PlannedBatch:
+    """Runs that are simulated together. Each comes with the runs that share its faults."""
+
+    number: int
+    """The number of its first run in the table `batches`, where each run is a batch."""
+    cell: Cell
+    runs: Sequence[tuple[Replicate, Batch | None]]
+    expected_s: float
+    new_network: bool
+    ends_cell: bool
+
+    @property
+    def shared(self) -> Batch:
+        """The batch whose faults all these runs share. Only for streams and saturated runs."""
+        _, batch = self.runs[0]
+        assert batch is not None
+        return batch
+
+
+class Workloads(RunTableBuffer):
+    """Runs batches, and keeps their records until they become tables."""
+
+    def __init__(self, parts: Checkpoints | None, progress: Progress) -> None:
+        super().__init__(parts)
+        self.progress = progress
+        self._records: list[npt.NDArray[Any]] = []
+        self._at: list[npt.NDArray[np.int32]] = []
+        self._counted_s = np.inf
+        """For how long after a run of the present cell its packets are counted."""
+        self._clock = "real"
+        """"skip" if hosts could skip the present cell, and its links draw as theirs do."""
+        self._reads_each_round = False
+
+    def _begin_cell(self, network: Network, cell: Cell) -> None:
+        rated = any(direction.rate_mbit for direction in network.graph.impairments())
+        self._counted_s = crossing_time_s(cell) if rated else np.inf
+        skips = virtual_time.uses_skip_clock(cell) and cell.run.transport == "udp"
+        self._clock = "skip" if skips and not virtual_time.find_real_time_need(cell) else "real"
+        self._reads_each_round = is_read_each_round(cell)
+
+    def _run_batch(self, network: Network, batch: PlannedBatch) -> None:
+        by_kind = {"saturated": self._run_saturated, "stream": self._run_streams}
+        by_kind.get(batch.cell.run.kind, self._run_disseminations)(network, batch)
+
+    def _start_simulation(self, network: Network, replicate: Replicate) -> Simulation:
+        order = replicate.order
+        arguments = order._arguments(_PARAMETERS)
+        arguments["sources"] = order.sources if order.messages else []
+        arguments["clock"] = self._clock
+        plugin = registry.load(order.protocol)
+        return Simulation(network, plugin, record=Recorder(order.run), **arguments)
+
+    def _attach_meter(self, simulation: Simulation, run: Replicate) -> None:
+        if self._reads_each_round:
+            find_next_ns = partial(load_series.find_next_reading_ns, round_s=run.order.round_s)
+            simulation.meter = Meter(simulation.paths.traffic, run.start_ns, find_next_ns)
+
+    def _finish_run(
+        self, replicate: Replicate, simulation: Simulation, quiet: bool = False
+    ) -> None:
+        simulation.stop()
+        replicate.stop_ns = simulation.now_ns
+        replicate.reasons += simulation.failures
+        records, hosts = simulation.recorder.finish()
+        if quiet:
+            messages = np.isin(records["event"], (SEND, RECEIVE, DUPLICATE))
+            replicate.note_quiet(int(records["time_ns"][messages].max(initial=0)))
+        self._records.append(records)
+        self._at.append(hosts)
+        self.replicates.append(replicate)
+
+    def _run_disseminations(self, network: Network, planned: PlannedBatch) -> None:
+        """Simulates a batch of runs that each have a single multicast."""
+        for replicate, faults in planned.runs:
+            simulation = self._simulate_multicast(network, replicate, faults)
+            self._record_traffic(simulation, replicate, Traffic())
+            self.progress.advance(planned.expected_s / len(planned.runs))
+
+    def _record_traffic(self, simulation: Simulation, run: Replicate, warm_up: Traffic) -> None:
+        traffic, meter = simulation.paths.traffic, simulation.meter
+        if meter:
+            meter.read(run.stop_ns)
+            traffic = meter.total
+        samples = _accumulate_core_counts(
+            [0, max(1, run.stop_ns - run.start_ns)], [warm_up, traffic]
+        )
+        self.add_batch([run], samples, run.window_ns)
+        self.add_load([run], _sum_by_place(traffic, simulation.network.graph, run.cell))
+        if meter:
+            self.add_series(run, [*starmap(load_series.Reading, meter.readings)])
+
+    def _simulate_multicast(
+        self, network: Network, replicate: Replicate, faults: Batch | None
+    ) -> Simulation:
+        """Simulates one multicast to its end."""
+        cell, round_s = replicate.cell, replicate.order.round_s
+        horizon = Horizon(cell, round_s)
+        linger_ns = int(cell.run.linger_rounds * round_s * 1e9)
+        simulation = self._start_simulation(network, replicate)
+        self._attach_meter(simulation, replicate)
+        if faults is None:
+            simulation.advance(horizon.next_ns, until_all=True)
+            while simulation.missing and horizon.check(
+                simulation.infected, None, _is_still_active(simulation, replicate)
+            ):
+                simulation.advance(horizon.next_ns, until_all=True)
+            if complete := simulation.infected == cell.nodes:
+                simulation.advance(min(horizon.end_ns, simulation.now_ns + linger_ns))
+            quiet = _advance_until_quiet(simulation, replicate, horizon, complete)
+        else:
+            if replicate is faults.replicates[0]:
+                self.timelines.append(faults.facts())
+            player = _make_fault_injector(simulation, faults, replicate)
+            complete = player.play(horizon.next_ns)
+            while not complete and horizon.check(
+                simulation.infected, player.state, _is_still_active(simulation, replicate)
+            ):
+                complete = player.play_on(horizon.next_ns)
+            if complete and linger_ns:
+                simulation.advance(min(horizon.end_ns, simulation.now_ns + linger_ns))
+            quiet = _advance_until_quiet(
+                simulation, replicate, horizon, complete, player.holds_messages
+            )
+            replicate.faulty = player.faulty
+        replicate.pending = simulation.pending()
+        self._finish_run(replicate, simulation, quiet)
+        simulation.drain(self._counted_s)
+        return simulation
+
+    def _run_streams(self, network: Network, planned: PlannedBatch) -> None:
+        cell, together = planned.cell, planned.shared
+        runs, round_s = together.replicates, cell.run.planned_round_s
+        linger_ns = int(cell.run.linger_rounds * round_s * 1e9)
+        start_ns = runs[0].order.first_ns
+        if cell.faults:
+            self.timelines.append(together.facts())
+        for replicate in runs:
+            before = Traffic()
+            simulation = self._start_simulation(network, replicate)
+            replicate.start_ns = start_ns
+            player = _make_fault_injector(simulation, together, replicate)
+            player.begin()
+            if start_ns:  # messages sent while the protocol warms up do not count
+                simulation.advance(start_ns - 1)
+                before.take(simulation.paths.traffic)
+            self._attach_meter(simulation, replicate)
+            horizon = Horizon(cell, round_s)
+            until_ns = _advance_stream(simulation, replicate, horizon, player)
+            simulation.advance(min(until_ns, simulation.now_ns + linger_ns))
+            complete = not simulation.unsettled
+            quiet = _advance_until_quiet(
+                simulation, replicate, horizon, complete, player.holds_messages
+            )
+            replicate.faulty = frozenset(player.state.failed)
+            replicate.pending = simulation.pending()
+            simulation.drain(self._counted_s)
+            self._finish_run(replicate, simulation, quiet)
+            self._record_traffic(simulation, replicate, before)
+            self.progress.advance(planned.expected_s / len(runs))
+
+    def _run_saturated(self, network: Network, planned: PlannedBatch) -> None:
+        """Simulates a batch of saturated runs. The core's counts are sampled at the end of the
+        warm-up and at the chosen periods after it."""
+        cell, batch = planned.cell, planned.shared
+        runs, round_s = batch.replicates, cell.run.planned_round_s
+        _, periods = plan_saturated_runs(cell)
+        everywhere = loads.choose_reading_periods(periods, runs=len(runs))
+        at_core = loads.core_reading_periods(cell, everywhere)
+        times_ns = [round((cell.run.warmup_rounds + period) * round_s * 1e9) for period in at_core]
+        if cell.faults:
+            self.timelines.append(batch.facts())
+        for replicate in runs:
+            simulation = self._start_simulation(network, replicate)
+            if cell.faults:
+                _make_fault_injector(simulation, batch, replicate).begin()
+            traffics = [Traffic() for _ in times_ns]
+            for traffic, time_ns in zip(traffics, times_ns, strict=True):
+                simulation.advance(time_ns)
+                traffic.take(simulation.paths.traffic)
+            self._finish_run(replicate, simulation)
+            self.progress.advance(planned.expected_s / len(runs))
+            samples = _accumulate_core_counts(times_ns, traffics)
+            self.add_batch([replicate], samples)
+            self.add_series(replicate, [*starmap(load_series.sum_counts, samples)])
+            for first, last in pairwise(map(at_core.index, everywhere)):
+                for traffic in traffics[first + 1 : last]:
+                    traffics[last].take(traffic)
+                amounts = _sum_by_place(traffics[last], network.graph, cell)
+                self.add_load([replicate], amounts, times_ns[last] - times_ns[first], last - 1)
+
+
+class Tally:
+    """The packets that the core has forwarded in some runs by a certain time, by way and type."""
+
+    def __init__(self) -> None:
+        self.packets: Counter[tuple[str, str, str, int]] = Counter()
+        self.bytes: Counter[tuple[str, str, str, int]] = Counter()
+
+    def add(self, simulation: Simulation) -> None:
+        """Adds the packets that the core has forwarded so far in one run."""
+        self.add_traffic(simulation.paths.traffic)
+
+    def add_traffic(self, traffic: Traffic) -> None:
+        for sides, crossing in traffic.at_core().items():
+            for kind, number in crossing.packets.items():
+                way = (*sides, kind)
+                self.packets[way] += number
+                self.bytes[way] += crossing.bytes[kind] + IP_AND_UDP_BYTES * number
+
+    def counts(self, core: str = "") -> list[Count]:
+        """Returns the counts so far. `core` is ignored, because each count has its router."""
+        return [Count(*way, n, self.bytes[way]) for way, n in sorted(self.packets.items())]
+
+
+def _advance_stream(
+    simulation: Simulation, replicate: Replicate, horizon: Horizon, player: SimulatedFaultInjector
+) -> int:
+    """Simulates a stream until it is complete or given up. Returns its time limit, in
+    nanoseconds."""
+    while True:
+        simulation.advance(replicate.start_ns + horizon.next_ns, until_settled=True)
+        done = len(simulation.nodes) - simulation.unsettled
+        if not simulation.unsettled or not horizon.check(
+            done, player.state, _is_still_active(simulation, replicate)
+        ):
+            return replicate.start_ns + horizon.end_ns
+
+
+def _is_still_active(simulation: Simulation, run: Replicate) -> bool:
+    """Returns whether TCP still transfers, or a protocol that stops by itself has not stopped
+    yet."""
+    if run.order.until_quiet and not simulation.advance_until_quiet(simulation.now_ns):
+        return True
+    return simulation.transferring()
+
+
+def _advance_until_quiet(
+    simulation: Simulation,
+    run: Replicate,
+    horizon: Horizon,
+    complete: bool,
+    waits: Callable[[], bool] = bool,
+) -> bool:
+    """Returns whether the protocol has stopped sending; always false unless the run waits for that.
+    A `complete` run is first simulated until it stops. `waits` says whether a fault still holds
+    back messages."""
+    until_ns = run.start_ns + horizon.longest_ns if complete else simulation.now_ns
+    return run.order.until_quiet and simulation.advance_until_quiet(until_ns, waits)
+
+
+def _make_fault_injector(
+    simulation: Simulation, batch: Batch, run: Replicate
+) -> SimulatedFaultInjector:
+    return SimulatedFaultInjector(
+        simulation,
+        run.cell.faults,
+        batch.timeline,
+        seed=run.order.seed,
+        source=batch.source(run),
+        start_ns=run.start_ns,
+        forgets=run.cell.run.kind != "stream" and protocol_traits.forgets_on_restart(run.cell),
+    )
+
+
+def _accumulate_core_counts(
+    times_ns: Sequence[int], traffics: Sequence[Traffic]
+) -> list[tuple[int, list[Count]]]:
+    """Returns the core's cumulative counts at each of `times_ns`. `traffics` has the traffic of the
+    interval before each time."""
+    tally, samples = Tally(), []
+    for time_ns, traffic in zip(times_ns, traffics, strict=True):
+        tally.add_traffic(traffic)
+        samples.append((time_ns, tally.counts()))
+    return samples
+
+
+def _sum_by_place(traffic: Traffic, graph: Graph, cell: Cell) -> loads.Amounts:
+    with_own = not graph.cores or bool(graph.detour_routers)
+    return traffic.amounts(graph, loads.data_types(cell), with_own=with_own)

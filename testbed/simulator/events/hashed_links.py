@@ -1,0 +1,44 @@
+"""Links that lose and delay the same datagrams as those of hosts with `clock = "skip"`."""
+
+from __future__ import annotations
+
+from typing import cast
+
+from agents.api import NodeId
+from topologies.links.link_model import LinkModel
+from topologies.links.ticket_draws import HashedLink, advance_ticket, make_first_ticket
+
+
+class Tickets:
+    """The tickets of one run's datagrams, see `topologies.links.ticket_draws`."""
+
+    def __init__(self, seed: int) -> None:
+        self.current = 0
+        """Of the datagram that is being sent."""
+        self._seed = seed
+        self._latest: dict[tuple[NodeId, int], int] = {}
+
+    def issue(self, sender: NodeId, restarts: int) -> None:
+        """Makes the sender's next ticket the current one."""
+        latest = self._latest.get((sender, restarts))
+        ticket = (
+            make_first_ticket(self._seed, sender, restarts)
+            if latest is None
+            else advance_ticket(latest)
+        )
+        self.current = self._latest[sender, restarts] = ticket
+
+    def link(self, link: HashedLink) -> LinkModel:
+        """Returns a stand-in for a plain `LinkModel`, which draws from the current ticket."""
+        return cast(LinkModel, _PlainLink(link, self))
+
+
+class _PlainLink:
+    __slots__ = ("_link", "_tickets")
+    plain = True
+
+    def __init__(self, link: HashedLink, tickets: Tickets) -> None:
+        self._link, self._tickets = link, tickets
+
+    def pass_ns(self) -> int:
+        return self._link.pass_ns(self._tickets.current)

@@ -1,0 +1,66 @@
+"""Fits the interval of a mean to its metric, for all tables, files and plots.
+
+Student's interval is too short on the side of a long tail, so it is joined with the interval that
+corrects for skewness [Hall 1992], and cut at the ends of the metric's range. A metric that is 0 or
+1 in each run gets the exact binomial interval [Clopper and Pearson 1934]: 23 of 25 runs give 0.74
+to 0.99. Other equal runs say nothing about the variance, and get no interval.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from typing import Any
+
+import numpy as np
+import scipy
+
+from testbed.analysis.metrics.registry import traits
+from testbed.analysis.stats.clustered import estimate_share
+from testbed.analysis.stats.estimates import Floats, Interval
+
+STUDENT_KEYS = ("mean", "sd", "low", "high", "n", "infinite", "draws")
+"""The keys of an entry with Student's interval; see `cell_row.Entry`."""
+
+_MIN_SKEWED_SAMPLES = 10
+"""The skewness of fewer samples is mostly noise."""
+_EQUAL = 1e-8
+"""Runs whose standard deviation is below this fraction of their mean differ only by rounding."""
+
+
+def fit_interval(
+    metric: str, row: Mapping[str, Any], samples: Floats, level: float
+) -> dict[str, Any]:
+    """Returns the row's entry for a metric, with an interval that suits the metric in place of
+    Student's interval of the independent `samples`."""
+    entry = {key: value for key, value in row[metric].items() if key in STUDENT_KEYS}
+    if entry["low"] is None:
+        return entry
+    mean, low, high = entry["mean"], entry["low"], entry["high"]
+    replaced = entry | {"student_half_width": (high - low) / 2, "binomial_trials": 0}
+    if traits(metric).kind == "run_share":
+        runs = entry.get("n", len(samples))
+        low, high = estimate_share(round(mean * runs), runs, entry.get("draws", 0)).interval(level)
+        return replaced | {"low": low, "high": high, "binomial_trials": len(samples)}
+    if high - low <= _EQUAL * abs(mean):
+        return replaced | {"low": None, "high": None}
+    if len(samples) >= _MIN_SKEWED_SAMPLES and entry["sd"] > _EQUAL * abs(mean):
+        skewed = _compute_hall_interval(samples, level)
+        low, high = min(low, skewed.low), max(high, skewed.high)
+    floor, ceiling = traits(metric).find_range(row["nodes"], samples)
+    low, high = max(low, floor), min(high, ceiling)
+    if (low, high) == (entry["low"], entry["high"]):
+        return entry
+    return replaced | {"low": low, "high": high}
+
+
+def _compute_hall_interval(samples: Floats, level: float) -> Interval:
+    """Inverts Hall's cubic transformation of the t statistic, which removes its skewness."""
+    count, mean, sd = len(samples), samples.mean(), samples.std(ddof=1)
+    skewness = np.mean(((samples - mean) / sd) ** 3)
+    reach = scipy.special.ndtri((1 + level) / 2) / math.sqrt(count)
+    shifted = np.array([reach, -reach]) - skewness / (6 * count)
+    root = np.cbrt(1 + skewness * shifted)
+    # This equals 3 (root - 1) / skewness, but is also defined for symmetric samples.
+    low, high = mean - sd * 3 * shifted / (root**2 + root + 1)
+    return Interval(float(low), float(high))

@@ -1,0 +1,62 @@
+"""The metrics of single runs, of which a cell's row has the means."""
+
+from __future__ import annotations
+
+import pandas as pd
+
+from testbed.analysis import metrics
+from testbed.analysis.metrics.registry import display, traits
+from testbed.analysis.queries import outcomes
+from testbed.analysis.queries.load import single_runs
+from testbed.records.tables import RunTables, cached_frame
+
+_TOTALS = ("core_packets", "core_bytes")
+
+
+@cached_frame
+def tabulate_runs_with_loads(tables: RunTables) -> pd.DataFrame:
+    """Returns the runs as users see them: `metrics.per_run` with the core's packets and bytes, and
+    the metrics of batches. These are missing for a run that was counted together with others. A
+    void run has no values."""
+    runs, totals = metrics.per_run(tables), [*_TOTALS]
+    names = [name for name in metrics.names() if metrics.load(name).OF == "batch"]
+    rows = metrics.per_batch(tables).reindex(columns=["first_run", *totals, *names])
+    by_run = rows[single_runs.is_counted_alone(tables)].astype(float).groupby("first_run")
+    loads = by_run[totals].sum(min_count=1).join(by_run[names].mean())
+    loads = loads.reindex(runs["run"].astype(float)).set_axis(runs.index)
+    runs = pd.concat([runs, loads.drop(columns=runs.columns, errors="ignore")], axis=1)
+    is_void = runs["voided"].astype(bool)
+    figures = runs.columns.intersection([*_TOTALS, *metrics.names()])
+    runs[figures] = runs[figures].mask(is_void, axis=0)
+    for _, valid in runs[~is_void].groupby("cell"):
+        runs.loc[valid.index, figures] = outcomes.blank_runs_without_multicast(valid)[figures]
+    return merge_parts(tables, runs).reset_index(drop=True)
+
+
+def merge_parts(tables: RunTables, runs: pd.DataFrame) -> pd.DataFrame:
+    """Returns the runs with one row for each rumor whose load a script has stored in several parts,
+    which have the same seed. The row covers the valid parts, and is void if there are none."""
+    if "script" not in tables.manifest:
+        return runs
+    merged = runs.copy()
+    for _, parts in runs[runs["kind"] == "saturated"].groupby(["cell", "seed"]):
+        valid = parts[~parts["voided"].astype(bool)]
+        kept = (valid if len(valid) else parts).index[0]
+        merged = merged.drop(parts.index.drop(kept))
+        if len(valid) > 1:
+            merged.loc[kept, "stop_ns"] = valid["stop_ns"].max()
+            for name in runs.columns.intersection([*_TOTALS, *metrics.names()]):
+                merged.loc[kept, name] = _merge_values(name, valid)
+    return merged
+
+
+def _merge_values(name: str, parts: pd.DataFrame) -> float:
+    """Returns the value of a metric for a whole run, from its parts."""
+    values = parts[name].astype(float)
+    is_count = display(name).cost and not traits(name).is_share
+    if is_count or name in (*_TOTALS, "run_rounds", "window_rounds"):
+        return float(values.sum(skipna=False))
+    if traits(name).kind == "peak" or values.nunique() == 1:  # a mean would have rounding errors
+        return float(values.max())
+    rounds = parts["window_rounds"]
+    return float((values * rounds / rounds.sum()).sum(skipna=False))

@@ -1,0 +1,158 @@
+"""Which runs ended too early to keep a bound or to break it.
+
+A share such as `residue` is judged as it is at the horizon, which is the user's deadline. So is the
+cost of a stream whose protocol never stops. A time, and any other cost, could still have grown. A
+run that ended before a fault does not show that a bound is kept under that fault. A verdict on a
+metric that is measured up to the horizon names it.
+"""
+
+from __future__ import annotations
+
+import math
+
+import pandas as pd
+
+from agents.parts.membership_notes import FAILED, JOINED, LEFT
+from agents.parts.retention import round_limit
+from testbed.analysis import metrics
+from testbed.analysis.metrics.registry import display, traits
+from testbed.analysis.queries import cell_conditions, outcomes, played_faults
+from testbed.analysis.queries.load import cost_period
+from testbed.analysis.queries.protocols import membership
+from testbed.experiment.expect.bound import Bound
+from testbed.experiment.plan import void_reasons
+from testbed.records.tables import RunTables
+
+_REPORTS = {
+    "seconds_to_conviction": FAILED,
+    "seconds_to_first_notice": FAILED,
+    "seconds_to_goodbye": LEFT,
+    "seconds_to_return": JOINED,
+}
+_NOTICES = ("noticed", "seconds_to_last_notice")
+SENDS_TO_ALL = "sends_to_last_infection"
+EARLY_SENDS = "most_early_sends"
+"""It covers only the first rounds by definition, so a later load cannot change it."""
+STARTS = {"rounds_second_half": "rounds_to_half"}
+"""For a time that does not start with the multicast, the metric that says when it starts."""
+_TO_LAST_DELIVERY = (
+    *outcomes.ARRIVAL_TIMES,
+    *("traffic_to_last", "busiest_node", "last_hop", "most_hops", "longest_silence"),
+)
+"""Metrics that can grow until the last host is reached."""
+_FURTHER_TOTALS = ("status_per_message", "source_status_per_message")
+"""Counts that can grow as long as hosts send, besides the metrics that are declared as costs."""
+
+
+def count_abandoned_runs(rows: pd.DataFrame) -> int:
+    """Returns the number of runs that are void because a script saved them while they were still
+    spreading. Unlike other void runs, they are the slow or failed ones."""
+    return sum(void_reasons.CUT_SHORT in str(causes).split() for causes in rows.get("causes", ()))
+
+
+def count_unfinished_without_value(metric: str, rows: pd.DataFrame) -> int:
+    """Returns how many runs lack a metric because they missed a host. It is 0 if a complete run
+    lacks the metric too, because the cause is then a different one."""
+    missed = rows["hosts_missed"][rows.reindex(columns=[metric])[metric].isna()]
+    return len(missed) if (missed > 0).all() and len(missed) < len(rows) else 0
+
+
+def mark_unfinished_runs(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
+    """Returns the rows, with an infinite value in each run that lacks the event at which the
+    bound's metric ends: the first or last notice of a failure, or the last infection.
+
+    A run that ends with its multicasts keeps the time of the last report that it has.
+    """
+    if bound.metric == SENDS_TO_ALL and SENDS_TO_ALL in rows:
+        missing = (rows["hosts_missed"] > 0) & rows["traffic"].notna()
+    elif bound.metric == "seconds_to_first_notice":
+        missing = rows["noticed"] == 0
+    elif bound.metric == "seconds_to_last_notice":
+        timed = [
+            i for i, cell in cell_conditions.read_conditions(tables).items() if cell.run.duration_s
+        ]
+        fixed = rows["run"].map(outcomes.tabulate_outcomes(tables)["ended"]) == outcomes.FIXED
+        missing = (rows["noticed"] < 1) & (fixed | rows["cell"].isin(timed))
+    else:
+        return rows
+    return rows.assign(**{bound.metric: rows[bound.metric].mask(missing, math.inf)})
+
+
+def flag_undecided_runs(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[bool]:
+    """Returns for each row of `metrics.per_run` whether the run ended too early to tell if it keeps
+    the bound."""
+    least = find_lower_limits(bound, rows, tables)
+    spared = (rows["faults_unplayed"] > 0) & rows[bound.metric].map(bound.keeps)
+    return spared | (least < (bound.least or 0) if bound.most is None else least <= bound.most)
+
+
+def find_lower_limits(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[float]:
+    """Returns a lower limit for each value of the bound's metric that could still have grown; NaN
+    for the final values."""
+    values, run = rows[bound.metric], rows["run"]
+    if bound.metric in _REPORTS:
+        waited_s = run.map(membership.compute_seconds_waited(tables, _REPORTS[bound.metric]))
+        return waited_s.where(values == math.inf)
+    if bound.metric in _NOTICES:
+        waited_s = run.map(membership.compute_seconds_waited(tables, FAILED))
+        waiting = waited_s.notna() & (rows["noticed"] < 1)
+        early = values.where(waiting & run.map(outcomes.ended_before_horizon(tables)))
+        return early.mask(values == math.inf, waited_s)
+    watched = _count_watched_time(bound.metric, rows, tables)
+    if bound.metric == SENDS_TO_ALL:
+        watched = rows["traffic_to_last"] * run.map(played_faults.count_started_hosts(tables))
+    grows = (rows["censored"] > 0) & (bound.metric in _TO_LAST_DELIVERY)
+    grows |= cost_period.is_cut_short(rows) & _is_total(bound.metric)
+    if bound.metric == EARLY_SENDS:
+        early_rounds = rows["nodes"].map(lambda nodes: round_limit(1.0, nodes))
+        is_stopped = cost_period.is_cut_short(rows) | (rows["censored"] > 0)
+        grows = is_stopped & (run.map(outcomes.tabulate_outcomes(tables)["rounds"]) < early_rounds)
+    unfinished = (values == math.inf) & (rows["died_out"] == 0)
+    longer = watched + 1e-6  # more than 9 rounds are not "at most 9"
+    return values.where(grows).mask(unfinished, count_from_start(bound.metric, longer, rows))
+
+
+def count_from_start(
+    metric: str, elapsed: float | pd.Series[float], rows: pd.DataFrame
+) -> pd.Series[float]:
+    """Returns how much of the time that has `elapsed` since the multicast counts for a metric, in
+    each row of `metrics.per_run`."""
+    start = rows[STARTS[metric]] if metric in STARTS else pd.Series(0.0, rows.index)
+    return (elapsed - start).clip(lower=0)
+
+
+def find_overestimates(metric: str, rows: pd.DataFrame, tables: RunTables) -> pd.Series[float]:
+    """Returns by how much a finite time may exceed that of the complete run. The horizon of a
+    stream leaves its last multicast the least time, so a missing delivery may still be faster than
+    the counted ones."""
+    if not (traits(metric).mean_over == "deliveries" or traits(metric).is_infinite_if_missed):
+        return pd.Series(0.0, rows.index)
+    excess = rows[metric] - _count_watched_time(metric, rows, tables)
+    is_stopped_stream = (rows["kind"] == "stream") & (rows["censored"] > 0)
+    return excess.where(is_stopped_stream & (excess > 0) & (excess < math.inf), 0.0)
+
+
+def _count_watched_time(metric: str, rows: pd.DataFrame, tables: RunTables) -> pd.Series[float]:
+    """Returns how long each run went on after its last multicast, in the unit of a time."""
+    rounds = rows["run"].map(outcomes.count_watched_rounds(tables))
+    return rounds * rows["round_s"] if metrics.load(metric).UNIT == "seconds" else rounds
+
+
+def _is_total(metric: str) -> bool:
+    return display(metric).cost or metric in _FURTHER_TOTALS
+
+
+def find_time_limits(metric: str, rows: pd.DataFrame, tables: RunTables) -> list[int]:
+    """Returns the shortest and the longest horizon, in rounds, that ended one of the runs. It is
+    empty if there is none, or if `find_lower_limits` keeps it from deciding a verdict."""
+    is_bounded = metric in (*_TO_LAST_DELIVERY, *_REPORTS, *_NOTICES, SENDS_TO_ALL, EARLY_SENDS)
+    if is_bounded or traits(metric).is_infinite_if_missed:
+        return []
+    run = rows["run"]
+    is_stopped = ~run.map(outcomes.ended_before_horizon(tables)) & ~cost_period.is_total(rows)
+    is_stopped &= run.map(outcomes.tabulate_outcomes(tables)["ended"]) != outcomes.FIXED
+    if _is_total(metric):
+        is_stopped &= ~cost_period.is_cut_short(rows)
+    # On hosts, a run is stopped some milliseconds after its horizon.
+    rounds = run[is_stopped].map(outcomes.count_watched_rounds(tables)).dropna() + 1e-6
+    return [int(rounds.min()), int(rounds.max())] if len(rounds) else []

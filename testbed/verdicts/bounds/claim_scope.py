@@ -1,0 +1,123 @@
+"""The terms on which a cell's runs answer a user's claim. The verdict's words repeat them."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pandas as pd
+
+from testbed.analysis import metrics
+from testbed.analysis.metrics.registry import display, traits
+from testbed.analysis.queries import cell_conditions, outcomes
+from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.load import cost_period
+from testbed.experiment.expect.bound import Bound, has_numeric_limit, to_fields
+from testbed.records.tables import RunTables
+from testbed.verdicts.bounds import censoring
+from testbed.verdicts.bounds.cell_obstacles import find_missing_metric
+
+DURING_SPREAD = "measured during the spread"
+SATURATED = "once all hosts have the multicast"
+"""Programs compare these values of `window` in JSON, so they never change."""
+FROM_SENDERS = ("core_crossings_per_round", "core_peak_mbit_per_second")
+"""Metrics that are named after the core, but come from the senders' traces."""
+_STARTED_ONLY = "as a mean over the hosts that ran"
+_LIVE_ONLY = "among the live hosts"
+_OF_LIVE_HOSTS = ("residue", "coverage", "reached_all", "delivery_ratio")
+_REACHED_ONLY = "among the hosts that were reached"
+_OF_REACHED_HOSTS = (*outcomes.ARRIVAL_TIMES, "traffic_to_last")
+_OF_CONNECTED_HOSTS = (
+    *(*_OF_LIVE_HOSTS, *_OF_REACHED_HOSTS, "sends_to_last_infection"),
+    *("hosts_missed", "died_out", "atomicity", "final_delivery_ratio", "maelstrom_valid"),
+)
+"""These metrics ignore a host without a path from the source, as the times to reach hosts do."""
+
+
+def describe_scope(bound: Bound, tables: RunTables, index: int) -> dict[str, Any]:
+    """Returns a user's claim and how cell `index` measured it, as plain values: when the metric was
+    counted, over which hosts, and the length of a round if the value depends on it."""
+    cell, runs = cell_conditions.read_conditions(tables)[index], metrics.per_run(tables)
+    runs = runs[(runs["cell"] == index) & ~runs["voided"].astype(bool)]
+    scope: dict[str, Any] = {
+        "claim": to_fields(bound),
+        "window": "",
+        "counted_hosts": "",
+        "round_s": None,
+    }
+    if runs.empty or bound.metric not in metrics.names() or find_missing_metric(bound, cell):
+        return scope
+    is_of_connected = (
+        traits(bound.metric).is_infinite_if_missed or bound.metric in _OF_CONNECTED_HOSTS
+    )
+    if is_of_connected and (cut_off := runs["hosts_cut_off"]).any():
+        scope["partitioned_hosts"] = [int(cut_off.min()), int(cut_off.max())]
+    if limits := censoring.find_time_limits(bound.metric, runs, tables):
+        scope["time_limit_rounds"] = limits
+    if period := _describe_load_period(bound.metric, tables, runs, cell):
+        scope["load_period"] = period
+    return scope | {
+        "window": _describe_window(bound.metric, tables, runs, cell),
+        "counted_hosts": _describe_hosts(bound, runs),
+        "round_s": max(cell.rounds_s)
+        if _depends_on_round_length(bound.metric, runs, cell)
+        else None,
+    }
+
+
+def is_rate(metric: str) -> bool:
+    """Whether a metric is a load for each round or second."""
+    return traits(metric).kind in ("rate", "peak") or metric in FROM_SENDERS
+
+
+def _describe_window(metric: str, tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> str:
+    if cell.run.kind == "saturated":
+        return SATURATED
+    if is_rate(metric):
+        return DURING_SPREAD if cell.run.kind == "dissemination" else ""
+    until = cost_period.describe_count_end(tables, runs, cell) if display(metric).cost else ""
+    until = cost_period.UNTIL_LAST if metric == "traffic_to_last" else until
+    return until and cost_period.COUNTED + until
+
+
+def _describe_load_period(
+    metric: str, tables: RunTables, runs: pd.DataFrame, cell: Conditions
+) -> str:
+    """Returns the period that a table names for the same load; "" if there is none."""
+    if not cost_period.NETWORK_LOAD.fullmatch(metric) or cell.run.kind == "stream":
+        return ""
+    if metric == "core_crossings_per_round":
+        return cost_period.SPREADING
+    if (runs["sources"] == "all").all():
+        return cost_period.SATURATED if runs["traffic"].any() else ""
+    ends_at_last = cost_period.describe_planned_end(tables, runs, cell) == cost_period.UNTIL_LAST
+    if ends_at_last and not cost_period.is_cut_short(runs).any():
+        return cost_period.SPREADING
+    otherwise = cost_period.UNTIL_END if cell.is_program else cost_period.UNTIL_STOPPED
+    return cost_period.describe_count_end(tables, runs, cell) or otherwise
+
+
+def _describe_hosts(bound: Bound, runs: pd.DataFrame) -> str:
+    metric = bound.metric
+    if has_numeric_limit(bound) and metric in _OF_REACHED_HOSTS and runs["hosts_missed"].any():
+        return _REACHED_ONLY
+    if not runs.reindex(columns=["hosts_dead", "hosts_cut_off"]).sum().any():
+        return ""
+    if traits(metric).kind == "cost" and " per node" in metrics.load(metric).UNIT:
+        return _STARTED_ONLY
+    return _LIVE_ONLY if traits(metric).is_infinite_if_missed or metric in _OF_LIVE_HOSTS else ""
+
+
+def _depends_on_round_length(metric: str, runs: pd.DataFrame, cell: Conditions) -> bool:
+    """Whether the metric's value depends on the length of a round. Rates per second do, and so do
+    seconds unless the protocol forwards at once. Times and counts in rounds do if hops take time.
+    Always False for a program."""
+    if cell.is_program or not cell.rounds_s:
+        return False
+    if "second" in metrics.load(metric).UNIT:
+        return is_rate(metric) or not ("forwarded_at_once" in runs and _forwards_at_once(runs))
+    has_delay = not cell.engine and (cell.longest_delay_ms or cell.run.check_ms or cell.has_queues)
+    return bool(has_delay) and not traits(metric).is_share
+
+
+def _forwards_at_once(runs: pd.DataFrame) -> bool:
+    return bool(runs["forwarded_at_once"].mean() > 0.5)

@@ -1,0 +1,82 @@
+"""Tests a limit on a percentile of all deliveries, such as `p99 <= 1 s`.
+
+That claim says that at most 1% of the deliveries take longer. So it is a limit on the mean of each
+run's fraction of later deliveries, which `means` tests.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import replace
+
+import numpy as np
+import pandas as pd
+
+from testbed.analysis.queries import arrival_times, polling
+from testbed.analysis.stats.estimates import Estimate, Interval
+from testbed.analysis.stats.percentiles import compute_percentile
+from testbed.experiment.expect.bound import Bound, list_limits
+from testbed.experiment.expect.metric_traits import PERCENTILES
+from testbed.records.tables import RunTables
+from testbed.verdicts.bounds import means
+from testbed.verdicts.bounds.cell_obstacles import Change
+from testbed.verdicts.selection import Arm
+from testbed.verdicts.verdict import ALPHA, Finding
+
+
+def judge_percentile(
+    finding: Finding, bound: Bound, cell: Arm, tables: RunTables
+) -> tuple[Finding, Change | None]:
+    """Adds the test's result to a finding, and returns the change that would decide it if it is
+    open. The bound must have a single limit."""
+    latencies = arrival_times.tabulate_latencies(tables)
+    latencies = latencies[latencies["run"].isin(cell.healthy["run"])]
+    if latencies.empty:
+        return finding, None
+    fraction, runs = PERCENTILES[bound.metric].fraction, latencies["run"]
+    allowed = fraction if bound.most is None else round(1 - fraction, 9)
+    # Each latency lies between these ends, and a verdict must hold for both.
+    earliest_s = latencies["at_least_s"] - polling.find_waits(tables, bound.metric, runs)
+    if_early, if_late = (_flag_violations(bound, s) for s in (earliest_s, latencies["seconds"]))
+    most, least = (
+        flags.astype(float).groupby(runs).mean()
+        for flags in (if_early | if_late, if_early & if_late)
+    )
+    value, lowest = (
+        compute_percentile(latencies[name].to_numpy(), fraction)
+        for name in ("seconds", "at_least_s")
+    )
+    amount = " to ".join(dict.fromkeys(f"{100 * each.mean():.3g}%" for each in (least, most)))
+    violations = f"{amount} of the deliveries were {'earlier' if bound.most is None else 'later'}"
+    measured = Estimate(value if value == lowest else math.nan, math.nan)
+    finding = replace(finding, measured=measured, blocks=(), refutation=violations)
+    of_fraction = Bound(bound.metric, most=allowed)
+    tested, change = means.judge_mean(
+        finding, of_fraction, cell, tables, most, most - least, Interval(0.0, 1.0)
+    )
+    tested = replace(tested, details=(), notes=(*tested.notes, violations))
+    is_unknown = least.mean() < most.mean() and least.mean() <= allowed <= most.mean()
+    if tested.p_refute <= ALPHA or not is_unknown:
+        return tested, change
+    reason, longer = _explain_unknown(bound, cell, latencies[if_early != if_late])
+    return replace(tested, blocks=(reason,), doubts=(), needed_runs=0), longer
+
+
+def _flag_violations(bound: Bound, seconds: pd.Series[float]) -> pd.Series[bool]:
+    [(_, limit)] = list_limits(bound)
+    is_beyond = seconds < limit if bound.most is None else seconds > limit
+    return is_beyond.mask(np.isclose(seconds, limit, rtol=1e-12, atol=0), bound.strict)
+
+
+def _explain_unknown(bound: Bound, cell: Arm, unknown: pd.DataFrame) -> tuple[str, Change | None]:
+    """Says why the `unknown` deliveries may be on either side of the limit, and what helps."""
+    if np.isfinite(unknown["seconds"]).all():
+        return f"polling may have delayed deliveries across the limit; {polling.REMEDY}", None
+    [(_, limit_s)] = list_limits(bound)
+    run = cell.cells[0].run
+    settings = {"horizon_rounds": math.floor(limit_s / cell.rows["round_s"].min()) + 1}
+    change = Change("Let them run longer", settings)
+    if run.duration_s:
+        change = change._replace(settings={"duration_s": run.duration_s + limit_s})
+    reason = f"{unknown['run'].nunique()} of {len(cell.healthy)} runs ended too early for a verdict"
+    return f"{reason}; raise {' and '.join(change.settings)}", change

@@ -1,0 +1,225 @@
+"""Decides whether a cell's figure is reliable, for bounds, comparisons and growth rates alike.
+
+Each reason against a figure states the direction of its bias. A load that can only be too low, for
+example, still breaks an upper limit and keeps a lower limit.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from dataclasses import replace
+from enum import Enum, auto
+from typing import NamedTuple
+
+import pandas as pd
+
+from testbed.analysis import metrics
+from testbed.analysis.metrics.registry import traits
+from testbed.analysis.queries import cell_conditions, outcomes
+from testbed.analysis.queries.load import (
+    backlog,
+    cost_period,
+    independent_runs,
+    link_utilization,
+    loads,
+)
+from testbed.experiment.expect.bound import Bound, format_expect_argument, has_numeric_limit
+from testbed.records.tables import RunTables
+from testbed.verdicts import load_samples
+from testbed.verdicts.bounds import cell_obstacles, censoring, claim_scope
+from testbed.verdicts.bounds.cell_obstacles import Change
+from testbed.verdicts.selection import Arm
+from testbed.verdicts.user_protocols import list_payload_blocks
+
+BEFORE_FAULT = "some runs ended before their fault; schedule it earlier"
+_FULL_LINK = "a congested link may have capped the load; raise its rate or queue size"
+_EARLY_COUNT = (
+    "the routers counted packets that were still queued on a congested link; run the "
+    "experiment again"
+)
+_SLOWDOWN = 10
+"""A full link hides how much more it was offered, so the longer round is a guess."""
+_BURST_S = 0.005
+"""Packets that are sent within this time may arrive together, because of the scheduler."""
+
+
+class Bias(Enum):
+    """How a figure may differ from the true value."""
+
+    UNKNOWN = auto()
+    """The figure decides nothing."""
+    TOO_LOW = auto()
+    """The true value is at least as high."""
+    UNREPRESENTATIVE = auto()
+    """The figure is correct for these runs, so it can refute a claim. Other runs may differ."""
+
+
+class Flaw(NamedTuple):
+    """A reason why a figure is unreliable, and the change to the experiment that removes it."""
+
+    reason: str
+    bias: Bias
+    change: Change | None = None
+    timer: str = ""
+    """The description of a timer that never fired, if that is the reason."""
+
+
+def find_flaws(bound: Bound, cell: Arm, tables: RunTables) -> Iterator[Flaw]:
+    """Yields the reasons why a cell's figure for a claim is unreliable, the most serious first."""
+    index = int(cell.rows["cell"].iloc[0])
+    conditions = cell_conditions.read_conditions(tables)[index]
+    for reason in (*list_payload_blocks([tables], cell.protocol), *cell.blocks(least=1)):
+        yield Flaw(
+            reason, Bias.UNKNOWN, cell_obstacles.suggest_skipping_clock(conditions, cell.rows)
+        )
+    if (bound.of_mean or not has_numeric_limit(bound)) and not cell.blocks(least=1):
+        yield from check_abandoned_runs(cell.rows)
+    if bound.metric not in metrics.names() or (
+        bound.metric == censoring.EARLY_SENDS and has_numeric_limit(bound)
+    ):
+        return
+    is_rate, is_counted = (
+        claim_scope.is_rate(bound.metric),
+        metrics.load(bound.metric).OF == "batch",
+    )
+    if not has_numeric_limit(bound):
+        yield from check_unfinished_runs(bound.metric, cell.healthy)
+    if conditions.run.kind == "saturated" and len(tables.batches):
+        if is_rate or bound.of_mean:
+            yield from _check_saturated_load(bound, cell, tables, index)
+    elif timer := _find_omitted_timer(bound.metric, cell, tables, index):
+        during_spread = is_rate and conditions.run.kind == "dissemination"
+        rounds = count_timer_rounds(conditions, cell.rows)
+        yield explain_unfired_timer(bound, timer, rounds, during_spread=during_spread)
+    # The senders' traces show the offered load, which is what a numeric bound limits.
+    can_be_capped = is_counted or (is_rate and not has_numeric_limit(bound))
+    if can_be_capped and conditions.has_queues and _may_fill_link(tables, cell, is_rate=is_rate):
+        is_early = is_counted and index in backlog.find_early_counting_cells(tables)
+        if is_early and (_has_host_backlog(tables, cell) or _has_link_backlog(tables, index)):
+            yield Flaw(_EARLY_COUNT, Bias.UNKNOWN)
+        elif has_numeric_limit(bound) and "second" in metrics.load(bound.metric).UNIT:
+            yield Flaw(_FULL_LINK, Bias.TOO_LOW)  # a longer round would lower this load
+        else:
+            longer = {"round_s": round(_SLOWDOWN * float(cell.rows["round_s"].max()), 6)}
+            yield Flaw(
+                f"{_FULL_LINK}, or round_s", Bias.TOO_LOW, Change("Measure it again", longer)
+            )
+
+
+def _find_omitted_timer(metric: str, cell: Arm, tables: RunTables, index: int) -> str:
+    """Describes a timer whose packets belong to a load, but that had not fired; "" if there is
+    none. A later timer adds nothing to a count that ends at the last delivery."""
+    is_rate = claim_scope.is_rate(metric)
+    if not (is_rate or metrics.load(metric).OF == "batch"):
+        return ""
+    timer = independent_runs.find_unfired_timer(tables, index)
+    if timer and not is_rate:
+        conditions = cell_conditions.read_conditions(tables)[index]
+        if (
+            cost_period.describe_planned_end(tables, cell.healthy, conditions)
+            == cost_period.UNTIL_LAST
+        ):
+            return ""
+    return timer
+
+
+def check_unfinished_runs(metric: str, rows: pd.DataFrame) -> Iterator[Flaw]:
+    """Yields a flaw if a figure would leave out runs because they missed a host."""
+    if count := censoring.count_unfinished_without_value(metric, rows):
+        reason = f"{count} of {len(rows)} runs missed a host, so they have no {metric}"
+        yield Flaw(reason, Bias.UNKNOWN)
+
+
+def check_abandoned_runs(rows: pd.DataFrame) -> Iterator[Flaw]:
+    """Yields a flaw if a figure would leave out runs that a script did not wait for."""
+    if count := censoring.count_abandoned_runs(rows):
+        reason = f"{count} of {len(rows)} runs were still spreading; wait for each rumor"
+        yield Flaw(reason, Bias.UNKNOWN)
+
+
+def count_timer_rounds(cell: cell_conditions.Conditions, runs: pd.DataFrame) -> int:
+    """Returns the period of the protocol's slowest timer in whole rounds; 0 if it has no timer."""
+    periods = (timer.period_rounds(runs["round_s"].min()) for timer in cell.timers)
+    return math.ceil(max(periods, default=0))
+
+
+def explain_unfired_timer(bound: Bound, timer: str, rounds: int, *, during_spread: bool) -> Flaw:
+    """Returns the flaw of a load that lacks the packets of a timer with a period of `rounds`."""
+    change = Change(
+        "Let them run longer", {"linger_rounds": 2 * rounds, "horizon_rounds": 4 * rounds}
+    )
+    if during_spread:
+        if bound.metric == "core_crossings_per_round":  # core_load lacks it
+            bound = replace(bound, metric="core_packets_per_round")
+        change = Change(
+            "Measure the steady-state load", {}, "core_load", format_expect_argument(bound)
+        )
+    return Flaw(f"{timer}, and the runs ended before that", Bias.TOO_LOW, change, timer)
+
+
+def select_batches(cell: Arm, tables: RunTables) -> pd.DataFrame:
+    """Returns the cell's rows of `load_samples.annotate_batches` that are not voided."""
+    batches = load_samples.annotate_batches(tables)
+    return batches[batches["cell"].isin(cell.rows["cell"]) & ~batches["voided"].astype(bool)]
+
+
+def _check_saturated_load(bound: Bound, cell: Arm, tables: RunTables, index: int) -> Iterator[Flaw]:
+    batches = select_batches(cell, tables).drop(columns="load_omissions")  # they are about the core
+    is_peak = traits(bound.metric).kind == "peak"
+    if not has_numeric_limit(bound):
+        batches = load_samples.mark_short_runs(batches)
+    if bound.metric in batches or is_peak:
+        batches = load_samples.mark_metric_omissions(tables, batches, bound.metric)
+    for omission in load_samples.list_omissions(batches):
+        bias = Bias.TOO_LOW if omission.needs_spread else Bias.UNREPRESENTATIVE
+        if omission.blocks:
+            # Later rounds may have a higher peak, but they cannot undo the one that was seen.
+            bias = Bias.TOO_LOW if is_peak and has_numeric_limit(bound) else Bias.UNKNOWN
+        if bound.of_mean or bias is not Bias.UNREPRESENTATIVE:
+            yield Flaw(omission.reason, bias, _suggest_load_remedy(bound, index, batches, tables))
+
+
+def _suggest_load_remedy(
+    bound: Bound, index: int, batches: pd.DataFrame, tables: RunTables
+) -> Change | None:
+    """Returns the remedy for an unreliable saturated load; None if neither a setting nor a
+    converted claim helps."""
+    if metric := load_samples.suggest_metric(batches, bound.metric):
+        place = metric.removeprefix("added_").partition("_packets")[0]
+        packets, per_round = 1.0, f"{place}_packets_per_round"
+        if bound.metric != per_round:  # a limit in bytes or bits
+            means = batches.reindex(columns=[per_round, bound.metric]).mean()
+            packets = means[per_round] / means[bound.metric] if means[bound.metric] else math.nan
+        return cell_obstacles.change_to_latency_experiment(bound, metric, packets)
+    settings = load_samples.suggest_settings(tables, index, batches)
+    return Change("Measure it again", settings) if settings else None
+
+
+def _may_fill_link(tables: RunTables, cell: Arm, *, is_rate: bool) -> bool:
+    """Returns whether a link may have capped a rate, or kept packets out of a total. Without
+    recorded sends, only the counters of the links between routers show it."""
+    index, round_s = int(cell.rows["cell"].iloc[0]), cell.rows["round_s"].min()
+    conditions = cell_conditions.read_conditions(tables)[index]
+    if use := conditions.link_use:
+        # A fast link empties its queue many times per round, so only a burst can overflow it.
+        burst_s = 2 * (use.busy_ratio * round_s + conditions.longest_delay_ms / 1000 + _BURST_S)
+        in_bursts = None
+        if use.may_overflow and burst_s < round_s:
+            in_bursts = link_utilization.measure_link_use(tables, index, conditions.graph, burst_s)
+        if (in_bursts or use).may_overflow:
+            return True
+        if is_rate or use.busy_ratio < 1:
+            return use.busy_ratio >= 1
+        if _has_host_backlog(tables, cell):
+            return True
+    return _has_link_backlog(tables, index)
+
+
+def _has_host_backlog(tables: RunTables, cell: Arm) -> bool:
+    return bool(outcomes.tabulate_outcomes(tables)["backlog_bytes"][cell.healthy["run"]].any())
+
+
+def _has_link_backlog(tables: RunTables, index: int) -> bool:
+    links = (load for load in loads.read_cell_loads(tables, "link") if load.cell == index)
+    return any(load.backlog_bytes().any() for load in links)

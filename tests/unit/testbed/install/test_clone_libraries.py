@@ -1,0 +1,85 @@
+"""A script in a clone gets the libraries of .venv only if its own Python lacks one."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[4]
+VERSION = "python{}.{}".format(*sys.version_info)
+AS_TESTBED = "exec('import numpy', {'__name__': 'testbed.analysis'})"
+
+
+def run(clone: Path, script: str, system: str, version: str = VERSION) -> str:
+    """Runs a script with the libraries `system`. Each library prints where it comes from."""
+    (clone / "testbed/install").mkdir(parents=True)
+    for name in "install/commit.py", "install/clone_libraries.py":
+        shutil.copy(ROOT / "testbed" / name, clone / "testbed" / name)
+    start = "from testbed.install import clone_libraries\nclone_libraries.install()"
+    (clone / "testbed/__init__.py").write_text(start)
+    places = {
+        "system": clone / "dist-packages",
+        "venv": clone / f".venv/lib/{version}/site-packages",
+    }
+    for place, names in ("system", system), ("venv", "numpy pandas yaml other"):
+        places[place].mkdir(parents=True)
+        for name in names.split():
+            needs = "import numpy\n" if name == "pandas" else ""
+            (places[place] / f"{name}.py").write_text(f"{needs}print('{place} {name}')")
+    (clone / "mine.py").write_text(f"import testbed\n{script}")
+    done = subprocess.run(
+        [sys.executable, "-S", "mine.py", "a b"],
+        cwd=clone,
+        env={"PATH": os.defpath, "PYTHONPATH": str(places["system"]), "SUDO_UID": "1"},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert bool(done.returncode) == bool(done.stderr)
+    return ", ".join((done.stdout + done.stderr).splitlines())
+
+
+@pytest.mark.parametrize(
+    ("script", "system", "loaded"),
+    [
+        ("import pandas", "", "venv numpy, venv pandas"),
+        ("import pandas", "numpy", "venv numpy, venv pandas"),
+        (f"{AS_TESTBED}\nimport pandas", "numpy", "venv numpy, venv pandas"),
+        (f"{AS_TESTBED}\nimport pandas", "numpy pandas", "system numpy, system pandas"),
+        ("import yaml, numpy", "numpy yaml", "system yaml, system numpy"),
+        ("import other, numpy", "numpy", "venv other, venv numpy"),
+        ("try: import absent\nexcept ImportError: import numpy", "numpy", "system numpy"),
+    ],
+)
+def test_libraries_come_from_one_place(
+    script: str, system: str, loaded: str, tmp_path: Path
+) -> None:
+    assert run(tmp_path, script, system) == loaded
+
+
+@pytest.mark.parametrize(("first", "version"), [("numpy", VERSION), ("sys", "python3.99")])
+def test_libraries_that_do_not_fit_end_with_the_command_that_works(
+    first: str, version: str, tmp_path: Path
+) -> None:
+    said = run(tmp_path, f"import {first}, pandas", "numpy", version)
+    remedy = f"has no pandas; run: sudo {tmp_path}/.venv/bin/python -S mine.py 'a b'"
+    assert said.removeprefix("system numpy, ") == f"testbed: {sys.executable} {remedy}"
+
+
+def test_other_errors_keep_their_traceback(tmp_path: Path) -> None:
+    assert "Traceback" in run(tmp_path, "import absent", "")
+
+
+@pytest.mark.long
+def test_a_python_without_libraries_draws_plots_with_those_of_the_clone(tmp_path: Path) -> None:
+    if not (ROOT / ".venv/lib" / VERSION).is_dir():
+        pytest.skip("the clone has no .venv for this Python")
+    script = "import testbed\ntestbed.simulate('latency', protocols='push', nodes=4, repeats=2)"
+    variables = os.environ | {"PYTHONPATH": str(ROOT)}
+    subprocess.run([sys.executable, "-S", "-c", script], cwd=tmp_path, env=variables, check=True)
+    assert list(tmp_path.glob("results/latency/latest/plots/*.png"))

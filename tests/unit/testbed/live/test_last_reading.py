@@ -1,0 +1,33 @@
+"""Which reading of the counters ends a live multicast."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from types import SimpleNamespace
+from unittest.mock import MagicMock
+
+from testbed.live import monitor as monitoring
+
+
+def test_a_reading_that_began_before_the_last_arrival_ends_no_run(monkeypatch, tmp_path: Path):
+    clock = SimpleNamespace(now_ns=0, monotonic_ns=lambda: clock.now_ns)
+
+    def read_slowly() -> SimpleNamespace:
+        """Two packets cross the core at 110 ns, early in the second reading."""
+        load = SimpleNamespace(core_packets=2 * (clock.now_ns > 110))
+        clock.now_ns += 100
+        return load
+
+    monkeypatch.setattr(monitoring, "time", clock)
+    monkeypatch.setattr(monitoring.Monitor, "_poll_session", lambda self: None)
+    monkeypatch.setattr(monitoring.Monitor, "_make_load", lambda self, load: load)
+    monkeypatch.setattr(monitoring, "FaultInjector", MagicMock())
+    session = MagicMock(trace=tmp_path, read_counters=read_slowly, read_by_run=lambda: None)
+    session.graph.nodes = 2
+    order = SimpleNamespace(round_s=1.0, protocol="push", run=1)
+    monitor = monitoring.Monitor(session, MagicMock(), order)
+    run = monitoring.Run(order, None, 105, {0: 105, 1: 120}, monitor.alive, [*monitor.samples])
+    monitor.running.append(run)
+    monitor.sample()
+    monitor._close_complete_runs()
+    assert run.core_packets(run.end) == 2

@@ -1,0 +1,12 @@
+"""The words for settings on axes and in legends."""
+
+from __future__ import annotations
+
+import pytest
+
+from testbed.reports.plots.general import labels
+
+
+@pytest.mark.parametrize(("value", "words"), [(6, "6"), ("[6]", "node 6"), ("[6,7]", "nodes 6, 7")])
+def test_the_numbers_of_killed_nodes_do_not_read_as_a_count(value: object, words: str) -> None:
+    assert labels.format_value("kill.nodes", value) == words

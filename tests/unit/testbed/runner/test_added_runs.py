@@ -1,0 +1,245 @@
+"""Runs and sizes are added until a user's claim is decided."""
+
+import json
+import re
+import shlex
+from contextlib import chdir
+from pathlib import Path
+
+import pytest
+from pandas.testing import assert_frame_equal
+
+import testbed
+from testbed.cli import main
+from testbed.errors import Notice
+from testbed.experiment import load
+from testbed.experiment.expect import fitted_defaults
+from testbed.records.checkpoints import LOOK, Checkpoints
+from testbed.runner.added_sizes import load_with_needed_sizes
+from testbed.runner.simulation import expected_s
+from testbed.runner.simulation.costs import count_runs
+from testbed.summary.rows import wording
+
+pytestmark = pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+
+FLOOD = """
+from agents.protocols.push import Push
+class Flood(Push):
+    def draw(self):
+        return [peer for peer in range(self.view.nodes) if peer != self.view.me] * 50
+"""
+MEAN = "mean rounds_to_all <= 4.2"
+"""Push needs about 3 rounds for 16 hosts."""
+
+
+@pytest.fixture(autouse=True)
+def folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def simulate(expect=MEAN, **keywords):
+    keywords = {"protocols": "push", "nodes": 16, "seed": 1, **keywords}
+    return testbed.simulate("latency", expect=expect, plots=False, progress=False, **keywords)
+
+
+def list_words(result):
+    return [wording.word(each) for each in result.verdicts if each.claim == "expect"]
+
+
+@pytest.mark.long
+def test_added_runs_are_those_of_more_repeats():
+    result = simulate()
+    [cell] = result.tables.manifest["experiment"]["cells"]
+    assert list_words(result) == ["holds"] and cell["run"]["repeats"] == len(result.runs) > 50
+    planned = simulate(repeats=len(result.runs))
+    assert_frame_equal(result.tables.deliveries, planned.tables.deliveries)
+    assert result.runs["seed"].is_unique
+
+
+def test_no_runs_are_added_if_the_user_has_set_them():
+    result = simulate(repeats=50)
+    assert list_words(result) == ["open"] and len(result.runs) == 50
+
+
+def test_a_test_of_a_fixed_sample_gets_no_runs():
+    result = simulate("rounds_to_all <= 20 in 99% of the runs")
+    assert list_words(result) == ["open"] and len(result.runs) == fitted_defaults.MAX_REPEATS
+
+
+def list_verdicts(result):
+    """Returns what the tests of a fixed sample have found, and their notes."""
+    fixed = [v for v in result.verdicts if v.claim == "expect" and "cap" not in v.details[0]]
+    found = [(v.part, v.verdict, v.runs, v.measured, v.low, v.high, v.p) for v in fixed]
+    return found, [" ".join(each.notes) for each in fixed]
+
+
+@pytest.mark.long
+def test_runs_that_are_added_for_a_mean_do_not_enter_a_test_of_a_fixed_sample():
+    fixed = [
+        "median rounds_to_all(push) <= 3",
+        "traffic(push) <= 1.5 * topology_aware",
+        "mean core_packets_per_round(push) <= 20",
+    ]
+    protocols = ["push", "topology_aware"]
+    result = simulate(["mean rounds_to_all(push) <= 4.2", *fixed], protocols=protocols)
+    wanted, _ = list_verdicts(simulate(fixed, protocols=protocols))
+    added = len(result.runs) - 100
+    assert added > 0 and len(wanted) == len(fixed)
+    for route in result, testbed.load(result.run_dir), result.expect(fixed):
+        found, notes = list_verdicts(route)
+        assert found == wanted
+        assert all(f"omits {added} added runs" in each for each in notes)
+
+
+@pytest.mark.long
+def test_an_extension_tests_all_runs_of_the_cells_that_it_extends():
+    claim, quiet = "rounds_to_all <= 20", {"plots": False, "progress": False}
+    first = simulate()
+    [verdict] = first.expect(claim).verdicts[-1:]
+    repeats = int(re.search(r"repeats=(\d+)", verdict.remedy)[1])
+    assert (wording.word(verdict), verdict.runs) == ("open", 50) and repeats > len(first.runs)
+    wider = testbed.simulate("latency", extend=first, nodes=[8], expect=claim, **quiet)
+    runs = {each[2] for each in list_verdicts(wider)[0]}
+    assert runs == {50, (wider.runs["nodes"] == 8).sum()}
+    longer = testbed.simulate("latency", extend=first, repeats=repeats, expect=claim, **quiet)
+    assert [each[2] for each in list_verdicts(longer)[0]] == [repeats]
+
+
+def test_no_runs_are_added_if_the_budget_cannot_decide(monkeypatch):
+    monkeypatch.setattr(fitted_defaults, "BUDGET_S", 0.05)
+    result = simulate()
+    [verdict] = (each for each in result.verdicts if each.claim == "expect")
+    assert verdict.needed_runs > len(result.runs) == 50 and "repeats=" in verdict.remedy
+
+
+@pytest.mark.long
+def test_only_open_cells_get_runs_and_keep_their_message_types():
+    Path("mine.py").write_text("from agents.protocols.push import Push\nclass Mine(Push): pass")
+    result = simulate("mean rounds_to_all(push) <= 4.2", protocols=["./mine.py", "push"])
+    runs = result.runs["protocol"].value_counts()
+    assert runs["push"] > runs["mine"] == 50
+    sends = result.tables.events.query("event == 'send'").merge(result.runs[["run", "protocol"]])
+    assert sends.groupby("protocol")["type"].nunique().tolist() == [1, 1]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("engine", ["event", "rounds"])
+def test_a_command_resumes_after_an_interruption_among_the_added_runs(monkeypatch, engine):
+    settings = {"engine": engine, "timing": "sync", "expect": "mean rounds_to_all <= 5.5"}
+    whole, add = simulate(**settings), Checkpoints.add
+
+    def add_and_interrupt(self, tables, **facts):
+        add(self, tables, **facts)
+        if tables and self.joined(LOOK):
+            raise KeyboardInterrupt
+
+    with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
+        patch.setattr(Checkpoints, "add", add_and_interrupt)
+        simulate(**settings)
+    resumed = simulate(**settings, resume=True)
+    assert_frame_equal(resumed.tables.runs, whole.tables.runs)
+    assert list_words(resumed) == ["holds"]
+
+
+@pytest.mark.long
+def test_a_result_with_added_runs_and_sizes_can_be_repeated_and_extended(tmp_path):
+    Path("own.toml").write_text('[experiment]\nname = "own"\n[grid]\nprotocol = ["centralized"]')
+    first = testbed.simulate("./own.toml", expect="most_sends = O(N)", plots=False, progress=False)
+    assert list_words(first) == ["holds"] and first.runs["nodes"].nunique() >= 4
+    command = shlex.split(json.loads((first.run_dir / "manifest.json").read_text())["command"])
+    with chdir(first.run_dir):
+        assert main([*command[1:], "--no-plots", "--results", str(tmp_path / "again")]) == 0
+    again = testbed.load(results="again").tables
+    assert_frame_equal(again.runs, first.tables.runs)
+    budget_s = first.tables.manifest["experiment"]["budget_s"]
+    assert again.manifest["experiment"]["budget_s"] == budget_s < fitted_defaults.BUDGET_S
+    grown = simulate()
+    extended = testbed.simulate("latency", extend=grown, nodes=[8], plots=False, progress=False)
+    assert extended.runs["nodes"].value_counts().to_dict() == {16: len(grown.runs), 8: 60}
+
+
+@pytest.mark.long
+def test_a_growth_rate_gets_runs_at_the_tested_sizes_until_its_last_look(monkeypatch):
+    monkeypatch.setattr("testbed.runner.added_runs.LOOKS", 2)
+    claim = "core_packets_per_round = O(N)"
+    result = testbed.simulate(
+        "core_load",
+        protocols="push",
+        nodes=[4, 8, 12, 16, 32, 64],
+        expect=claim,
+        seed=1,
+        plots=False,
+        progress=False,
+    )
+    [verdict] = (each for each in result.verdicts if each.claim == "expect")
+    runs = result.runs["nodes"].value_counts()
+    for each, cell in zip(
+        verdict.details, load("core_load", settings=["nodes=4,8,12,16,32,64"]).cells, strict=False
+    ):
+        assert runs[cell.nodes] / count_runs(cell) in ((1, 2, 4) if each["is_tested"] else (1,))
+    assert runs[4] > 100
+    assert verdict.needed_runs and result.runs["seed"].is_unique
+
+
+@pytest.mark.long
+def test_each_trial_of_a_sweep_gets_runs():
+    sweep = testbed.sweep(
+        "latency",
+        over={"fan_out": [2, 3]},
+        simulate=True,
+        protocols="push",
+        nodes=16,
+        expect=MEAN,
+        plots=False,
+        progress=False,
+    )
+    assert list_words(sweep) == ["holds", "holds"]
+
+
+def load_sizes(*settings, name="latency", trials=1, **arguments):
+    arguments = {"variant": "quick", "expect": ["rounds_to_all = O(log N)"], **arguments}
+    loaded = load_with_needed_sizes(
+        lambda more: load(name, settings=[*settings, *more], **arguments), "event", trials
+    )
+    return sorted({cell.nodes for cell in loaded.cells})
+
+
+def test_log_n_gets_1024_hosts_unless_the_user_has_set_the_sizes():
+    assert load_sizes() == [8, 16, 32, 64, 256, 1024]
+    assert load_sizes("nodes=8,16,64,256") == [8, 16, 64, 256]
+    assert load_sizes(expect=["traffic = O(N)"]) == [8, 16, 32, 64, 256]
+
+
+def test_added_sizes_and_added_runs_share_one_budget():
+    def load_latency(more):
+        return load("latency", variant="quick", expect=["rounds_to_all = O(log N)"], settings=more)
+
+    loaded = load_with_needed_sizes(load_latency, "event")
+    sizes_s = sum(expected_s(cell) for cell in loaded.cells if cell.nodes == 1024)
+    assert 0 < sizes_s == pytest.approx(fitted_defaults.BUDGET_S - loaded.budget_s)
+
+
+def test_no_sizes_are_added_beyond_the_budget_or_to_a_network_of_fixed_size():
+    with pytest.warns(Notice, match="1,024 hosts are not added: they would exceed the budget"):
+        assert max(load_sizes(trials=100)) == 256
+    assert load_sizes("hosts_per_subnet=4") == [8]
+
+
+def test_no_sizes_are_added_for_a_flood():
+    Path("flood.py").write_text(FLOOD)
+    Path("own.toml").write_text('[experiment]\nname = "own"\n[grid]\nprotocol = ["./flood.py"]')
+    with pytest.warns(Notice, match="not added: flood sends too many messages"):
+        assert len(load_sizes(name="./own.toml", variant="default")) == 1
+
+
+def test_added_sizes_leave_an_option_named_nodes_alone(tmp_path):
+    protocol = tmp_path / "few.py"
+    protocol.write_text(
+        "from dataclasses import dataclass\n"
+        "from agents.protocols.push import Push\n"
+        "class Few(Push):\n"
+        "    @dataclass(frozen=True)\n"
+        "    class Options(Push.Options):\n"
+        "        nodes: int = 3\n"
+    )
+    assert load_sizes(protocols=[str(protocol)]) == [8, 16, 32, 64, 256, 1024]

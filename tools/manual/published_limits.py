@@ -1,0 +1,107 @@
+"""Publishes the result of `testbed validate limits`: its data, plots and section of the manual.
+
+The limits are published independently of the other claims, and neither replaces the other's files.
+"""
+
+from __future__ import annotations
+
+import shutil
+import tempfile
+from collections.abc import Mapping, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from testbed.claims.limits.cases import ID
+from testbed.errors import UsageError
+from testbed.experiment.files import spreadsheet
+from testbed.reports import plots, redraw
+from testbed.reports.export import frames
+from testbed.reports.plots.style import theme
+from testbed.spelling import wrap_lines
+from testbed.summary.rows.limit_results import (
+    REPRODUCED,
+    LimitResult,
+    LimitResults,
+    summarize_limits,
+)
+from testbed.verdicts.verdict import Verdict
+from tools.manual import markdown, verdicts_page
+
+HEADING = "\n## Where the claims stop holding\n"
+"""The start of the last section of the verdicts page."""
+_WIDTH = 110
+
+
+def write_files(
+    run: Path, verdicts: Sequence[Verdict], manifest: Mapping[str, Any], folder: Path, images: Path
+) -> str:
+    """Writes the verdicts and plots into `folder`, and the manual's plots into `images`. Returns
+    the section for the verdicts page. Raises `UsageError` if a limit or a remedy could not be
+    measured."""
+    results = summarize_limits(verdicts, manifest)
+    captions = _draw_plots(run, folder, images)
+    if results is None or len(captions) < len(results.rows):
+        raise UsageError(f"{run}: some limits have no valid measurement; validate them again")
+    remedies = [row.remedy for row in results.rows if row.remedy and row.remedy.rows]
+    if len(remedies) < len(results.rows):
+        raise UsageError(f"{run}: some remedies were not measured; validate the limits again")
+    spreadsheet.write(frames.make_verdicts_frame(verdicts), folder / f"{ID}.csv")
+    section = [
+        HEADING,
+        f"**{results.headline}** {' '.join(results.method)}\nThe lecture does not analyse these "
+        "conditions, so the limits are not errors in it.\nThey were measured by "
+        f"{verdicts_page.describe_validation(run)}.\n",
+        _format_table(results),
+        "A limit is *reproduced* if the measurement contradicts the claim, agrees with an "
+        "independent prediction,\nand the claim holds in the control. `results/published/"
+        f"{ID}.csv` lists these tests with their ranges. You can run or copy each experiment.\n",
+    ]
+    for row, measured in zip(results.rows, remedies, strict=True):
+        limit, remedy = row.limit, measured.remedy
+        experiments = ", ".join(f"`{name}`" for name in row.experiments)
+        image = f"![{limit.heading}](../images/{ID}_{limit.name}.png)"
+        section += [
+            f"### {limit.heading} ({limit.claim})\n",
+            _wrap(limit.cause),
+            _wrap(f"**Remedy: {remedy.title}.** {remedy.note}"),
+            markdown.format_table(("Quantity", *measured.headings), measured.rows),
+            markdown.format_table(
+                ("Plot", "Data"),
+                [(image, f"{captions[f'{ID}_{limit.name}']} Experiments: {experiments}.")],
+            ),
+        ]
+    return "\n".join(section)
+
+
+def _wrap(text: str) -> str:
+    return "\n".join(wrap_lines(text, _WIDTH)) + "\n"
+
+
+def _name_condition(row: LimitResult) -> str:
+    status = "" if row.status == REPRODUCED else f" (**{row.status}**)"
+    return f"{row.limit.heading}{status}"
+
+
+def _draw_plots(run: Path, folder: Path, images: Path) -> Mapping[str, str]:
+    """Draws each plot at full size, and at column width for the manual. Returns the captions."""
+    draw = partial(plots.draw, redraw.tables_of(run), chosen=[ID], formats=["png"])
+    draw(folder)
+    captions = {}
+    with tempfile.TemporaryDirectory() as temporary, theme.use_size("column"):
+        for name, path in draw(Path(temporary)).items():
+            shutil.copyfile(path, images / f"{name}.png")
+            captions[name] = path.with_suffix(".txt").read_text(encoding="utf-8").strip()
+    return captions
+
+
+def _format_table(results: LimitResults) -> str:
+    rows = []
+    for row in results.rows:
+        limit = row.limit
+        *figures, control = row.figures
+        condition = _name_condition(row)
+        rows.append(
+            (limit.claim, condition, limit.quantity, *figures, f"{control} ({limit.control})")
+        )
+    return markdown.format_table(("Claim", "Condition", "Quantity", *results.headings), rows)

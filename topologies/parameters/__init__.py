@@ -1,0 +1,1 @@
+"""The parameters of a topology. `signature` reads them from its `build` function."""
