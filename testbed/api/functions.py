@@ -402,9 +402,9 @@ def _run_task(task: Task[_T], shown: bool) -> _T:
 
 
 def _make_result(outcome: Outcome) -> Result:
-    from testbed.records import run_directory
+    from testbed.records import analysis_cache
 
-    tables = run_directory.load(outcome.run_dir)
+    tables = analysis_cache.load_tables(outcome.run_dir)
     return Result(
         outcome.run_dir, tables, outcome.verdicts, [*map(dict, outcome.summary)], outcome.notes
     )

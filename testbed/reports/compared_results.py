@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
-from testbed.records import run_directory
+from testbed.records import analysis_cache
 from testbed.records.result_names import read_name
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import RunTables
@@ -25,7 +25,7 @@ def read_groups(paths: Sequence[Path]) -> tuple[Group, Group]:
 def read_result(path: Path) -> RunTables:
     """Reads a result for `compare`. Raises `RunError`, which for a validation names its runs."""
     try:
-        return run_directory.load(path)
+        return analysis_cache.load_tables(path)
     except RunError:
         if not (path / "manifest.json").is_file() or list_judged_directories(path) == [path]:
             raise

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from testbed.analysis.metrics.registry import restate
 from testbed.records import analysis_cache, result_names, run_directory
 from testbed.records.tables import RunTables
 from testbed.reports import stored_claims
@@ -54,6 +54,6 @@ def load(
     for (point, path), stored in zip(finished, loaded, strict=True):
         tables = chosen_metrics.with_chosen_metrics(stored, metrics)
         if any(shared.values()):
-            tables = replace(tables, manifest={**tables.manifest, **shared})
+            tables = restate(tables, **shared)
         trials.append(Trial(point, path, tables))
     return trials

@@ -6,8 +6,10 @@ import importlib
 import inspect
 import pkgutil
 import sys
+from dataclasses import replace
 from functools import cache
 from typing import Any
+from weakref import WeakKeyDictionary
 
 import numpy as np
 import pandas as pd
@@ -17,12 +19,15 @@ from testbed.analysis.metrics.display_labels import Display
 from testbed.analysis.metrics.percentiles import make_percentile_metrics
 from testbed.analysis.queries import program_runs
 from testbed.errors import UsageError, warn_plugin_failed
+from testbed.experiment.expect.bound import WITH_HOSTS
 from testbed.experiment.expect.metric_traits import Traits, make_traits
 from testbed.experiment.expect.metric_words import suggest_metrics
 from testbed.records import computed
 from testbed.records.tables import RunTables, cached_frame
 
 _PACKAGE = sys.modules[__package__]
+_originals: WeakKeyDictionary[RunTables, RunTables] = WeakKeyDictionary()
+"""For the result of `restate`, the tables whose metrics it may reuse."""
 
 
 def names() -> list[str]:
@@ -57,6 +62,14 @@ def shown_in(place: str) -> tuple[str, ...]:
     return tuple(sorted(shown_names, key=lambda name: display(name).ranks[place]))
 
 
+def restate(tables: RunTables, **entries: Any) -> RunTables:
+    """Returns the same runs with other claims, columns or names in their manifest. Metrics that
+    were computed for `tables` are reused, unless they depend on these entries."""
+    restated = replace(tables, manifest={**tables.manifest, **entries})
+    _originals[restated] = _originals.get(tables, tables)
+    return restated
+
+
 @cached_frame
 def per_run(tables: RunTables) -> pd.DataFrame:
     """Returns `tables.runs` with a column for each per-run metric. Metrics that the run directory
@@ -85,14 +98,30 @@ def per_batch(tables: RunTables) -> pd.DataFrame:
 
 def _add_metric_columns(tables: RunTables, frame: pd.DataFrame, level: str) -> pd.DataFrame:
     """Returns the frame with a column for each metric of its `level`, "run" or "batch"."""
+    key = f"metrics of {level}"
     columns = computed.memoize_result(
-        tables, f"metrics of {level}", lambda: _compute_metrics(tables, frame, level)
+        tables, key, lambda: _compute_metrics(tables, frame, level, _find_reusable(tables, key))
     )
     # In one block: 65 single columns would make each selection of rows slow.
     return pd.concat([frame, pd.DataFrame(columns, index=frame.index, dtype=float)], axis=1)
 
 
-def _compute_metrics(tables: RunTables, frame: pd.DataFrame, level: str) -> dict[str, Any]:
+def _find_reusable(tables: RunTables, key: str) -> dict[str, Any]:
+    """Returns the columns that were computed before `restate`, and still apply. A claim can set a
+    metric's fraction of hosts, or request a metric that is otherwise left empty."""
+    original = _originals.get(tables, tables)
+    columns = computed.results.get(original, {}).get(key, {})
+    was_met = cache(lambda needs: needs(original))
+    return {
+        name: values
+        for name, values in columns.items()
+        if name not in WITH_HOSTS and was_met(_METRICS[name].NEEDS)
+    }
+
+
+def _compute_metrics(
+    tables: RunTables, frame: pd.DataFrame, level: str, reusable: dict[str, Any]
+) -> dict[str, Any]:
     """Computes the metrics that the frame lacks. A metric that raises an exception gets no column,
     and a warning names it."""
     columns: dict[str, Any] = {}
@@ -109,6 +138,9 @@ def _compute_metrics(tables: RunTables, frame: pd.DataFrame, level: str) -> dict
             try:
                 if not meets_needs(metric.NEEDS):
                     columns[name] = np.full(len(frame), np.nan)
+                    continue
+                if name in reusable:
+                    columns[name] = reusable[name]
                     continue
                 values = metric.compute(tables)
                 if has_programs and metric.TRACED:

@@ -18,7 +18,7 @@ from typing import Any
 from agents import registry
 from agents.options import OptionError
 from testbed import spelling
-from testbed.analysis.metrics.registry import traits
+from testbed.analysis.metrics.registry import restate, traits
 from testbed.analysis.queries.cell_conditions import Conditions, read_conditions
 from testbed.errors import UsageError
 from testbed.experiment import Cell, Experiment
@@ -118,15 +118,18 @@ def _replace_claims(tables: RunTables, experiment: Experiment, texts: Sequence[s
     for cell in experiment.cells:
         conditions = read_conditions(tables)[cell.index]
         timers = _find_missing_timers(cell, conditions, tables)
-        entries[cell.index] = entries[cell.index] | (timers or {})
+        if timers and any(timers.values()):
+            entries[cell.index] = entries[cell.index] | timers
         obstacles[cell.index] = {
             bound.metric: _UNKNOWN_TIMERS
             for bound in experiment.expect
             if timers is None and traits(bound.metric).kind in ("rate", "peak", "cost")
         }
-    stored = stored | {"cells": [*entries.values()], "expect": [*map(to_fields, experiment.expect)]}
-    changes = {"experiment": stored, "later_claims": [*texts], "obstacles": obstacles}
-    return replace(tables, manifest={**tables.manifest, **changes})
+    if [*entries.values()] != stored["cells"]:  # the metrics may depend on the timers
+        stored = stored | {"cells": [*entries.values()]}
+        tables = replace(tables, manifest={**tables.manifest, "experiment": stored})
+    stored = stored | {"expect": [*map(to_fields, experiment.expect)]}
+    return restate(tables, experiment=stored, later_claims=[*texts], obstacles=obstacles)
 
 
 def _find_missing_timers(

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from testbed.analysis import metrics
-from testbed.analysis.metrics.registry import display, traits
+from testbed.analysis.metrics.registry import display, restate, traits
 from testbed.analysis.queries import spread, streams
 from testbed.errors import UsageError
 from testbed.experiment.expect.bound import WITH_HOSTS
@@ -72,7 +72,7 @@ def with_chosen_metrics(tables: RunTables, names: Sequence[str]) -> RunTables:
     """Returns the tables with `names` as the chosen metrics of their manifest."""
     if [*names] == tables.manifest.get("metrics", []):
         return tables
-    return replace(tables, manifest={**tables.manifest, "metrics": [*names]})
+    return restate(tables, metrics=[*names])
 
 
 def request_metrics(tables: RunTables, names: Sequence[str]) -> RunTables:

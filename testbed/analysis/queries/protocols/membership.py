@@ -467,12 +467,13 @@ def list_due_deliveries(tables: RunTables) -> pd.DataFrame:
     sent["host"] = sent["nodes"].map(lambda nodes: range(int(nodes)))
     pairs = select_correct_nodes(tables, sent.drop(columns="nodes").explode("host").astype("int64"))
     pairs = pairs[pairs["host"] != pairs["origin"]]
-    missed = pd.Series(False, index=pairs.index)
+    rows_of_node = pairs.groupby(["run", "host"]).indices
+    origins, sent_ns = pairs["origin"].to_numpy(), pairs["sent_ns"].to_numpy()
+    missed = np.zeros(len(pairs), bool)
     for absence in list_absences(tables, overlapping=True) if len(pairs) else ():
-        at_node = (pairs["run"] == absence.run) & (pairs["host"] == absence.node)
-        if absence.apart is not None:
-            at_node &= pairs["origin"].isin(absence.apart)
-        missed |= at_node & pairs["sent_ns"].between(absence.from_ns, absence.until_ns)
+        for row in rows_of_node.get((absence.run, absence.node), ()):
+            if absence.apart is None or origins[row] in absence.apart:
+                missed[row] |= absence.from_ns <= sent_ns[row] <= absence.until_ns
     return pairs.loc[~missed, [*streams.NAME, "host"]]
 
 

@@ -11,6 +11,8 @@ from testbed.analysis import metrics
 from testbed.records import analysis_cache, computed, run_directory
 from testbed.reports import redraw
 from testbed.reports.html import content
+from testbed.runner.stored import later_claims
+from testbed.summary.effects import chosen_metrics
 from testbed.summary.rows import cell_summary
 from testbed.verdicts import rules
 
@@ -25,6 +27,14 @@ def run_dir(tmp_path_factory):
     )
     options = {"seed": 1, "results": folder, "plots": False, "progress": False}
     return testbed.simulate(folder / "mine.toml", **options).run_dir
+
+
+@pytest.fixture(scope="module")
+def stream_dir(tmp_path_factory):
+    options = {"seed": 1, "plots": False, "progress": False, "protocols": "push", "repeats": 2}
+    folder = tmp_path_factory.mktemp("stream")
+    stream = {"kind": "stream", "messages": 3, "nodes": 8}
+    return testbed.simulate("latency", results=folder, **stream, **options).run_dir
 
 
 def test_a_link_in_place_of_the_cache_is_not_followed(run_dir, tmp_path) -> None:
@@ -72,6 +82,28 @@ def test_the_page_uses_the_stored_results(run_dir, monkeypatch) -> None:
     monkeypatch.delattr(metrics.registry, "_compute_metrics")
     page, _ = content.load_content(run_dir)
     assert len(page.experiments) == 1
+
+
+@pytest.mark.parametrize(
+    ("columns", "claims"),
+    [
+        (["p50"], []),
+        (["msgs_per_op"], []),
+        ([], ["seconds_to_reach 50% <= 9 s"]),
+        (["median_stable_latency"], ["mean delivery_ratio >= 0.5"]),
+    ],
+)
+def test_later_columns_and_claims_reuse_only_the_metrics_that_they_leave_alone(
+    stream_dir, columns, claims, monkeypatch
+) -> None:
+    def compute(stored):
+        [tables] = later_claims.apply_claims(stream_dir, [stored], claims)
+        frame = metrics.per_run(chosen_metrics.with_chosen_metrics(tables, columns))
+        return frame[metrics_of(frame)]
+
+    fresh = compute(run_directory.load(stream_dir))
+    monkeypatch.setattr(metrics.load("busiest_node"), "compute", None)
+    assert compute(analysis_cache.load_tables(stream_dir)).equals(fresh)
 
 
 def metrics_of(frame) -> list[str]:
