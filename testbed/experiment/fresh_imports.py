@@ -6,6 +6,8 @@ files. To find out, a child process imports the modules again. It cannot change 
 
 from __future__ import annotations
 
+import ctypes
+import fcntl
 import importlib
 import os
 import pickle
@@ -25,6 +27,10 @@ from testbed.experiment.files.module_variables import hash_all_variables
 from testbed.experiment.probes import dry_run
 
 _EFFECTS = ("os.remove", "os.rename", "os.rmdir", "os.system", "subprocess.Popen", "socket.connect")
+
+# From landlock(7) and prctl(2). The numbers are the same on x86 and ARM.
+_CREATE_RULESET, _RESTRICT_SELF, _SET_NO_NEW_PRIVS = 444, 446, 38
+_WRITE_REMOVE_AND_MAKE = 0x1FF2
 
 
 def check_variables(source: str) -> None:
@@ -84,7 +90,9 @@ def _import_twice(protocol: Path, modules: dict[Path, ModuleType]) -> tuple[set[
     """Returns the variables that differ now from two new imports, and the literals that an import
     itself modifies. A value that differs in each import, such as a time, does not count."""
     sys.dont_write_bytecode = True
-    sys.addaudithook(_exit_before_effect)
+    _discard_writes_to_open_files()
+    effects = _EFFECTS if _forbid_file_changes() else (*_EFFECTS, "sqlite3.connect")
+    sys.addaudithook(partial(_exit_before_effect, effects))
     hashes = [_hash_variables(modules)]
     kept = []  # or a new object could get the identity of an old one
     for _ in range(2):
@@ -107,7 +115,29 @@ def _hash_variables(modules: dict[Path, ModuleType]) -> dict[str, bytes]:
     return hashes
 
 
-def _exit_before_effect(event: str, arguments: tuple[Any, ...]) -> None:
+def _discard_writes_to_open_files() -> None:
+    """Points the inherited descriptors of writable files, such as a script's log, at /dev/null.
+    The log of `opened_files` has no name, and stays."""
+    nowhere = os.open(os.devnull, os.O_WRONLY)
+    for descriptor in map(int, os.listdir("/dev/fd")):
+        with suppress(OSError):  # the listing had a descriptor of its own
+            is_writable = fcntl.fcntl(descriptor, fcntl.F_GETFL) & (os.O_WRONLY | os.O_RDWR)
+            if is_writable and os.path.isfile(descriptor) and os.fstat(descriptor).st_nlink:
+                os.dup2(nowhere, descriptor)
+
+
+def _forbid_file_changes() -> bool:
+    """Makes the kernel deny this process all changes to files, because an audit hook does not see
+    those of compiled libraries. Returns False if it lacks Landlock."""
+    if sys.platform != "linux":
+        return False
+    libc, denied = ctypes.CDLL(None), ctypes.c_uint64(_WRITE_REMOVE_AND_MAKE)
+    ruleset = libc.syscall(_CREATE_RULESET, ctypes.byref(denied), ctypes.sizeof(denied), 0)
+    libc.prctl(_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
+    return bool(libc.syscall(_RESTRICT_SELF, ruleset, 0) == 0)
+
+
+def _exit_before_effect(effects: tuple[str, ...], event: str, arguments: tuple[Any, ...]) -> None:
     writes = event == "open" and arguments[2] & (os.O_WRONLY | os.O_RDWR)
-    if writes or event in _EFFECTS:
+    if writes or event in effects:
         os._exit(0)

@@ -205,6 +205,29 @@ def test_the_second_import_of_a_module_changes_no_file():
     assert Path("log").read_text() == "kept"
 
 
+@pytest.mark.parametrize(
+    "write",
+    [
+        "import sqlite3; db = sqlite3.connect('log'); db.execute('pragma user_version = 1')",
+        "import sys; sys.held.write('again'); sys.held.flush()",
+        pytest.param(
+            "import pyarrow; pyarrow.OSFile('log', 'w').close()",
+            marks=pytest.mark.skipif(sys.platform != "linux", reason="needs Landlock"),
+        ),
+    ],
+    ids=["sqlite", "open_file", "arrow"],
+)
+def test_writes_that_python_does_not_audit_are_not_repeated(write, monkeypatch):
+    Path("shapes.py").write_text(write)
+    with open("log", "a") as held:
+        monkeypatch.setattr(sys, "held", held, raising=False)
+        importlib.import_module("shapes")
+        kept = b"" if "sqlite" in write else b"kept"  # an empty file is a valid database
+        Path("log").write_bytes(kept)
+        load()
+    assert Path("log").read_bytes() == kept
+
+
 SHAPES = """
 import numpy, random, time
 SIDES, COMPUTED, ARRAY, NOW, RNG = 3, 1 + 2, numpy.ones(2), time.time(), random.Random()
