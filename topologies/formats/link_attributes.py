@@ -23,6 +23,7 @@ _LOSS = re.compile(
     r"(?:\w+_|packet)?loss(?:_rate)?(?:(?P<ratio>_ratio|_fraction|_prob|_probability)"
     r"|(?P<percent>_percent|_percentage|_pct))*"
 )
+_ATTENUATION = re.compile(r"(path|signal|insertion|return|span|optical|fib(er|re))_?loss")
 _RATE = re.compile(r"(?:link_)?(?:rate|bw|bandwidth|capacity|speed)(?:_(?P<unit>\w+))?")
 _TIME = re.compile(
     r"(?:(?:link|one_way|prop|propagation|avg|mean)_)?(?P<kind>delay|latency|one_way|rtt|jitter)"
@@ -71,6 +72,13 @@ def parse_heading(heading: str) -> Column | None:
         remedy = "could be a ratio or a percentage; rename it to loss_ratio or loss_percent"
         return Column("loss_ratio", {"%": 0.01}, remedy)
     return Column("length_km", {"": 1, "km": 1}) if name in _LENGTHS else None
+
+
+def is_attenuation(heading: str, value: str) -> bool:
+    """Returns whether a loss is that of a signal, in dB. A `path_loss` of 2% or 0.02 may be one of
+    packets."""
+    is_named = _ATTENUATION.fullmatch(normalize_heading(heading.replace("%", " percent ")))
+    return bool(is_named) and not re.fullmatch(r".*%|0?\.\d*[1-9]\d*", value.strip())
 
 
 def make_time_column(kind: str, unit: str | None) -> Column:

@@ -22,6 +22,7 @@ from topologies.formats.column_headings import Row, normalize_cell
 from topologies.formats.link_attributes import (
     Column,
     find_columns,
+    is_attenuation,
     make_time_column,
     parse_heading,
     parse_link,
@@ -47,11 +48,17 @@ def read_pair_list(
     header = [*map(column_headings.normalize_heading, headings)]
     others = {headings[at]: name for at, name in enumerate(header) if name and at not in ends}
     time = column_headings.find_time_column([*others.values()])
-    columns = find_columns(each for each in others if _get_field(each) != "delay_ms")
+    pairs = _group_rows_by_pair(headings, ends, body, notes)
+    rows = [cells for *_, own in pairs.edges.data("rows") for _, cells in own]
+    columns = find_columns(
+        each
+        for each in others
+        if _get_field(each) != "delay_ms"
+        if not all(is_attenuation(each, cells[headings.index(each)]) for cells in rows)
+    )
     for heading in columns:
         if headings.count(heading) > 1:
             raise GraphError(f"has two columns named {heading}; remove one")
-    pairs = _group_rows_by_pair(headings, ends, body, notes)
     has_regions = False
     if time is not None:
         kind = _classify_times(time, title, columns, pairs, notes)
@@ -89,22 +96,17 @@ def _classify_times(
     if kind == "rtt":
         return kind
     fields = {column.field for column in columns.values()}
-    loops = [*nx.nodes_with_selfloops(pairs)]
-    if fields & {"loss_ratio", "rate_mbit"} and (kind or "delay" in time):
-        if kind and loops:
-            raise GraphError(
-                f"{time} with a loss or rate is for links, but a row leads from {loops[0]} to "
-                "itself; remove that row, or give the round-trip times between regions as rtt_ms"
-            )
-        return "delay"
+    is_impaired = bool(fields & {"loss_ratio", "rate_mbit"})
+    if kind and not is_impaired:
+        return kind
+    if kind and not ("rate_mbit" in fields and "delay" in time):
+        raise GraphError(f"the column {time} is ambiguous with a loss or rate; {_CHOICE}")
     if "rate_mbit" in fields and "latency" in time:  # a log of pings has a loss, but no rate
         notes.append(f"{time} is interpreted as a link's one-way delay, because it has a rate")
         return "delay"
-    if kind:
-        return kind
     if "delay" not in time:
         raise GraphError(f"the column {time} is ambiguous; {_CHOICE}")
-    if loops:
+    if (loops := [*nx.nodes_with_selfloops(pairs)]) and (kind or not is_impaired):
         raise GraphError(
             f"{time} is for links, but a row leads from {loops[0]} to itself; remove that row, or "
             f"rename {time} to one_way_ms or rtt_ms for times between regions"

@@ -177,7 +177,12 @@ def test_the_defaults_of_graphml_hold(read):
         ("csv", "from,to,latency_ms\na,b,10\nb,c,10", "ambiguous; .* delay_ms .* rtt_ms"),
         ("csv", "from,to,latency_ms\na,b,10\nb,c,10\na,c,90", "ambiguous; .* delay_ms .* rtt_ms"),
         ("csv", "from,to,delay_ms\na,b,10\na,a,1", "from a to itself; .* one_way_ms or rtt_ms"),
-        ("csv", "from,to,one_way_ms,loss_ratio\na,b,10,0.1\na,a,1,0", "to itself; .* as rtt_ms"),
+        ("csv", "from,to,one_way_ms,loss_ratio\na,b,10,0.1\na,a,1,0", "ambiguous .* to rtt_ms"),
+        ("csv", "from,to,one_way_ms,loss_ratio\na,b,10,0.1", "ambiguous .* delay_ms .* rtt_ms"),
+        ("csv", "from,to,one_way_ms,rate_mbit\na,b,10,5", "ambiguous .* delay_ms .* rtt_ms"),
+        ("csv", "from,to,delay_ms,path_loss\na,b,5,0.02", "ratio or a percentage"),
+        ("gml", SHADOW.replace('"middle"', '"middle" capacity "1 Gbps"'), "middle: capacity"),
+        ("gml", SHADOW.replace('"middle"', '"middle" bw 10'), "node middle: bw"),
         ("csv", "from,to,latency_ms,loss_percent\na,b,10,1", "ambiguous"),
         ("csv", "from,to,rtt\na,b,0.08", "rename it to rtt_ms"),
         ("csv", MATRIX.replace("rtt_ms", "delay_ms"), "add rtt_ms or one_way_ms"),
@@ -321,6 +326,28 @@ def test_no_link_below_a_commented_heading_is_taken_for_the_heading(read, rows):
 @pytest.mark.parametrize(("suffix", "pack"), [("gz", gzip.compress), ("xz", lzma.compress)])
 def test_a_packed_file_is_the_same_network(read, suffix, pack):
     assert read(f"gml.{suffix}", pack(SHADOW.encode()))[0] == read("gml", SHADOW)[0]
+
+
+@pytest.mark.parametrize(
+    ("owner", "attribute"),
+    [
+        ('"middle"', "capacity 100"),
+        ('"middle"', "speed 1.5 speed_kmh 5"),
+        ('"middle"', "mean_delay 4"),
+        ("graph [", "stats [ avg_delay 12 loss 3 ]"),
+        ("graph [", "avg_delay_ms 12"),
+        ('"30 ms"', "path_loss 80"),
+    ],
+)
+def test_an_attribute_that_configures_no_link_is_ignored(read, owner, attribute):
+    assert owner in SHADOW
+    assert read("gml", SHADOW.replace(owner, f"{owner} {attribute}"))[0] == read("gml", SHADOW)[0]
+
+
+@pytest.mark.parametrize(("value", "loss_ratio"), [("80", 0), ("92.5 dB", 0), ("2%", 0.02)])
+def test_a_path_loss_in_decibels_drops_no_packets(read, value, loss_ratio):
+    graph, _ = read("csv", f"from,to,delay_ms,path_loss\na,b,5,{value}")
+    assert between(graph, "a", "b") == (5, loss_ratio)
 
 
 @pytest.mark.parametrize("edges", ["edges", "links"])
