@@ -19,12 +19,6 @@ class Trial(NamedTuple):
     tables: RunTables
 
 
-def read_chosen_metrics(folder: Path) -> Sequence[str]:
-    """Returns the metrics that the sweep's latest command chose. Its finished trials may have
-    stored an earlier choice."""
-    return [*run_directory.read_manifest(folder, run_directory.SWEEP)["metrics"]]
-
-
 def count_trials(folder: Path) -> tuple[int, int]:
     """Returns the numbers of finished and of planned trials."""
     plan = run_directory.read_manifest(folder, run_directory.SWEEP)
@@ -42,8 +36,9 @@ def load(
     """Loads a sweep's finished trials, in the order of the grid. `metrics` replace the stored
     choice. Each trial's manifest gets the sweep's name and settings, if it has them. `loaded` are
     used in place of the stored tables."""
-    metrics, name = metrics or read_chosen_metrics(folder), result_names.read_name(folder)
     plan = run_directory.read_manifest(folder, run_directory.SWEEP)
+    # The plan has the latest choice of metrics. Finished trials may have stored an earlier one.
+    metrics, name = metrics or plan["metrics"], result_names.read_name(folder)
     shared: dict[str, Any] = {"name": name} if name else {}
     if plan["settings"] is not None:
         shared["settings"] = plan["settings"]

@@ -21,7 +21,13 @@ from testbed.errors import Notice, UsageError
 from testbed.experiment import Experiment
 from testbed.experiment.cells import Cell
 from testbed.experiment.expect import formulas, growth_laws
-from testbed.experiment.expect.bound import Bound, count_needed_runs, format_expect_argument
+from testbed.experiment.expect.bound import (
+    Bound,
+    count_needed_runs,
+    format_expect_argument,
+    has_numeric_limit,
+)
+from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.experiment.probes.protocol_traits import runs_until_quiet
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.settings import RunSettings
@@ -83,11 +89,11 @@ def check_claims(
             continue
         if trials[0].budget_s and bound.of_mean and not bound.baseline:  # a percentile
             notices.append(
-                f"confirming {bound} takes at least {needed:,} runs per configuration; they are "
-                "added if the budget allows"
+                f"confirming {_name_bound(bound)} takes at least {needed:,} runs per "
+                "configuration; they are added if the budget allows"
             )
         else:
-            lacking_runs.setdefault(needed, []).append(str(bound))
+            lacking_runs.setdefault(needed, []).append(_name_bound(bound))
     for needed, names in lacking_runs.items():
         notices.append(
             f"there are too few runs to confirm {spelling.join_words(names)}, although they can "
@@ -96,6 +102,11 @@ def check_claims(
         )
     for notice in dict.fromkeys(notices):
         warnings.warn(notice, Notice, stacklevel=1)
+
+
+def _name_bound(bound: Bound) -> str:
+    """Returns a claim in words. A percentile gets its unit, which its name does not tell."""
+    return f"{bound} s" if bound.metric in PERCENTILES and has_numeric_limit(bound) else str(bound)
 
 
 def _check_formula(bound: Bound, cell: Conditions) -> None:
@@ -132,7 +143,7 @@ def _describe_missing_metric(bound: Bound, cells: Sequence[Conditions]) -> Itera
         if change and change.settings:
             remedies.append(f"add {format_settings(change.settings)}")
         remedy = f"; {' and '.join(remedies)}" if remedies else ""
-        yield f"{bound} will stay open: {reason}{remedy}"
+        yield f"{_name_bound(bound)} will stay open: {reason}{remedy}"
 
 
 def _describe_endless_baseline(

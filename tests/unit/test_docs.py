@@ -139,7 +139,8 @@ FOLDERS = ("agents", "testbed", "topologies", "tools", "tests", "docs", "results
 
 @pytest.mark.parametrize("folder", ["agents", "testbed"])
 def test_the_architecture_page_names_every_package(folder: str) -> None:
-    packages = {path.name for path in (ROOT / folder).iterdir() if path.is_dir()} - {"__pycache__"}
+    # After an update, a removed package may still have a directory with its __pycache__.
+    packages = {path.name for path in (ROOT / folder).iterdir() if any(path.rglob("*.py"))}
     assert packages <= {part for name in NAMED for part in name.split("/")}
 
 

@@ -151,7 +151,10 @@ def _describe_fault(variants: Sequence[_Variant]) -> str:
         for name in DOMAINS
         if getattr(first, name) is not None
     }
-    text = first.record.words.format_map(_fill_blanks(variants, values) | values)
+    words = first.record.words
+    if first.kind == "weather" and all(each.cell.is_live for each in variants):
+        words = "the script changes {changes}, {during}"  # it is only stored as a profile
+    text = words.format_map(_fill_blanks(variants, values) | values)
     if first.reroute_s is not None:
         text += f", with new routes after {values['reroute_s']} s"
     return text

@@ -69,6 +69,12 @@ def test_a_fault_has_its_hosts_and_its_time(sentence: str) -> None:
     assert describe([SENTENCES[sentence]]) == sentence
 
 
+def test_a_change_by_a_script_is_not_called_a_weather_profile() -> None:
+    fault = Fault("weather", at_s=0, profile=(Row(0, "core", (("loss_ratio", 0.5),)),))
+    [line] = fault_line.describe_cells([Conditions(nodes=8, faults=(fault,), is_live=True)])
+    assert "the script changes loss_ratio of the links core" in line
+
+
 def test_each_kind_of_fault_has_a_sentence() -> None:
     assert {fault.kind for fault in SENTENCES.values()} == {*KINDS}
 

@@ -30,7 +30,7 @@ def test_the_stated_runs_are_the_fewest_that_can_confirm_a_limit(name):
 
 
 def test_too_few_runs_are_announced_and_can_only_refute(tmp_path):
-    with pytest.warns(Notice, match="too few runs to confirm p99 at most 60.*360"):
+    with pytest.warns(Notice, match="too few runs to confirm p99 at most 60 s.*360"):
         result = simulate(tmp_path, expect="p99 <= 60 s")
     (verdict,) = (each for each in result.verdicts if each.claim == BOUND)
     assert verdict.verdict == "inconclusive"
@@ -40,7 +40,7 @@ def test_too_few_runs_are_announced_and_can_only_refute(tmp_path):
 
 
 def test_runs_are_announced_and_added_unless_the_user_set_them(tmp_path):
-    with pytest.warns(Notice, match="confirming p95 at most 60 takes at least 71 runs"):
+    with pytest.warns(Notice, match="confirming p95 at most 60 s takes at least 71 runs"):
         result = simulate(tmp_path, nodes=4, repeats=None, expect="p95 <= 60 s")
     (row,) = result.summary
     assert row["runs"] >= 71 and name_verdict(row["bounds"][0]) == "holds"
