@@ -2,7 +2,7 @@
 
 With these copies, the run directory is enough to repeat its result. They are taken when the
 experiment is loaded, so a later edit does not reach them. Only the files that a protocol opens
-during its runs are added afterwards. Of a private file, only the hash is kept.
+during its runs are added afterwards. A private file has only a name and a time there.
 """
 
 from __future__ import annotations
@@ -21,15 +21,17 @@ from pathlib import Path
 from typing import Any
 
 from agents import opened_files
-from testbed.errors import Notice
+from testbed.errors import Notice, UsageError
 from testbed.experiment import experiment_file
 from testbed.experiment.files import listings, text, user_modules
 from testbed.experiment.files.private_files import (
     HIDDEN,
     OUTSIDE,
+    URL_PASSWORD,
     explain_private,
     find_environment,
     is_user_file,
+    stamp_file,
 )
 from testbed.experiment.programs import catalog, program_files
 from testbed.experiment.programs.description import MAELSTROM
@@ -83,7 +85,7 @@ class Sources:
     """The digests of the variables that were set in a protocol's modules before the runs."""
 
     def digests(self) -> dict[str, str]:
-        """Returns the SHA-256 of each file, by its name."""
+        """Returns the SHA-256 of each file, or the stamp of a private one, by its name."""
         copies = {name: hashlib.sha256(each).hexdigest() for name, each in self.contents.items()}
         return copies | self.left_out
 
@@ -115,7 +117,7 @@ class Sources:
         self, files: Collection[Path], root: Path | None = None, private: Mapping[Path, str] = {}
     ) -> dict[Path, str]:
         """Copies files that belong together, with their paths below `root` or their common folder.
-        Files with a reason in `private` are only hashed. Returns the name of each file."""
+        Files with a reason in `private` are only recorded. Returns the name of each file."""
         paths = sorted(Path(os.path.abspath(file)) for file in files)
         inside = [path for path in paths if private.get(path) != OUTSIDE]
         root = root or Path(os.path.commonpath([path.parent for path in inside or paths]))
@@ -125,7 +127,7 @@ class Sources:
             name = names[path] = path.relative_to(root).as_posix() if has_place else str(path)
             group.names[path.resolve()] = name
             if reason := private.get(path) or ("" if has_place else OUTSIDE):
-                group.left_out[name], group.reasons[name] = hash_file(path), reason
+                group.left_out[name], group.reasons[name] = _identify_file(path, reason), reason
             else:
                 group.contents[name] = _intern_bytes(path.read_bytes())
                 group.modes[name] = path.stat().st_mode & 0o777
@@ -332,6 +334,7 @@ def collect_sources(document: experiment_file.Document, protocols: Iterable[str]
             sources.add([path])
     if document.folder != experiment_file.FOLDER:
         sources.add_experiment(text.user_path(document.source))
+    check_no_passwords({name: os.fsdecode(each) for name, each in sources.contents.items()})
     return sources
 
 
@@ -340,6 +343,30 @@ def hash_file(file: Path) -> str:
     with suppress(OSError), file.open("rb") as stream:
         return hashlib.file_digest(stream, "sha256").hexdigest()
     return ""
+
+
+def has_digest(file: Path, digest: str | None) -> bool:
+    """Returns whether a file matches a manifest's hash or stamp."""
+    return digest in (stamp_file(file), hash_file(file))
+
+
+def _identify_file(file: Path, reason: str) -> str:
+    """Returns the hash of a file that has no copy for this `reason`, or its stamp if it is private.
+    Outside the user's folders, the file and its own folder decide that."""
+    if reason == OUTSIDE:
+        reason = explain_private(file.resolve(), [file.resolve().parent.parent])
+    return hash_file(file) if reason in ("", TOO_LARGE) else stamp_file(file)
+
+
+def check_no_passwords(texts: Mapping[str, str]) -> None:
+    """Raises `UsageError` if an input that every result stores has a URL with a password. The keys
+    name the inputs."""
+    for name, content in texts.items():
+        if url := URL_PASSWORD.search(content):
+            raise UsageError(
+                f"{name}: the URL {url[1]}***@ has a password, which the result would store; "
+                "read it from an environment variable, or from a file such as credentials.json"
+            )
 
 
 def _add_topology_script(sources: Sources, script: Path) -> None:
@@ -436,8 +463,9 @@ def _add_program(sources: Sources, program: str, description: Path) -> None:
         sources.add({*files, *private}, private=private)
         code -= {*files, *private}
     for file in sorted(code):
-        sources.left_out[str(file)] = hash_file(file)
-        sources.reasons[str(file)] = private.get(file) or (OUTSIDE if is_small else TOO_LARGE)
+        reason = private.get(file) or (OUTSIDE if is_small else TOO_LARGE)
+        sources.left_out[str(file)] = _identify_file(file, reason)
+        sources.reasons[str(file)] = reason
 
 
 @lru_cache(maxsize=256)

@@ -35,6 +35,7 @@ from testbed.experiment.plan import saturation
 from testbed.experiment.probes import recurring_timers, steady_state
 from testbed.experiment.programs import catalog
 from testbed.experiment.settings import MAX_HORIZON_ROUNDS, RunSettings, gossips_forever
+from testbed.experiment.sources import check_no_passwords
 from testbed.live import gossip_settings, interrupts, pace
 from testbed.live.changes import Change, ChangeListener
 from testbed.live.layout import Layout, flatten_nodes, natural_sort_key
@@ -106,6 +107,8 @@ class Gossip:
             self._stack = stack.pop_all()
         plugin = catalog.load(source)
         fresh_imports.check_variables(source)
+        code = Path(source).read_text(errors="replace") if source.endswith(".py") else ""
+        check_no_passwords({plugin.name: f"{self._order.options} {code}"})
         nested = any(kind.DRAWN == "nested" for kind in plugin.messages.values())
         uses_subnets = nested or source == "subnet_first"
         if uses_subnets and len((self._layout.group or layout.graph).subnets) == 1:

@@ -18,6 +18,7 @@ from typing import Any
 
 from testbed import machine
 from testbed.errors import Notice
+from testbed.experiment.files import private_files
 from testbed.install import commit
 from testbed.install.commit import REPOSITORY
 from testbed.records import lab_boundary
@@ -50,7 +51,7 @@ def describe_environment(protocols: Iterable[str] = ()) -> dict[str, Any]:
         "code": hashed,
         **_read_git_state(hashed),
         **_report_stale_modules(),
-        "command": shlex.join(["testbed", *sys.argv[1:]]),
+        "command": private_files.hide_passwords(shlex.join(["testbed", *sys.argv[1:]])),
         "kernel": platform.release(),
         "python": platform.python_version(),
         "packages": {name: _find_package_version(name) for name in PACKAGES},
@@ -109,7 +110,11 @@ def code_hash(more: Iterable[str | Path] = ()) -> str:
         str(commit.set_up_file("requirements.lock")),
     )
     digest = _hash_own_files(own, (*map(_stat_file, own),)).copy()
-    _add_files_to_digest(digest, sorted(set(map(Path, more))))
+    for file in filter(os.path.isfile, sorted(set(map(Path, more)))):
+        if private_files.is_secret(file):
+            digest.update(private_files.stamp_file(file).encode())
+        else:
+            _add_files_to_digest(digest, [file])
     return digest.hexdigest()[:16]
 
 

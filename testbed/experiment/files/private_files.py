@@ -10,11 +10,18 @@ import os
 import re
 import stat
 from collections.abc import Iterable
+from contextlib import suppress
 from pathlib import Path
 
 HIDDEN, OUTSIDE = "hidden", "outside your folder"
 UNREADABLE = "others may not read it"
 SECRET = "a key or credentials"
+
+URL_PASSWORD = re.compile(r"""(://[\w.%+@-]*:)(?![$*<{]|%[s(])[^\s/@"'{]+(?=@)""")
+"""As in RFC 3986, but not a placeholder. The group is what precedes the password."""
+
+STAMP = "modified "
+"""Begins what a manifest has in place of a private file's hash."""
 
 _SECRET_NAME = re.compile(
     r"(^|[-_.])(credentials?|secrets?|passw(or)?ds?|kubeconfig|(api|auth|access)[-_]?(key|token)s?)"
@@ -28,10 +35,17 @@ _PRIVATE_KEY = re.compile(
 )
 """PEM (RFC 7468), also inside a JSON string. Code that only parses keys has no data after it."""
 
-_SECRET_SETTING = re.compile(
-    rb"""
+_ASSIGNMENT = rb"""
     (passw(or)?d | passphrase | secret | (api|auth|access|refresh|secret|private)[-_]?(key|token))
     ["']?[ \t]*[:=][ \t]*
+"""
+_SECRET_LITERAL = re.compile(
+    _ASSIGNMENT + rb"""b?["'](?!\$?\{)[^\s"'),]""", re.IGNORECASE | re.VERBOSE
+)
+"""Code has such names for ordinary variables too, so only a string counts there."""
+_SECRET_SETTING = re.compile(
+    _ASSIGNMENT
+    + rb"""
     (["'](?!\$\{)[^\s"'] | (?!null|true|false)\w)  # not empty, and not a placeholder
     | token["']?[ \t]*[:=][ \t]*["']?[a-z][\w.-]{19}  # the tokens of a ring are numbers, or short
     """,
@@ -74,16 +88,33 @@ def _explain_private_in_folder(folder: Path, file: Path) -> str:
     if not (can_enter and target.stat().st_mode & stat.S_IROTH):
         return UNREADABLE
     names = (*file.relative_to(folder).parts, *below.parts)
-    return SECRET if any(map(_SECRET_NAME.search, names)) or _contains_secret(target) else ""
+    return SECRET if any(map(_SECRET_NAME.search, names)) or is_secret(target) else ""
 
 
-def _contains_secret(file: Path) -> bool:
+def is_secret(file: Path) -> bool:
+    """Returns whether a file's own name or its content suggests a key or credentials."""
     with file.open("rb") as stream:
         start = stream.read(_EXAMINED_BYTES)
-    is_settings = file.suffix.lower() in _SETTINGS_SUFFIXES
-    if is_settings and _SECRET_SETTING.search(_COMMENT.sub(b"", start)):
-        return True
-    return _PRIVATE_KEY.search(start) is not None
+    pattern = _SECRET_SETTING if file.suffix.lower() in _SETTINGS_SUFFIXES else _SECRET_LITERAL
+    return bool(
+        _SECRET_NAME.search(file.name)
+        or pattern.search(_COMMENT.sub(b"", start))
+        or _PRIVATE_KEY.search(start)
+        or URL_PASSWORD.search(os.fsdecode(start))
+    )
+
+
+def stamp_file(file: Path) -> str:
+    """Returns a file's modification time; "" if it is missing. Like a hash it reveals an edit, but
+    it cannot confirm a guessed password."""
+    with suppress(OSError):
+        return f"{STAMP}{file.stat().st_mtime:.6f}"
+    return ""
+
+
+def hide_passwords(command: str) -> str:
+    """Returns a command with asterisks for the passwords of its URLs."""
+    return URL_PASSWORD.sub(r"\1***", command)
 
 
 def is_user_file(file: Path) -> bool:

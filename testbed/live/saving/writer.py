@@ -32,6 +32,7 @@ from testbed.experiment import Cell, Experiment
 from testbed.experiment.expect import claim_parser
 from testbed.experiment.expect.bound import read_bounds
 from testbed.experiment.expect.fitted_defaults import fit_metrics
+from testbed.experiment.files.private_files import hide_passwords
 from testbed.experiment.plan import void_reasons
 from testbed.experiment.plan.batches import Batch
 from testbed.experiment.plan.replicates import Replicate, make_cell_columns
@@ -244,7 +245,7 @@ class _Joined:
         last_run = max(self._kept_runs, default=0)  # new runs get the next numbers
         runs_before = [min(run, last_run) for run in self._script.get("runs_before", ())]
         plan = manifest_entries.plan_manifest(experiment, seed, "emulated") | {
-            "command": shlex.join(sys.orig_argv),
+            "command": hide_passwords(shlex.join(sys.orig_argv)),
             "script": {
                 "id": SCRIPT_ID,
                 "saves": self._script.get("saves", 0) + 1,

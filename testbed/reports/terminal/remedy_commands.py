@@ -12,7 +12,7 @@ from typing import Any
 from testbed import spelling
 from testbed.experiment.expect import claim_parser
 from testbed.experiment.expect.bound import read_bounds
-from testbed.experiment.sources import FOLDER, PLACEHOLDER, hash_file
+from testbed.experiment.sources import FOLDER, PLACEHOLDER, has_digest
 from testbed.records import origin
 from testbed.summary.expect.remedy_text import (
     describe_remedy,
@@ -148,6 +148,6 @@ def _resolve_placeholder(text: str, run_dir: Path, manifest: Mapping[str, Any]) 
     before, found, name = text.partition(f"{PLACEHOLDER}/")
     originals = manifest["originals"]
     original = Path(originals.get(name) or Path(originals.get(".", "."), name))
-    if not (found and hash_file(original) == manifest["sources"].get(name, "unknown")):
+    if not (found and has_digest(original, manifest["sources"].get(name))):
         return text.replace(PLACEHOLDER, shorten_path(run_dir / FOLDER))
     return before + os.path.join(".", shorten_path(original))

@@ -14,7 +14,7 @@ from typing import Any
 
 from testbed.experiment.files.listings import Listing, fingerprint_folder
 from testbed.experiment.files.private_files import explain_private
-from testbed.experiment.sources import FOLDER, hash_file
+from testbed.experiment.sources import FOLDER, has_digest, hash_file
 from testbed.records import atomic_files, run_directory
 
 WORKING_COPIES = ".working-copies"
@@ -54,7 +54,7 @@ class Originals:
         for name in sorted(self.paths.keys() & names):
             if not os.path.isfile(self.paths[name]):
                 yield f"{name} is missing"
-            elif hash_file(Path(self.paths[name])) != digests.get(name):
+            elif not has_digest(Path(self.paths[name]), digests.get(name)):
                 yield f"{name} has changed since the stored runs"
 
     def _rebase_path(self, path: str) -> str:

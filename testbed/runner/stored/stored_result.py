@@ -26,8 +26,9 @@ from testbed import spelling
 from testbed.errors import Notice, UsageError
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.files.listings import Listing, fingerprint_folder
+from testbed.experiment.files.private_files import STAMP
 from testbed.experiment.plan import saturation
-from testbed.experiment.sources import FOLDER, PLACEHOLDER, Sources, hash_file
+from testbed.experiment.sources import FOLDER, PLACEHOLDER, Sources, has_digest
 from testbed.records import provenance, run_directory, schema_checks
 from testbed.records.checkpoints import Checkpoints
 from testbed.runner.stored.network_changes import NetworkChange, find_change
@@ -180,7 +181,8 @@ class StoredResult:
         """Warns if an extension runs the stored copy of code that the user has edited since."""
         for place in () if self._originals else self._list_original_locations():
             for name, path in place.paths.items():
-                if name.endswith(".py") and hash_file(Path(path)) not in ("", self._digests[name]):
+                is_code = name.endswith(".py") and os.path.isfile(path)
+                if is_code and not has_digest(Path(path), self._digests[name]):
                     text = f"{name} has changed, so its stored copy is used; to measure the change,"
                     text = f"{self._option}: {text} {advise_comparison()}"
                     return warnings.warn(text, Notice, stacklevel=1)
@@ -242,12 +244,28 @@ class StoredResult:
             if os.path.isabs(name) and is_code and not self._option:
                 continue  # it may lie elsewhere on this machine
             if os.path.isfile(path):
-                if hash_file(path) != digest:
+                if not self._is_unchanged(path, digest):
                     self.refuse(f"{name} has changed since the stored runs", "undo the edit")
             elif name not in self._originals:
                 why = self._not_copied.get(name)
                 problem = f"was not copied ({why})" if why else "is missing"
                 self.refuse(f"it needs {name}, which {problem}", f"put that file at {path}")
+
+    def _is_unchanged(self, file: Path, digest: str) -> bool:
+        """Returns whether a file may be the one that the stored runs read. A private file that the
+        user supplies anew has another time, so it is taken on trust."""
+        is_supplied = not self._option or file.resolve().is_relative_to(self.folder.resolve())
+        return (is_supplied and digest.startswith(STAMP)) or has_digest(file, digest)
+
+    def _align_digests(self, sources: Sources) -> dict[str, str]:
+        """Returns the digests of `sources`, with the stored one for each unchanged file. One side
+        may have a hash where the other has a stamp."""
+        digests = sources.digests()
+        for path, name in sources.names.items():
+            stored = self._digests.get(name, digests[name])
+            if stored != digests[name] and self._is_unchanged(path, stored):
+                digests[name] = stored
+        return digests
 
     def check_listings(self, sources: Sources, new_runs: Checkpoints) -> None:
         """Raises `UsageError` if the user's code has found other files in a folder than in the
@@ -277,7 +295,7 @@ class StoredResult:
     def _check_sources(self, sources: Sources, cells: Sequence[Cell]) -> None:
         """Raises `UsageError` if the user's files differ from the stored ones. The experiment file
         is exempt, because its cells are compared instead."""
-        for name, digest in sources.digests().items():
+        for name, digest in self._align_digests(sources).items():
             if name != sources.experiment and self._digests.get(name, digest) != digest:
                 self.refuse(f"{name} has changed since the stored runs", "undo the edit")
         self.check_opened(sources, cells, is_complete=False)
@@ -364,7 +382,7 @@ class StoredResult:
         protocol or value may read new files."""
         if self.manifest["opened"] is None:
             return
-        digests = sources.digests()
+        digests = self._align_digests(sources)
         opened = {name: digests[name] for name in sorted(sources.opened)}
         keys = ["protocol", "nodes"]
         keys += (
@@ -407,7 +425,7 @@ class StoredResult:
             files = _find_files(name, sources)
             was_there = any(was_moved or file.stat().st_mtime <= stored_s for file in files)
             if name in self._opened:
-                was_there = self._opened[name] in map(hash_file, files)
+                was_there = any(has_digest(file, self._opened[name]) for file in files)
             is_listed = any(fnmatch(name, each.replace("**/", "")) for each in self._listed)
             if is_listed or (was_there and _is_one_of_several(name, sources.opened, self._opened)):
                 drawn.add(name)

@@ -110,6 +110,13 @@ def test_saves_join_and_have_the_live_counts(start_network) -> None:
 
 
 @pytest.mark.long
+def test_a_protocol_with_a_password_in_a_url_does_not_start(start_network, tmp_path) -> None:
+    code = "from agents.protocols import push\nclass Mine(push.Push): DB = 'db://a:made-up@h'"
+    (tmp_path / "mine.py").write_text(code)
+    with pytest.raises(UsageError, match="has a password"):
+        start_network("two_subnets", nodes=4).start_gossip(str(tmp_path / "mine.py"))
+
+
 def test_changes_during_a_run_are_its_faults(start_network) -> None:
     net = start_network("two_subnets", nodes=6)
     gossip = net.start_gossip("push", round_s=ROUND_S)

@@ -1,15 +1,25 @@
 """Keys and credentials are not copied, even if everyone may read them. All are made up."""
 
+import hashlib
 import json
+import os
+import sys
+from pathlib import Path
 
 import pytest
 
+import testbed
 from testbed import experiment
+from testbed.errors import UsageError
+from testbed.records import provenance
 from testbed.runner.remote import job_archive
 from testbed.runner.remote.errors import RemoteError
 
 PEM = f"-----BEGIN OPENSSH PRIVATE KEY-----\n{'A' * 64}\n"
+URL = "postgres://ann:made-up@db.invalid/runs"
 SECRETS = {
+    "peers.csv": f"1,{URL}",
+    "start.sh": 'PASSWORD="made up"',
     "credentials.json": "{}",
     "db_password.txt": "made up",
     "secrets/peers.txt": "made up",
@@ -24,6 +34,8 @@ SECRETS = {
     "settings.txt": "api_key = made-up",
 }
 ORDINARY = {
+    "links.csv": "http://db.invalid:80/a@b, ssh://ann@db.invalid, amqp://ann:${PW}@db.invalid",
+    "shares.js": 'secret = combine(shares); password = ask("Password: ")',
     "token_ring.csv": "1,2",
     "secret_sharing.txt": "3 of 5",
     "keys.txt": "a b c",
@@ -34,7 +46,7 @@ ORDINARY = {
 
 
 @pytest.mark.parametrize("name", [*SECRETS, *ORDINARY])
-def test_only_the_hash_of_a_secret_that_a_protocol_opens_is_kept(tmp_path, monkeypatch, name):
+def test_only_the_name_of_a_secret_that_a_protocol_opens_is_kept(tmp_path, monkeypatch, name):
     monkeypatch.chdir(tmp_path)
     file = tmp_path / name
     file.parent.mkdir(0o755, exist_ok=True)
@@ -44,9 +56,63 @@ def test_only_the_hash_of_a_secret_that_a_protocol_opens_is_kept(tmp_path, monke
         f"from agents.protocols import push\nopen({name!r}).close()\nclass Mine(push.Push): pass\n"
     )
     sources = experiment.load("latency", protocols=["./mine.py"], settings=["nodes=8"]).sources
-    assert name in sources.digests()
+    is_hashed = sources.digests()[name] == hashlib.sha256(file.read_bytes()).hexdigest()
+    assert is_hashed == (name in ORDINARY)
     assert (name in sources.contents) == (name in ORDINARY)
     assert sources.reasons.get(name) == ("a key or credentials" if name in SECRETS else None)
     if name in SECRETS:
         with pytest.raises(RemoteError, match=r"not sent .* keep it outside your folder"):
             job_archive._choose_protocol_files(tmp_path / "mine.py", sources, set())
+
+
+@pytest.fixture
+def study(tmp_path, monkeypatch):
+    """A protocol with a key in a module, and a password in a file that only its owner may read."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setattr("testbed.experiment.files.user_modules._first_read", {})
+    Path("site_values.py").write_text('API_KEY = "made-up"')
+    Path("pin").write_text("made-up")
+    Path("pin").chmod(0o600)
+    Path("mine.py").write_text(
+        "import site_values\nfrom agents.protocols import push\nopen('pin').close()\n"
+        "class Mine(push.Push): pass\n"
+    )
+    yield
+    sys.modules.pop("site_values", None)
+
+
+@pytest.mark.long
+def test_a_result_has_no_secret_and_no_hash_of_one_but_an_edit_is_noticed(study, monkeypatch):
+    monkeypatch.setattr(sys, "argv", ["study.py", URL])
+    options = {"protocols": "./mine.py", "nodes": 4, "plots": False, "progress": False}
+    result = testbed.simulate("latency", repeats=1, **options)
+    stored = b"".join(file.read_bytes() for file in result.run_dir.rglob("*") if file.is_file())
+    assert b"made-up" not in stored
+    for name in ("site_values.py", "pin"):
+        assert hashlib.sha256(Path(name).read_bytes()).hexdigest().encode() not in stored
+    testbed.simulate("latency", repeats=2, extend="latest", **options)
+    Path("pin").write_text("another")
+    with pytest.raises(UsageError, match="pin"):
+        testbed.simulate("latency", repeats=3, extend="latest", **options)
+
+
+def test_the_hash_of_the_code_cannot_confirm_a_key(study):
+    hashes = []
+    for key, modified_s in (("one", 1), ("two", 1), ("two", 2)):
+        Path("site_values.py").write_text(f'API_KEY = "{key}"')
+        os.utime("site_values.py", (modified_s, modified_s))
+        hashes.append(provenance.code_hash(["site_values.py"]))
+    assert hashes[0] == hashes[1] != hashes[2]
+
+
+def test_a_password_in_a_recorded_command_is_hidden(monkeypatch):
+    monkeypatch.setattr(sys, "argv", ["study.py", URL])
+    assert "ann:***@db" in provenance.describe_environment()["command"]
+
+
+@pytest.mark.parametrize(("code", "settings"), [(f"DB = {URL!r}", []), ("", [f"db={URL}"])])
+def test_a_password_in_an_input_that_is_always_stored_is_rejected(study, code, settings):
+    Path("mine.py").write_text(Path("mine.py").read_text() + code)
+    with pytest.raises(UsageError, match=r"^(mine.py|db): the URL ://ann:\*\*\*@ has a password"):
+        experiment.load("latency", protocols=["./mine.py"], settings=["nodes=4", *settings])
