@@ -193,15 +193,25 @@ def describe_test(verdict: Verdict) -> str:
 def _describe_refutation(
     means: growth_tests.Means, decision: growth_tests.Decision, doubts: Sequence[str]
 ) -> str:
-    """Names the slowest law that holds in place of a refuted one, or says that none is shown to."""
+    """Names the slowest law that holds in place of a refuted one, or says that none is shown to.
+    If the next slower law is open, it is named too, because it may be the true one."""
     slowest = growth_tests.find_slowest(means) if decision.word == growth_tests.REFUTED else ""
-    return f"{slowest} holds" if slowest and not doubts else "no other growth rate was confirmed"
+    if doubts or not slowest:
+        return "no other growth rate was confirmed"
+    slower = growth_laws.LAWS[max(growth_laws.LAWS.index(slowest) - 1, 0)]
+    if growth_tests.judge(means, slower).word == growth_tests.OPEN:
+        return f"{slowest} holds, and {slower} is open"
+    return f"{slowest} holds"
 
 
 def _format_end_means(figure: figures.Figure, rows: Sequence[Row]) -> str:
-    """Formats the means of the first and the last row; "" unless both are finite."""
+    """Formats the means of the first and the last row; "" unless both are finite. They get their
+    unit if it is not the metric's own, such as ms for `seconds_to_all`."""
     ends = [figure.mean(row).value for row in (rows[0], rows[-1])]
-    return " to ".join(map(_format_mean, ends)) if math.isfinite(sum(ends)) else ""
+    if not math.isfinite(sum(ends)):
+        return ""
+    text = " to ".join(map(_format_mean, ends))
+    return text if figure.factor == 1 else figure.say(text)
 
 
 def _format_mean(value: float) -> str:

@@ -339,3 +339,13 @@ def test_each_bound_on_one_metric_is_shown(folder, capsys):
 def test_the_quick_experiment_decides(folder, protocol, claim, words):
     result = simulate("latency", variant="quick", protocols=protocol, expect=claim)
     assert list_words(result.verdicts) == [words]
+
+
+def test_a_refuted_time_states_its_unit_and_the_slower_rate_that_is_open(folder, run_command):
+    """The time is linear, but the constant delay hides the slope at the small sizes."""
+    done = run_command(
+        "testbed simulate ./own.toml --protocol centralized --set access_delay_ms=10 "
+        "--set protocol.centralized.rate_mbit=5 --expect 'seconds_to_all = O(log N)' "
+        "--set nodes=4,8,16,32,64"
+    )
+    assert re.search(r"refuted  \d+ to \d+ ms; O\(N log N\) holds, and O\(N\) is open", done.stdout)
