@@ -18,7 +18,6 @@ from agents.parts.retention import RumourOptions, round_limit
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.networks import UNIMPAIRED
 from testbed.experiment.settings import RunSettings
-from testbed.records.tables import CELL
 from testbed.spelling import join_words
 from testbed.summary.rows import cell_row, fault_line, long_values, optional_parameters
 from testbed.summary.rows.cell_row import Row
@@ -348,16 +347,10 @@ def is_choice(name: str, value: Any) -> bool:
 
 
 def _collect_settings(row: Row) -> dict[str, Any]:
-    """Returns all settings of a row, with hashable values. Without `settings`, they are taken from
-    its fields."""
-    if "settings" in row:
-        settings = dict(row["settings"])
-    else:
-        settings = {name: row.get(name) for name in CELL if name != "options"}
-        settings |= (row.get("options") or {}) | row.get("fault_settings", {})
-        for name, value in row.get("parameters", {}).items():
-            settings[name if settings.get(name) is None else f"topology.{name}"] = value
-    settings |= {name: cell_row.get_field(row, name) for name in IN_COLUMNS}
+    """Returns all settings of a row, with hashable values."""
+    settings = row.get("settings", {}) | {
+        name: cell_row.get_field(row, name) for name in IN_COLUMNS
+    }
     if not settings.get("timing"):  # a program has none
         settings.pop("timing", None)
     return {name: _make_hashable(value) for name, value in settings.items() if value is not None}

@@ -21,6 +21,7 @@ from testbed.verdicts.verdict import (
     VERIFIED,
     Verdict,
 )
+from tests.handmade_rows import HandmadeRow
 
 
 def verdict(**values: object) -> Verdict:
@@ -96,7 +97,7 @@ def test_a_table_of_80_columns_breaks_no_word_and_has_hosts_first(
 
 def summary_row(**values: object) -> dict[str, object]:
     about = {"protocol": "push", "nodes": 8, "loss_ratio": 0.3, "options": {}, "fan_out": 1}
-    return {**dict.fromkeys(CELL, "same"), **about, "runs": 20, "voided": 0, **values}
+    return HandmadeRow({**dict.fromkeys(CELL, "same"), **about, "runs": 20, "voided": 0, **values})
 
 
 def test_cells_are_told_apart_and_means_have_their_half_width(

@@ -27,6 +27,7 @@ from testbed.reports import plots
 from testbed.reports.terminal import text_tables
 from testbed.summary.answer import assembly, headline
 from testbed.summary.rows import cell_summary, figures
+from tests.handmade_rows import HandmadeRow
 from tests.tiers import further
 
 COMMANDS = [
@@ -169,7 +170,7 @@ def row(name: str, runs: int = 5, half: float = 0.0, **means: float | None) -> d
         wide = half * (key in ("rounds_to_all", "traffic"))
         ends = (None, None) if mean is None else (mean - wide, mean + wide)
         cell[key] = {"mean": mean, "low": ends[0], "high": ends[1]}
-    return {**cell, "protocol": name, "runs": runs, "voided": 0}
+    return HandmadeRow({**cell, "protocol": name, "runs": runs, "voided": 0})
 
 
 def with_remarks(rows: list[dict]) -> str:
