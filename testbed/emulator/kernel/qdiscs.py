@@ -22,6 +22,9 @@ _KIND, _OPTIONS = 1, 2
 _PARAMETERS, _HTB_INIT, _TBF_RATE64, _HTB_RATE64, _HTB_CEIL64 = 1, 2, 4, 6, 7
 _RATE = struct.Struct("=8xI")  # tc_ratespec: 8 bytes, then bytes a second
 _MAJOR = 0xFFFF0000
+_TBF_LIMIT = struct.Struct("=24xI")  # tc_tbf_qopt: two rates, then bytes
+_DEFAULT_QUEUE_BYTES = 1000 * 1514
+"""Linux's default queue of 1,000 packets, filled with full Ethernet frames."""
 _FOR_IPV4 = (0x0003, 0x0800)  # a filter's `protocol all` and `protocol ip`
 
 Flow = tuple[bytes, bytes]
@@ -136,6 +139,23 @@ class Queues:
         single = {each.handle for each in self.qdiscs if each.kind in ("tbf", "netem", "red")}
         mask = _MAJOR if parent & _MAJOR in single else ROOT
         return next((each for each in self.qdiscs if each.parent & mask == parent & mask), None)
+
+    def list_unusual(self) -> list[Qdisc]:
+        """Returns the common disciplines that `rates_mbit` and `limit_packets` do not describe:
+        other rate limiters, a TBF whose own queue is short, and active queue management or a limit
+        in bytes. Without a rate limit, no packet waits, so the latter have no effect."""
+        unusual = []
+        for qdisc in self.common:
+            if qdisc.kind == "tbf":
+                (limit,) = _TBF_LIMIT.unpack_from(parse_attributes(qdisc.options)[_PARAMETERS])
+                is_plain = limit >= _DEFAULT_QUEUE_BYTES or bool(self.below(qdisc.handle))
+            elif qdisc.kind in ("hfsc", "cake"):
+                is_plain = False
+            else:
+                is_plain = qdisc.kind in ("htb", "pfifo", "pfifo_fast") or not self.rates_mbit
+            if not is_plain:
+                unusual.append(qdisc)
+        return unusual
 
     def _classify(self, qdisc: Qdisc, filters: list[Qdisc], flows: Iterable[Flow]) -> int | None:
         if qdisc.kind != "htb" or any(each.kind != "u32" for each in filters):

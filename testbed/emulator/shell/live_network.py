@@ -29,6 +29,7 @@ from testbed.emulator.shell import firewall_probe, scripts, tc_emulation
 from testbed.emulator.shell.path_tracer import PathTracer, Trace
 from testbed.errors import UsageError
 from topologies.formats.forwarding_hosts import find_forwarding_hosts
+from topologies.formats.mininet_topo import describe_queue_problems
 from topologies.formats.wiring import (
     End,
     Kind,
@@ -48,6 +49,7 @@ _MOST_SAMPLED = 64
 _FIREWALL = "firewall rules ({})"
 _MULTIPATH = "multipath routes ({}: each pair of hosts uses a single path)"
 _SOME_PACKETS = "queues that apply to only some packets ({})"
+_QUEUES = "queueing disciplines ({})"
 _UNTRACED = f"the routes of more than {_MOST_TRACED} hosts ({{}} take shortest paths)"
 
 _Traces = dict[tuple[str, str], Trace | None]
@@ -121,7 +123,7 @@ class _Reader:
                 for pair, trace in traces.items()
                 if trace
             },
-            self._problems,
+            [*self._problems, *describe_queue_problems(self._left[_QUEUES])],
         )
 
     def probe_firewalls(self, wiring: Wiring) -> list[str]:
@@ -275,7 +277,7 @@ class _Reader:
         for qdisc in queues.qdiscs:
             if qdisc not in queues.common:
                 self._left[_SOME_PACKETS].append(f"{qdisc.kind} on {intf}")
-                if qdisc.kind in ("netem", "htb", "tbf", "hfsc"):
+                if qdisc.kind in ("netem", "htb", "tbf", "hfsc", "ingress"):
                     self._problems.append(
                         f"{qdisc.kind} on {intf} applies to only some packets (remove its filters)"
                     )
@@ -290,9 +292,16 @@ class _Reader:
                 rate_mbit = queues.rates_mbit.get(qdisc)
                 parts.append(Impairment(rate_mbit=rate_mbit, queue_packets=qdisc.limit_packets))
                 if qdisc.kind == "tbf":
-                    self._left["tbf's burst and limit options ({})"].append(intf.name)
-                elif qdisc.kind not in ("htb", "pfifo"):
-                    self._left["queueing disciplines ({})"].append(f"{qdisc.kind} on {intf}")
+                    self._left["tbf's burst ({})"].append(intf.name)
+        # Mininet puts the netem of a TCLink below its tbf, in place of the tbf's own queue.
+        has_netem = bool(cable and cable.as_netem.get(side))
+        unusual = [
+            qdisc.kind
+            for qdisc in queues.list_unusual()
+            if qdisc not in netems and not (qdisc.kind == "tbf" and has_netem)
+        ]
+        for kind in filter(None, (*unusual, getattr(intf, "unapplied_queue", ""))):
+            self._left[_QUEUES].append(f"{kind} on {intf}")
         if intf.name in tc_emulation.replaced or getattr(intf, "reconfigured", False):
             self._left["the earlier loss or delay of links ({})"].append(intf.name)
         return combine_in_series(parts)

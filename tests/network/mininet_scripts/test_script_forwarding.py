@@ -161,6 +161,64 @@ def test_a_network_that_drops_the_agents_datagrams_is_rejected(read, statement, 
     assert read(None, approximate=True)[0].path_loss(0, 1) == 0
 
 
+LAN = """
+from mininet.net import Mininet
+from mininet.node import Controller, RemoteController, Switch
+net = Mininet()
+h1, h2, s1 = net.addHost("h1"), net.addHost("h2"), net.addSwitch("s1")
+one, two = (net.addLink(host, s1, bw=1).intf1 for host in (h1, h2))
+net.addController("c0")
+net.start()
+"""
+TBF = "root handle 1: tbf rate 1mbit burst 9k limit"
+
+
+def test_each_part_that_would_change_the_figures_is_a_reason_for_rejection(read):
+    text = f"""{LAN}
+class P4(Switch): pass
+net.addSwitch("s2", P4)
+s1.start([RemoteController("c1")]), net.addController("c2", Controller, command="pox")
+s1.dpctl("add-flow", "in_port=1,actions=output:2")
+one.config(bw=1, delay="1ms", enable_ecn=True)
+two.config(bw=1, use_tbf=True, latency_ms=5)
+h2.cmd("tc qdisc add dev h2-eth0 ingress")
+s1.cmd("tc qdisc replace dev s1-eth1 {TBF} 9k")
+s1.cmd("tc qdisc add dev s1-eth2 parent 5:1 bfifo limit 3000")
+1 / 0
+"""
+    with pytest.raises(GraphError, match=r"topology\.approximate=true") as rejection:
+        read(text)
+    for cause in (
+        "the switch class P4",
+        "the controller c2, c1 may",
+        "`dpctl add-flow in_port=1",
+        "enable_ecn on h1-eth0, tbf on h2-eth0, tbf on s1-eth1, bfifo on s1-eth2",
+        "ingress on h2-eth0",
+        "an error ended the script, whose later commands may change the network (fix mine.py",
+    ):
+        assert cause in str(rejection.value)
+    assert read(None, approximate=True)[0].nodes == 2
+
+
+def test_controllers_and_queues_that_change_no_figure_are_accepted(read):
+    graph, _ = read(f"""{LAN}
+net.addController("c1", Controller, port=6634)
+s1.dpctl("add-flow", "actions=NORMAL"), s1.cmd("ovs-ofctl dump-flows s1")
+one.config(delay="1ms", enable_red=True)
+two.config(bw=1, use_tbf=True, delay="1ms")
+s1.cmd("tc qdisc replace dev s1-eth1 {TBF} 9k; tc qdisc add dev s1-eth1 parent 1:1 pfifo limit 7")
+s1.cmd("tc qdisc replace dev s1-eth2 root bfifo limit 3000")
+raise SystemExit
+""")
+    assert [host.receive.queue_packets for host in graph.hosts] == [7, None]
+
+
+def test_a_topo_is_rejected_for_a_remote_controller_in_its_arguments(read):
+    text = "from mininet.topo import SingleSwitchTopo\ntopos = {'two': SingleSwitchTopo}"
+    with pytest.raises(GraphError, match="the controller c0 may"):
+        read(text, arguments="--controller remote")
+
+
 @pytest.mark.parametrize(
     "statement",
     [

@@ -204,7 +204,7 @@ h1.cmd("tc qdisc change dev h1-eth0 parent 5:1 netem loss 50% limit 7")
 h1.cmd("tc class change dev h1-eth0 classid 5:1 htb rate 2mbit")
 h2.cmd("tc qdisc add dev h2-eth0 root handle 1: netem delay 3ms")
 os.system("tc qdisc show")
-h2.popen("tc qdisc add dev h2-eth0 parent 1:1 tbf rate 1mbit burst 9k limit 9k")
+h2.popen("tc qdisc add dev h2-eth0 parent 1:1 tbf rate 1mbit burst 9k limit 2m")
 """
     graph, said = read(LAN % "bw=10, delay='5ms', loss=25" + commands)
     assert [way for host in graph.hosts for way in (host.send, host.receive)] == [
@@ -258,7 +258,10 @@ def test_a_topo_has_the_arguments_that_its_script_gives(read):
     script = STAR + "if __name__ == '__main__': Mininet(Star(int(sys.argv[1]), 30)).start()"
     assert "4 hosts, 1 switch, 30% loss on 4 links" in read(script, arguments="4")[1]
     assert "3 hosts, 1 switch, no loss" in read(script, arguments="3", loss=0)[1]
-    assert "ignored: its main program (mine.py: line 15: IndexError" in read(script)[1]
+    with pytest.raises(GraphError, match=r"main program failed .*pass its arguments"):
+        read(script)
+    said = read(script, approximate=True)[1]
+    assert "ignored: its main program (mine.py: line 15: IndexError" in said
 
 
 @pytest.mark.long
@@ -374,9 +377,9 @@ net.addHost("alone"), net.addController("c1", RemoteController)
 h1.cmd("nft add table ip mine"), os.system("ovs-ofctl del-flows s1")
 raise KeyError("result")
 """
-    graph, said = read(LAN % "bw=1, enable_red=True" + more)
+    graph, said = read(LAN % "bw=1, enable_red=True" + more, approximate=True)
     assert "the rest of the script, after KeyError in mine.py: line 21" in graph.left_out
-    for part in ("(alone)", "(c1:", "rules (h1)", "ovs-ofctl", "line 21: KeyError", "enable_red"):
+    for part in ("(alone)", "(c1:", "rules (h1)", "ovs-ofctl", "KeyError", "enable_red"):
         assert part in said.partition("ignored")[2]
 
 
@@ -558,10 +561,12 @@ def add(net, cls):
         net.addLink(net.addHost(name, cls=cls), switch)
 {use}
 """
-    with pytest.warns(
-        Notice, match="ignored: the node class Broken, which is replaced by a standard node"
+    with (
+        pytest.warns(Notice, match="ignored: the node class Broken, which is replaced by a stand"),
+        pytest.raises(GraphError, match="the node class Broken failed"),
     ):
-        assert catalog.build(write(script)).nodes == 3
+        catalog.build(name := write(script))
+    assert catalog.build(name, approximate=True).nodes == 3
 
 
 SEND = """

@@ -107,7 +107,7 @@ def test_a_script_is_read_up_to_its_network(write: Write) -> None:
 
 def test_a_network_that_starts_without_main_is_read_too(write: Write) -> None:
     started = "from testbed.emulator import Network\nNetwork(topo=Office(3)).start()\nraise OSError"
-    assert catalog.find_fixed_size(write(TOPO + started), {}) == 6
+    assert catalog.find_fixed_size(write(TOPO + started), {"approximate": True}) == 6
 
 
 def test_routers_of_our_topo_are_routers(write: Write) -> None:

@@ -44,6 +44,19 @@ def test_the_core_can_be_named() -> None:
         read(campus(), "campus", "d7")
 
 
+@pytest.mark.parametrize(
+    ("options", "is_problem"),
+    [
+        ({"bw": 1, "enable_red": True, "delay": "1ms"}, True),
+        ({"bw": 1, "use_tbf": True}, True),
+        ({"bw": 1, "use_tbf": True, "max_queue_size": 9}, False),
+        ({"enable_red": True}, False),
+    ],
+)
+def test_a_queue_that_is_no_fifo_is_a_problem(options: dict[str, Any], is_problem: bool) -> None:
+    assert bool(extract_wiring(campus(**options)).problems) == is_problem
+
+
 def test_the_options_of_a_link_are_impairments_of_both_directions() -> None:
     graph = read(campus(loss=20, delay="5ms"), "campus")
     lossy = Impairment(loss_ratio=0.2, delay_ms=5)
