@@ -8,7 +8,6 @@ backend delays them. Nobody can see the cable from a node. It ends with the proc
 from __future__ import annotations
 
 import itertools
-import logging
 import os
 import random
 import threading
@@ -40,13 +39,13 @@ _BRIDGE_INDEX = 1 << 30
 _LONGEST = 65_535
 """The cable takes packets of any size. The interfaces of the link have the MTU that counts."""
 
-_log = logging.getLogger(__name__)
-
 changing = threading.RLock()
 """Held while a cable changes. In a script's lab, a thread carries out the commands of `tc`."""
 
 _cables: dict[int, Cable] = {}
 """All cables of this process, by the index of their bridge."""
+_complaints: list[str] = []
+"""Those of the shapers that cables have closed."""
 _indices = itertools.count(_BRIDGE_INDEX, 4)
 """No two cables have the same indices. So an interface tells its cable, whatever its name."""
 
@@ -210,8 +209,10 @@ class Cable:
         old, before = self._shaping, self.count_sides()
         keeps_seed = backend and backend.changes and backend.name == old.backend
         seed = old._seed if keeps_seed else self.draw_seed()
-        resets = old._resets.copy()
+        resets, complaints = old._resets.copy(), old.complaints()
         self._shaping = reshape(old, self, backend, ports, seed)
+        if self._shaping is not old:
+            _complaints.extend(complaints)
         for side, port in enumerate(ports):
             key = port.router, port.way
             if self._shaping is not old or old._resets[key] > resets[key]:
@@ -241,11 +242,23 @@ class Cable:
         del _cables[self._index]
         if self._carrier:
             self._carrier.forget(self.netns)
-        for complaint in self._shaping.complaints():
-            _log.warning("%s", complaint)
+        _complaints.extend(self._shaping.complaints())
         self._shaping.close()
         os.close(self.netns)
         self.netns = -1
+
+
+def take_complaints() -> list[str]:
+    """Returns the unplanned packet loss of the cables that were closed or got another backend since
+    the last call."""
+    taken = _complaints.copy()
+    _complaints.clear()
+    return taken
+
+
+def list_open_complaints() -> list[str]:
+    """Returns the unplanned packet loss of the cables that still exist."""
+    return [text for cable in [*_cables.values()] for text in cable._shaping.complaints()]
 
 
 def find_cable(netns: int, interface: str) -> tuple[Cable | None, int]:

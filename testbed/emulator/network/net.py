@@ -9,6 +9,7 @@ from the same classes. benchmarks/bringup.py measures both methods.
 from __future__ import annotations
 
 import resource
+import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from itertools import chain
@@ -23,13 +24,14 @@ from mininet.node import NullController
 from testbed.emulator import shaping
 from testbed.emulator.lab import attach
 from testbed.emulator.network import bulk_build, class_overrides, pings, stopping, teardown
+from testbed.emulator.network.impaired_links import take_complaints
 from testbed.emulator.network.iperf import iperf
 from testbed.emulator.network.links import Intf, Link, cut_to_mtu
 from testbed.emulator.network.nodes import Host, Node, Router
 from testbed.emulator.network.ospf import OSPFRouter
 from testbed.emulator.network.switches import Bridge
 from testbed.emulator.routing import addressing, neighbour_tables
-from testbed.errors import UsageError
+from testbed.errors import ShapingError, UsageError
 from topologies.graph import Graph
 
 # Descriptors that a build opens besides one for each node's namespace: sockets of routers, files, a
@@ -65,6 +67,8 @@ class Network(mininet.net.Mininet):
         self._shaped = shaped
         self.shaping: shaping.Shaper | None = None
         """The impairments of the graph's links."""
+        self._has_void_runs = False
+        """Whether live gossip has already reported the unplanned packet loss of the links."""
         self.built: bool
         self.routers: list[Any] = []
         self._addressed: set[str] = set()
@@ -217,15 +221,25 @@ class Network(mininet.net.Mininet):
         attach.register({node.name: node.netns for node in ours}, addresses)
 
     def stop(self) -> None:
-        """Removes everything, and returns when the kernel has finished."""
+        """Removes everything, and returns when the kernel has finished. Then raises ShapingError
+        if links have lost packets because the machine could not keep up."""
         attach.register({})
+        complaints = []
         if self.shaping is not None:
+            complaints = self.shaping.complaints()
             self.shaping.close()
         nodes = [*self.hosts, *self.switches, *self.routers]
         with teardown.wait_for_teardown(nodes), stopping.ending_together():
             super().stop()
             for router in self.routers:
                 router.terminate()
+        if complaints := [*complaints, *take_complaints()]:
+            self._report_unplanned_loss("; ".join(complaints))
+
+    def _report_unplanned_loss(self, message: str) -> None:
+        if not (self._has_void_runs or sys.exception()):
+            raise ShapingError(message)
+        warn(f"{message}\n")
 
     def __enter__(self) -> Self:
         self.start()

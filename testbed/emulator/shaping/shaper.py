@@ -65,6 +65,7 @@ class Shaper:
         self._resets: Counter[tuple[str, str]] = Counter()
         """By port, how often `_update` has restarted the backend's own counts."""
         self._forgiven: dict[str, int] = {}
+        self._is_closed = False
         self._net, self._seed = net, seed
         self._netns = {port.router: net.get(port.router).netns for port in self._placed.values()}
 
@@ -218,8 +219,8 @@ class Shaper:
 
     def complaints(self) -> list[str]:
         """Returns why the impairments of this network cannot be trusted: the backend was
-        overloaded, or it ended."""
-        if self._backend is None:
+        overloaded, or it ended before `close`."""
+        if self._backend is None or self._is_closed:
             return []
         if dead := self._backend.dead():
             return [dead]
@@ -252,6 +253,7 @@ class Shaper:
         return None if self._backend is None else self._backend.dead()
 
     def close(self) -> None:
+        self._is_closed = True
         if self._backend is not None:
             self._backend.close()
 

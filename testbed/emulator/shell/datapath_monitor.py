@@ -49,8 +49,8 @@ _SEND_BUFFER_FULL = re.compile(r"error sending Ethernet packet on (\S+): Resourc
 class DatapathMonitor:
     """Checks the daemon whose files are in `folder`: periodically, and on demand."""
 
-    def __init__(self, folder: Path, say: Callable[[str], None]) -> None:
-        self._folder, self._say = folder, say
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
         self._lock = threading.RLock()  # a signal handler checks, too
         self._said: set[str] = set()
         self._dropped: Counter[str] = Counter()
@@ -93,15 +93,16 @@ class DatapathMonitor:
                 if dropped := raw_sockets.count_new_drops(port):
                     self._dropped[port.getsockname()[0]] += dropped
         except OSError as error:
-            self._warn_once(
+            self._report_once(
+                scripts.warn,
                 "Open vSwitch may drop packets during bursts without counting them "
-                f"({error.filename}: {error.strerror}); limit the links with TCLink's bw"
+                f"({error.filename}: {error.strerror}); limit the links with TCLink's bw",
             )
 
     def _report_drops(self) -> None:
         ports = ", ".join(f"{count:,} from {port}" for port, count in self._dropped.most_common())
         self._dropped.clear()
-        self._say(
+        scripts.report_unplanned_loss(
             f"Open vSwitch was too slow in userspace, and dropped packets: {ports}; "
             "send more slowly, or limit the links with TCLink's bw"
         )
@@ -112,9 +113,10 @@ class DatapathMonitor:
             news = log.read()
         self._log_bytes += len(news)
         for port in _SEND_BUFFER_FULL.findall(news.decode(errors="replace")):
-            self._warn_once(
+            self._report_once(
+                scripts.report_unplanned_loss,
                 f"Open vSwitch dropped packets for {port}, because the queues of its ports share "
-                "one send buffer; lower max_queue_size"
+                "one send buffer; lower max_queue_size",
             )
 
     def _check_database(self) -> None:
@@ -124,17 +126,18 @@ class DatapathMonitor:
         self._database_bytes = size
         for query, message in _INEFFECTIVE.items():
             for name in _query_database(query):
-                self._warn_once(message.format(name), self._abort)
+                self._report_once(self._abort, message.format(name))
         for name in _query_database(_TUNNELS):
-            self._warn_once(
+            self._report_once(
+                scripts.warn,
                 f"{name}: in userspace, a tunnel carries nothing unless the route to its remote_ip "
-                "leads through a switch's own interface; connect the switches with a link"
+                "leads through a switch's own interface; connect the switches with a link",
             )
 
-    def _warn_once(self, message: str, say: Callable[[str], None] | None = None) -> None:
+    def _report_once(self, report: Callable[[str], None], message: str) -> None:
         if message not in self._said:
             self._said.add(message)
-            (say or self._say)(message)
+            report(message)
 
 
 def _query_database(query: str) -> list[str]:

@@ -59,7 +59,7 @@ case "$*" in *policing*|*qos*|*QoS*) trap '{notify}' EXIT;; esac
 {real} "$@"
 """
 
-_monitor = DatapathMonitor(FOLDER, warn)
+_monitor = DatapathMonitor(FOLDER)
 
 
 def start_if_needed(

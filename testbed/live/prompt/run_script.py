@@ -22,8 +22,8 @@ import mininet.node
 import mininet.nodelib
 
 from testbed.emulator import script_files
-from testbed.emulator.network.impaired_links import Cable
-from testbed.emulator.shell import machine_interfaces, sudo, tc_emulation, topos
+from testbed.emulator.network.impaired_links import Cable, list_open_complaints, take_complaints
+from testbed.emulator.shell import machine_interfaces, scripts, sudo, tc_emulation, topos
 from testbed.emulator.shell.scripts import at_end, locate_main_thread, networks, patch_mininet, warn
 from testbed.errors import TestbedError, UsageError
 from testbed.live.prompt.mininet_cli import Commands
@@ -82,6 +82,7 @@ def run(
         tc_emulation.install(report_failure, abort_script)
         machine_interfaces.install(lambda interface: warn(f"ignored: {interface}"))
         at_end.callback(sudo.report_notes, warn)
+        at_end.callback(_check_remaining_links)
         Cable.pass_carrier()
         with at_end, script_files.prefer_local_modules(path):
             names = script_files.execute(path, ModuleType("__main__"), arguments)
@@ -96,7 +97,14 @@ def run(
         if not stopped.is_set():
             print(script_files.describe_error(error, path), file=sys.stderr)
         return 2 if isinstance(error, UsageError) else 1
-    return int(stopped.is_set())
+    return int(stopped.is_set() or scripts.has_unplanned_loss.is_set())
+
+
+def _check_remaining_links() -> None:
+    """Reports unplanned packet loss in the networks that the script has not stopped."""
+    of_graphs = (text for net in networks if net.shaping for text in net.shaping.complaints())
+    for complaint in (*of_graphs, *take_complaints(), *list_open_complaints()):
+        scripts.report_unplanned_loss(complaint)
 
 
 def _open_topo(chosen: topos.Chosen) -> None:

@@ -274,8 +274,9 @@ def test_a_delayed_link_can_go_down_and_be_replaced() -> None:
         assert lost(net) == 1
 
 
-def test_packets_that_were_not_relayed_in_time_are_known(caplog: pytest.LogCaptureFixture) -> None:
-    with pair(delay="1ms") as net:
+def test_packets_that_were_not_relayed_in_time_are_an_error() -> None:
+    message = r"h1-eth0-h2-eth0: the kernel dropped \d+ packets because relay could not"
+    with pytest.raises(ShapingError, match=message), pair(delay="1ms") as net:
         net["h1"].cmd("ping -c 1", net["h2"].IP())
         queues = [int(pid) for pid in os.listdir("/proc") if pid.isdecimal() and _queues(pid)]
         for pid in queues:
@@ -283,9 +284,6 @@ def test_packets_that_were_not_relayed_in_time_are_known(caplog: pytest.LogCaptu
         net["h1"].cmd("ping -q -f -c 20000 -l 20000 -s 1400 -W 1", net["h2"].IP())
         for pid in queues:
             os.kill(pid, signal.SIGCONT)
-    assert re.search(
-        r"h1-eth0-h2-eth0: the kernel dropped \d+ packets because relay could not", caplog.text
-    )
 
 
 def _queues(pid: str) -> bool:

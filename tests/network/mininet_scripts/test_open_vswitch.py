@@ -53,10 +53,10 @@ def installed(usr: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("OVS_PKGDATADIR", f"{usr}/share/openvswitch")
 
 
-def shell(folder: Path, options: str, rules: str = "", typed: str = "") -> str:
+def shell(folder: Path, options: str, rules: str = "", typed: str = "", status: int = 0) -> str:
     (folder / "mine.py").write_text(SCRIPT.format(options=options, rules=rules))
     done = piped(typed, str(folder / "mine.py"))
-    assert done.returncode == 0, done.stdout
+    assert done.returncode == status, done.stdout
     assert "Connection refused" in done.stdout, done.stdout  # TCP has right checksums
     return done.stdout
 
@@ -129,7 +129,7 @@ for count in 150, 9000:
 
 
 def test_a_burst_arrives_or_is_counted(installed, tmp_path: Path) -> None:
-    said = shell(tmp_path, "controller=None", BURSTS)
+    said = shell(tmp_path, "controller=None", BURSTS, status=1)
     small, both = map(int, re.findall(r"arrived (\d+)", said))
     counted = sum(int(n.replace(",", "")) for n in re.findall(r"([\d,]+) from s1-eth1", said))
     assert small == 150  # the default buffer holds 93

@@ -22,7 +22,7 @@ from mininet.topo import SingleSwitchTopo
 import testbed
 from testbed import experiment
 from testbed.emulator import lab
-from testbed.emulator.kernel import namespaces
+from testbed.emulator.kernel import namespaces, nfqueue
 from testbed.emulator.shell import discarded_writes
 from testbed.errors import Notice, UsageError
 from testbed.live.prompt import run_script
@@ -633,6 +633,48 @@ h1.cmd("tc qdisc add dev h1-eth0 root netem limit 100")
     assert htb == netem and int(netem[2]) > 0 and int(netem[4]) >= 49
     assert "qdisc netem 10: dev h1-eth0 parent 5:1 limit 1000 delay 30ms" in output
     assert re.search("limit 100` (failed|replaces htb and netem on h1-eth0)", output)
+
+
+OVERFLOW = """
+import signal, socket
+from testbed.emulator.kernel.namespaces import in_netns
+pids = (net.shaping or link.cable._shaping).pids
+for pid in pids:
+    os.kill(pid, signal.SIGSTOP)
+with in_netns(net["h1"].netns):
+    for _ in range(120):  # a queued datagram occupies its socket
+        with socket.socket(type=socket.SOCK_DGRAM) as sender:
+            for _ in range(50):
+                sender.sendto(bytes(1000), (net["h2"].IP(), 9))
+for pid in pids:
+    os.kill(pid, signal.SIGCONT)
+"""
+OF_GRAPH = """
+import testbed.emulator
+from tests.network.traffic import Impairment, two_subnets
+net = testbed.emulator.Network(two_subnets(4, h2=Impairment(delay_ms=1)))
+net.start()
+"""
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("start", "end"),
+    [
+        (LAN % "delay='1ms'", "net.stop(); print('continued')"),
+        (LAN % "delay='1ms'", "print('continued')"),
+        (LAN % "delay='1ms'", "for intf in link.intf1, link.intf2: intf.config(loss=0)"),
+        (OF_GRAPH, "net.stop()"),
+    ],
+    ids=["stopped", "left running", "reconfigured", "graph"],
+)
+def test_packets_that_the_emulation_loses_fail_the_script(shell, monkeypatch, start, end):
+    if not problem("netem"):
+        pytest.skip("netem delays packets in the kernel")
+    monkeypatch.setattr(nfqueue, "_BUFFER_BYTES", 1 << 16)
+    status, said = shell(start + OVERFLOW + end)
+    assert (status, said.count("could not keep up")) == (1, 1), said
+    assert ("continued" in said) == ("continued" in end)
 
 
 @pytest.mark.long
