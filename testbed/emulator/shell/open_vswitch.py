@@ -9,6 +9,7 @@ from __future__ import annotations
 import ctypes
 import fcntl
 import os
+import re
 import shlex
 import shutil
 import signal
@@ -68,12 +69,16 @@ def start_if_needed(
     """Starts Open vSwitch if the script needs it, and returns the classes that replace Mininet's,
     by name; empty if it is not started. Raises UsageError if it is needed and missing. `abort` is
     called with a message when the script makes a setting that cannot take effect."""
-    choice, uses = os.environ.get(CHOICE, ""), ", ".join(openflow_use.find_uses(script, arguments))
+    choice, found = os.environ.get(CHOICE, ""), openflow_use.find_uses(script, arguments)
     installed = all(map(shutil.which, ("ovs-vswitchd", "ovsdb-server", "ovs-vsctl")))
     if choice not in ("", "0", "1") or (choice == "1" and not installed):
         raise UsageError(f"{CHOICE}={choice}: {_INSTALL if choice == '1' else 'give 0 or 1'}")
     remedy = f"set {CHOICE}=1" if installed else _INSTALL
     alternative = f"{remedy}, or set {CHOICE}=0 for switches that forward all packets"
+    queries = [use for use in found if re.fullmatch(f"[a-z-]+ {openflow_use.QUERY}", use)]
+    if queries and not installed:
+        warn(f"{', '.join(queries)}: no output without Open vSwitch; {remedy}")
+    uses = ", ".join(use for use in found if installed or use not in queries)
     if uses and not (installed or choice):
         raise UsageError(f"{uses}: needs Open vSwitch; {alternative}")
     notify = f"kill -{_CALLED} {os.getpid()}"
@@ -82,9 +87,11 @@ def start_if_needed(
             warn(f"{uses}: no effect with {CHOICE}=0, so switches forward all packets")
         problem = f"a command needs Open vSwitch, but the switches are Linux bridges; {alternative}"
         signal.signal(_CALLED, lambda *_: None if choice else abort(problem))
+        # After ` -- `, ovs-vsctl takes a further command.
+        is_query = f"""echo "$*" | grep -v ' -- ' | grep -qE '^{openflow_use.QUERY}'"""
         for name in openflow_use.COMMANDS:
             message = f"{name}: no effect, because the switches are Linux bridges; {remedy}"
-            scripts.add_command(name, f"{notify}; echo '{message}' >&2; exit 1")
+            scripts.add_command(name, f"{is_query} || {notify}; echo '{message}' >&2; exit 1")
         return {}
     signal.signal(_CALLED, lambda *_: _monitor.check(final=False))
     _start_daemons(notify)

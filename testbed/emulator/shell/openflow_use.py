@@ -15,7 +15,10 @@ from pathlib import Path
 
 COMMANDS = ("ovs-ofctl", "ovs-vsctl", "ovs-appctl", "ovs-dpctl")
 
-_COMMAND = re.compile("|".join((*COMMANDS, "dpctl")))
+QUERY = r"(-O [^ ]+ |-[^ ]+ )*(show|dump-[a-z-]+|list(-[a-z]+)?)\b"
+"""The start of the arguments of a command that changes nothing. `grep -E` also reads it."""
+
+_COMMAND = re.compile(f"({'|'.join(COMMANDS)}|dpctl)( {QUERY})?")
 _NAMES = {"RemoteController", "Ryu", "NOX", "dpctl", "vsctl"}
 _MOST_BYTES = 1 << 20
 """A longer file is data, not a script."""
@@ -23,7 +26,7 @@ _MOST_BYTES = 1 << 20
 
 def find_uses(script: Path, arguments: Sequence[str] = ()) -> list[str]:
     """Returns the uses of Open vSwitch in a script, its arguments, and the modules and files beside
-    it that it names."""
+    it that it names. A command that changes nothing is followed by its `QUERY`."""
     asked = re.findall("--controller[ =](?:remote|ryu|nox)", " ".join(arguments))
     return sorted({*asked, *_scan_file(script, script.parent, set())})
 
@@ -38,17 +41,23 @@ def _scan_file(path: Path, folder: Path, seen: set[Path]) -> Iterator[str]:
         if is_python:
             yield from _scan_python(ast.parse(path.read_bytes()), folder, seen)
         else:
-            yield from _COMMAND.findall(path.read_text(encoding="utf-8"))
+            yield from _list_commands(path.read_text(encoding="utf-8"))
 
 
 def _scan_python(tree: ast.AST, folder: Path, seen: set[Path]) -> Iterator[str]:
     """Yields the uses of Open vSwitch in a syntax tree, and in the files that it names. Unused
     imports and docstrings do not count: many scripts copy them from others."""
     statements = {node.value for node in ast.walk(tree) if isinstance(node, ast.Expr)}
+    queries = set()
     for node in ast.walk(tree):
         match node:
+            case ast.Call(ast.Attribute(attr="dpctl"), [ast.Constant(str(text)), *_]) if (
+                query := re.match(QUERY, text)
+            ):
+                queries.add(node.func)
+                yield f"dpctl {query[0]}"
             case ast.Name(id=name) | ast.Attribute(attr=name) | ast.alias(name, str()) if (
-                name in _NAMES
+                name in _NAMES and node not in queries
             ):
                 yield name
             case ast.ClassDef() if any(map(_is_controller, node.bases)):
@@ -57,11 +66,15 @@ def _scan_python(tree: ast.AST, folder: Path, seen: set[Path]) -> Iterator[str]:
                 if any(map(_is_controller, (node.func, *node.args))):
                     yield "a controller's command"
             case ast.Constant(value=str(text)) if node not in statements:
-                yield from _COMMAND.findall(text)
+                yield from _list_commands(text)
                 for word in text.split():
                     yield from _scan_file(folder / word.lstrip("/"), folder, seen)
             case ast.alias(name=module) | ast.ImportFrom(module=str(module)):
                 yield from _scan_file(folder / f"{module.replace('.', '/')}.py", folder, seen)
+
+
+def _list_commands(text: str) -> list[str]:
+    return [found[0] for found in _COMMAND.finditer(text)]
 
 
 def _is_controller(node: ast.expr) -> bool:

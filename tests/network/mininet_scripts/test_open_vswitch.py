@@ -188,10 +188,17 @@ def test_a_rule_stops_the_script_without_open_vswitch(tmp_path: Path, rule, stat
     assert re.search("needs Open vSwitch.*(openvswitch-switch|OVS=1).*OVS=0", done.stdout)
 
 
+def test_queries_do_not_stop_the_script_without_open_vswitch(tmp_path: Path) -> None:
+    if shutil.which("ovs-vswitchd"):
+        pytest.skip("Open vSwitch is installed")
+    queries = "s1.cmd('ovs-vsctl show; ovs-ofctl -O OpenFlow13 dump-flows s1')"
+    assert "ovs-vsctl show: no output without" in shell(tmp_path, "", queries)
+
+
 def test_linux_bridges_can_be_chosen_despite_rules(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setenv("TESTBED_OVS", "0")
     said = shell(tmp_path, "", DROP, "sh ovs-vsctl show\n")
-    assert "mine.py: dpctl, ovs-ofctl: no effect with TESTBED_OVS=0" in said
+    assert "ovs-ofctl: no effect with TESTBED_OVS=0" in said
     assert "ovs-vsctl: no effect" in said and "h3 True" in said
 
 
@@ -204,6 +211,8 @@ def test_linux_bridges_can_be_chosen_despite_rules(tmp_path: Path, monkeypatch) 
         ("net.addController('c0', command='pox')", ["a controller's command"]),
         ("os.system(f'sh {here}/rules.sh')", ["ovs-ofctl"]),
         ("from helper import vlans", ["vsctl"]),
+        ("s.dpctl('show'); s.dpctl('del-flows')", ["dpctl", "dpctl show"]),
+        ("run('ovs-vsctl show; ovs-vsctl del-br s1')", ["ovs-vsctl", "ovs-vsctl show"]),
         ("print 'Python 2'", []),
     ],
 )
