@@ -70,7 +70,9 @@ _NFTA_TARGET_NAME, _NFTA_TARGET_REV, _NFTA_TARGET_INFO = 1, 2, 3
 _NFQNL_MSG_PACKET, _NFQNL_MSG_VERDICT, _NFQNL_MSG_CONFIG = 0, 1, 2
 _NFQA_PACKET_HDR, _NFQA_VERDICT_HDR, _NFQA_MARK, _NFQA_TIMESTAMP = 1, 2, 3, 4
 _NFQA_IFINDEX_INDEV, _NFQA_IFINDEX_OUTDEV, _NFQA_PAYLOAD = 5, 6, 10
+_NFQA_UID = 16
 _NFQA_CFG_CMD, _NFQA_CFG_PARAMS, _NFQA_CFG_QUEUE_MAXLEN = 1, 2, 3
+_NFQA_CFG_MASK, _NFQA_CFG_FLAGS, _NFQA_CFG_F_UID_GID = 4, 5, 0x8
 _NFQNL_CFG_CMD_BIND = 1
 _NFQNL_COPY_PACKET = 2
 # linux/if.h, linux/if_ether.h
@@ -136,6 +138,8 @@ class Packet(NamedTuple):
     came_ns: int
     """When the kernel received it, by the wall clock. 0 for packets that the host sends itself, and
     if no program on the machine asks for times of receipt (SO_TIMESTAMP)."""
+    has_owner: bool = True
+    """Whether it belongs to a program's socket. Valid only after `report_owners`."""
 
 
 def _pack_nested(kind: int, *parts: bytes) -> bytes:
@@ -383,9 +387,10 @@ def open_queue(number: int, most: int, copied: int) -> socket.socket:
     try:
         enlarge_receive_buffer(queue)
         bind = struct.pack(">BxH", _NFQNL_CFG_CMD_BIND, socket.AF_INET)
-        configure(queue, number, bind, _NFQA_CFG_CMD)
-        configure(queue, number, struct.pack(">IB", copied, _NFQNL_COPY_PACKET), _NFQA_CFG_PARAMS)
-        configure(queue, number, struct.pack(">I", most), _NFQA_CFG_QUEUE_MAXLEN)
+        copying = struct.pack(">IB", copied, _NFQNL_COPY_PACKET)
+        _configure(queue, number, attribute(_NFQA_CFG_CMD, bind))
+        _configure(queue, number, attribute(_NFQA_CFG_PARAMS, copying))
+        _configure(queue, number, _pack_u32(_NFQA_CFG_QUEUE_MAXLEN, most))
     except BaseException:
         queue.close()
         raise
@@ -399,9 +404,14 @@ def enlarge_receive_buffer(reader: socket.socket) -> None:
         reader.setsockopt(socket.SOL_SOCKET, _SO_RCVBUFFORCE, _BUFFER_BYTES)
 
 
-def configure(queue: socket.socket, number: int, value: bytes, kind: int) -> None:
-    """Sets one attribute NFQA_CFG_* of a queue. Raises QueueingError."""
-    body = attribute(kind, value)
+def report_owners(queue: socket.socket, number: int) -> None:
+    """Makes a queue tell whether each packet belongs to a socket. Raises QueueingError."""
+    flag = _NFQA_CFG_F_UID_GID
+    _configure(queue, number, _pack_u32(_NFQA_CFG_MASK, flag) + _pack_u32(_NFQA_CFG_FLAGS, flag))
+
+
+def _configure(queue: socket.socket, number: int, body: bytes) -> None:
+    """Sets attributes NFQA_CFG_* of a queue. Raises QueueingError."""
     queue.send(_pack_queue_message(_NFQNL_MSG_CONFIG, _NLM_F_ACK, 1, number, body))
     while True:
         data = queue.recv(65536)
@@ -421,7 +431,8 @@ def parse(message: bytes) -> Packet | None:
     stamp = fields.get(_NFQA_TIMESTAMP)
     seconds, micros = _STAMP.unpack(stamp) if stamp else (0, 0)
     came_ns = seconds * 1_000_000_000 + micros * 1_000
-    return Packet(id, hook, int.from_bytes(device, "big"), fields.get(_NFQA_PAYLOAD, b""), came_ns)
+    data = fields.get(_NFQA_PAYLOAD, b"")
+    return Packet(id, hook, int.from_bytes(device, "big"), data, came_ns, _NFQA_UID in fields)
 
 
 def pack_verdict(

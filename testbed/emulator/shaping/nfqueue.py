@@ -131,17 +131,18 @@ class Nfqueue(Backend):
         rules = {nfqueue.Queued(_choose_hook(port), port.device): port.way for port in ports}
         descriptors: list[socket.socket] = []
         try:
-            links = _read_links(netns, node)
+            links, broadcasts = _read_links(netns, node)
             if is_first:
                 with in_netns(netns):
                     queue = nfqueue.open_queue(0, MOST_HELD, WHOLE if whole else HEADER_BYTES)
                 descriptors.append(queue)
+                nfqueue.report_owners(queue, 0)
                 self._owners[netns] = queue.getsockname()[0]
             about = []
             for port in ports:
                 if port.device not in links:
                     raise ShapingError(f"{node} {port.device}: no such device; is the network up?")
-                about.append(_describe_port(port, links[port.device]))
+                about.append(_describe_port(port, links[port.device], broadcasts))
                 if whole:
                     descriptors.append(_open_copy_socket(nodes, port))
             order = {"do": "shape", "node": node, "seed": seed, "links": about}
@@ -339,7 +340,7 @@ def name_link(port: Port) -> str:
     return port.router if port.inward else f"{port.router}>"
 
 
-def _describe_port(port: Port, link: rtnetlink.LinkInfo) -> dict[str, Any]:
+def _describe_port(port: Port, link: rtnetlink.LinkInfo, broadcasts: list[str]) -> dict[str, Any]:
     """Returns the description of a port that the queue process needs."""
     return {
         "way": port.way,
@@ -349,6 +350,7 @@ def _describe_port(port: Port, link: rtnetlink.LinkInfo) -> dict[str, Any]:
         "impairment": impairment_to_dict(port.impairment),
         "mac": link.mac.replace(":", "") if port.inward else None,
         "from_host": bool(port.far) and not port.inward,
+        "broadcasts": broadcasts if port.far else [],
     }
 
 
@@ -372,6 +374,9 @@ def _open_copy_socket(nodes: Nodes, port: Port) -> socket.socket:
     return raw
 
 
-def _read_links(netns: int, node: str) -> dict[str, rtnetlink.LinkInfo]:
+def _read_links(netns: int, node: str) -> tuple[dict[str, rtnetlink.LinkInfo], list[str]]:
+    """Returns a node's interfaces by name, and the broadcast addresses of its subnets."""
     with in_netns(netns), NetlinkSocket(node) as channel:
-        return {link.name: link for link in rtnetlink.list_links(channel)}
+        subnets = (each.network for own in rtnetlink.addresses(channel).values() for each in own)
+        broadcasts = [str(each.broadcast_address) for each in subnets if each.prefixlen < 31]
+        return {link.name: link for link in rtnetlink.list_links(channel)}, broadcasts

@@ -81,6 +81,7 @@ class Link:
         self.medium = LinkModel(Impairment(**about["impairment"]), self.random)
         self.device: int = about["device"]
         self.from_host: bool = about.get("from_host", False)
+        self._broadcasts = {*map(socket.inet_aton, about.get("broadcasts", ()))}
         self.frame: bytes | None = None
         if about["mac"] is not None:
             self.frame = bytes.fromhex(about["mac"]) + nfqueue.SOURCE + b"\x08\x00"
@@ -93,6 +94,14 @@ class Link:
             ("passed", *(what + kind for what in NOTED for kind in ("", "_udp")), "corrupt"), 0
         )
         self._spared = 0
+
+    def is_looped(self, packet: nfqueue.Packet) -> bool:
+        """Returns whether a packet is the sender's own copy of a broadcast or multicast. That copy
+        passes the outgoing hook, but not the link. Unlike the original, it has no socket
+        (ip_mc_output)."""
+        if packet.has_owner or not self.from_host:
+            return False
+        return packet.data[16] >= 224 or packet.data[16:20] in self._broadcasts
 
     def note(self, what: str, udp: bool) -> None:
         """Counts one event ("lost", "full", "copies" or "stranded"), also in its UDP count if
@@ -239,7 +248,7 @@ class Queues(Lateness):
                 self.strand(node, nfqueue.parse_late_ticket(message))
                 continue
             link = node.links.get((packet.hook, packet.device))
-            if link is None:
+            if link is None or link.is_looped(packet):
                 node.verdicts.append(nfqueue.pack_verdict(0, packet.id, True))
             else:
                 self.meet(link, packet)

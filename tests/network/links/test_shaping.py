@@ -312,6 +312,22 @@ def test_datagrams_of_any_size_are_duplicated(backend: str) -> None:
 
 
 @only("nfqueue")
+def test_a_broadcast_crosses_the_link_of_its_sender_once(backend: str) -> None:
+    """The kernel also passes the sender's own copy through the outgoing hook."""
+    graph = dataclasses.replace(two_subnets(4, send=Impairment(duplicate_ratio=1)), lan="switched")
+    with Network(graph) as net:
+        applied = shaping.apply(net, graph, backend)
+        sockets = Sockets(net, graph)
+        sockets.sockets[0].setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
+        for target in ("255.255.255.255", graph.subnets[0].prefix.broadcast_address, "224.0.0.1"):
+            sockets.sockets[0].sendto(b"", (str(target), PORT))
+        sockets.drain()
+        copies = applied.counted()["r1", "p0 in"].copies_udp
+        applied.close()
+    assert (copies, sockets.received[1]) == (3, 6)
+
+
+@only("nfqueue")
 def test_no_packet_ends_the_queue_process(backend: str) -> None:
     """Each is copied or damaged out of a host, in the core and into a host."""
     worst = Impairment(duplicate_ratio=1, corrupt_ratio=0.5)
