@@ -307,6 +307,8 @@ class Gossip:
         cell = replace(cell, run=replace(cell.run, repeats=repeats or saturation.AUTO_REPEATS))
         repeats, periods = saturation.plan_runs(cell, at_once, in_real_time=True)
         if timer := recurring_timers.find_bias(cell.timers, periods, self.round_s):
+            if rounds is None:
+                raise UsageError(recurring_timers.describe_needed_rounds(timer, self.round_s))
             warnings.warn("; ".join(recurring_timers.describe_bias(timer)), Notice, stacklevel=2)
         parts: list[Counted] = []
         for first in range(0, repeats, at_once):

@@ -95,6 +95,16 @@ def describe_bias(slow_timer: Mapping[str, Any], cells: str = "") -> tuple[str, 
     return f"{timer}, and the load{cells} was {flaw}", f"measure it again with {setting} = {value}"
 
 
+def describe_needed_rounds(slow_timer: Mapping[str, Any], round_s: float) -> str:
+    """Says that a result of `find_bias` needs longer runs than a script gets by default."""
+    timer = _describe_period(slow_timer["name"], slow_timer["period_rounds"])
+    rounds = slow_timer["needs"]["rounds"]
+    return (
+        f"{timer}, so each rumor must be measured for {rounds * round_s:,.0f} s; to wait that "
+        f"long, call measure_load(rounds={rounds})"
+    )
+
+
 def read_timers(cell: Mapping[str, Any]) -> tuple[Timer, ...]:
     """Returns the timers of a manifest's cell."""
     return tuple(Timer(**fields) for fields in cell.get("timers", ()))

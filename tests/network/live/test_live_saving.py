@@ -599,6 +599,15 @@ def test_a_count_has_whole_periods_of_a_timer_or_names_it(start_network, tmp_pat
 
 
 @pytest.mark.long
+def test_a_timer_too_slow_for_the_default_rounds_is_rejected(start_network, tmp_path) -> None:
+    test_recurring_timers.write(tmp_path, test_recurring_timers.every(200))
+    net = start_network("two_subnets", nodes=4)
+    gossip = net.start_gossip(tmp_path / "timed.py", round_s=0.5, retention="forever")
+    with pytest.raises(UsageError, match=r"every 400 rounds, .* measure_load\(rounds=800\)"):
+        gossip.measure_load()
+
+
+@pytest.mark.long
 def test_a_claim_of_one_save_is_judged_by_later_ones(start_network) -> None:
     gossip = start_network("two_subnets", nodes=4).start_gossip("centralized", round_s=1.0)
     gossip.multicast().wait(30)
