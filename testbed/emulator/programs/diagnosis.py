@@ -61,6 +61,8 @@ class Diagnosis:
         """Whether the patterns have found a multicast in an answer to `ask`."""
         self._said: set[object] = set()
         self._checked_ns = self._deliveries = self._blocks = self._late_ends = 0
+        self._buffering = ""
+        """The latest host that printed a delivery in a block."""
         self._overdue_ns = max(OVERDUE_NS, 2 * (self._program.period_s or 0) * 1e9)
 
     @property
@@ -99,14 +101,16 @@ class Diagnosis:
 
     def note_delivery(self, node: HostProgram) -> None:
         self._deliveries += 1
-        if node.echoes:
-            self._warn("echo", f"{node.name} {pseudo_terminal.ECHOES}")
-        self._blocks += node.in_block
-        if self._blocks >= FEWEST_BLOCKS and 2 * self._blocks > self._deliveries:
-            self._warn("blocks", f"{node.name} {pseudo_terminal.BUFFERS}")
+        if node.in_block:
+            self._blocks += 1
+            self._buffering = node.name
         self._late_ends += node.ends_late
-        if self._late_ends >= FEWEST_BLOCKS and 2 * self._late_ends > self._deliveries:
-            self._warn("newlines", f"{node.name} {pseudo_terminal.LATE_NEWLINES}")
+        if self._is_habit(self._late_ends):
+            self._send("broken", "broken", f"{node.name} {pseudo_terminal.LATE_NEWLINES}")
+
+    def _is_habit(self, deliveries: int) -> bool:
+        """Returns whether so many deliveries are most of all, and too many for chance."""
+        return deliveries >= FEWEST_BLOCKS and 2 * deliveries > self._deliveries
 
     def look(self, now_ns: int) -> None:
         """Samples some packets, and checks for problems once a second. The driver calls it many
@@ -130,6 +134,9 @@ class Diagnosis:
             self._check_start(now_ns)
 
     def end_run(self, number: int, now_ns: int) -> None:
+        # Not earlier, because one burst of a stream's deliveries may also look like a block.
+        if self._is_habit(self._blocks):
+            self._send("broken", "broken", f"{self._buffering} {pseudo_terminal.BUFFERS}")
         if self._runs.has_spread:
             self._send("spread", "spread")
         elif self._evidence.receivers:  # a failure detector spreads no multicast

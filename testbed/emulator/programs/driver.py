@@ -111,6 +111,8 @@ class Driver:
         self._unsent_reports: list[dict[str, Any]] = []
         self._sent_before: dict[int, list[int]] = {}
         """For each stream, the bytes that each host had sent at its start."""
+        self._last_told: dict[int, Multicast] = {}
+        """By node, the latest multicast that it was told to send."""
         self._asked_ns: dict[int, int] = {}
         """By node, when the question of its last answer was sent."""
         self._reports_failures = FAILED in self.program.patterns
@@ -306,6 +308,8 @@ class Driver:
         """Handles the events in one source of a program's output, which `hear` reads."""
         for event in hear(now_ns):
             self._record_event(node, event, now_ns)
+        if node.echoed_ns == now_ns:  # the echo is no part of the multicast's latency
+            self._runs.accept(self._last_told[node.number], now_ns)
         if node.why:
             self._kill_host(node)
 
@@ -500,6 +504,7 @@ class Driver:
         values = {**node.values, "id": multicast.id, "payload": "x" * multicast.payload_bytes}
         now_ns = monotonic_ns()
         self._runs.tell(multicast, now_ns)
+        self._last_told[node.number] = multicast
         if not self._reports_failures or self._needs_deliveries(multicast.run):
             self._diagnosis.note_order(multicast)
         if self.program.multicast:

@@ -153,8 +153,8 @@ class HostProgram:
         """Whether the latest output looked like a full buffer."""
         self.ends_late = False
         """Whether it began with the overdue newline of a delivery."""
-        self.echoes = False
-        """Whether it has echoed a command letter by letter."""
+        self.echoed_ns = 0
+        """When it was last seen to echo a command letter by letter."""
         self._command, self._echo_pieces = b"", 0
         self._heard_ns = 0
         self.group = group
@@ -278,7 +278,8 @@ class HostProgram:
         data = pseudo_terminal.read(self.life.stdout)
         if self.wants_terminal and pseudo_terminal.is_echo(data, self._command):
             self._echo_pieces += 1
-            self.echoes |= self._echo_pieces >= pseudo_terminal.ECHO_PIECES
+            if self._echo_pieces >= pseudo_terminal.ECHO_PIECES:
+                self.echoed_ns = now_ns
         is_late = now_ns - self._heard_ns > pseudo_terminal.LATE_NEWLINE_NS
         waiting = self._lines.unfinished(RECENT_LETTERS) if is_late and data else ""
         self.ends_late = bool(waiting) and any(

@@ -28,16 +28,12 @@ NONE_LEFT = (
 LATE_NEWLINE_NS = 20_000_000
 """A program may write a line and its newline separately, but not so far apart."""
 LATE_NEWLINES = (
-    "does not finish a delivery's line until its next output, so latencies include that wait; "
-    "make it print the newline after the text"
+    "does not finish a delivery's line until its next output, so latencies would include that "
+    "wait; make it print the newline after the text"
 )
 BUFFERS = (
-    "prints its deliveries in blocks of many lines, so latencies probably include the wait in its "
-    "output buffer; make it flush each line"
-)
-ECHOES = (
-    "echoes its commands one character at a time, which adds to the measured latencies; set "
-    "terminal = false in its description, or turn off the echo"
+    "prints its deliveries in blocks of many lines, so latencies would include the wait in its "
+    "output buffer; make it flush each line, and print less than 4 kB at a time"
 )
 ECHO_PIECES = 8
 """A program that prints a command in so many short pieces echoes it. Others need one or two."""

@@ -25,8 +25,7 @@ pytestmark = [
     pytest.mark.network,
     pytest.mark.in_lab,
     pytest.mark.filterwarnings("ignore:.*round_s = 0.2 is ignored"),
-    pytest.mark.filterwarnings("error:.*(in blocks|pseudo-terminal|broadcasts)"),
-    pytest.mark.filterwarnings("error:.*until its next output"),
+    pytest.mark.filterwarnings("error:.*(pseudo-terminal|broadcasts)"),
 ]
 NO_ALARM = pytest.mark.filterwarnings("error:.*no multicast has reached another host")
 
@@ -133,31 +132,35 @@ def test_broadcasts_reach_their_subnet(tmp_path: Path) -> None:
     with pytest.warns(Notice, match="sends broadcasts, which routers do not forward"):
         tables = play(tmp_path, program, repeats=1, horizon_rounds=2)
     assert metrics.per_run(tables)["residue"].tolist() == [0.5]
+    assert "sends broadcasts" in text_tables.list_health_remarks(tables.health)[-1]
+    with pytest.warns(Notice, match="broadcasts"), testbed.Network("two_subnets", hosts=4) as net:
+        gossip = net.start_gossip(str(program))
+        gossip.multicast().wait(0.5).stop()
+        gossip.multicast().wait(0.1).stop()
+    for _ in range(2):
+        saved = gossip.save(results=tmp_path / "results", plots=False).tables
+        assert ["broadcasts" in line for line in saved.health["program_warnings"]] == [True]
 
 
-def test_a_program_with_a_buffer_of_its_own_gets_a_warning(tmp_path: Path) -> None:
+def test_a_program_with_a_buffer_of_its_own_is_rejected(tmp_path: Path) -> None:
     changes = {
         BIND: f"{BIND}; out = open(1, 'wb', 4096)",
         PRINT: r'out.writelines([f"got {id}\n".encode(), *[b"all is well\n"] * 400])',
     }
-    with pytest.warns(Notice, match="prints its deliveries in blocks"):
-        tables = play(tmp_path, flood(tmp_path, changes), repeats=1)
-    assert "in blocks" in text_tables.list_health_remarks(tables.health)[-1]
-    with pytest.warns(Notice, match="in blocks"), testbed.Network("two_subnets", hosts=4) as net:
-        gossip = net.start_gossip(str(tmp_path / "mine.toml"))
-        gossip.measure_spread(2)
-    for _ in range(2):
-        saved = gossip.save(results=tmp_path / "results", plots=False).tables
-        assert ["in blocks" in line for line in saved.health["program_warnings"]] == [True]
+    with pytest.raises(errors.TestbedError, match="prints its deliveries in blocks"):
+        play(tmp_path, flood(tmp_path, changes), repeats=1)
+    rejected = pytest.raises(errors.TestbedError, match="in blocks")
+    with rejected, testbed.Network("two_subnets", hosts=4) as net:
+        net.start_gossip(str(tmp_path / "mine.toml")).measure_spread(2)
 
 
-def test_newlines_before_the_text_get_a_warning(tmp_path: Path) -> None:
+def test_newlines_before_the_text_are_rejected(tmp_path: Path) -> None:
     ticking = {
         PRINT: r'print("\ngot", id, end="")',
         "[], [])[0]": r'[], [], 0.2)[0] or print("\ntick", end="") or []',
     }
-    with pytest.warns(Notice, match="until its next output"):
-        assert reached_live(flood(tmp_path, ticking)) == 4
+    with pytest.raises(errors.TestbedError, match="until its next output"):
+        play(tmp_path, flood(tmp_path, ticking), repeats=1)
 
 
 @pytest.mark.parametrize("more", ["", "patterns.ready = '^up'\nready_s = 1"])
@@ -324,7 +327,7 @@ def test_total_loss_and_slowness_are_results(tmp_path: Path) -> None:
     assert reached_live(slow) == 4
 
 
-def test_a_program_that_echoes_letter_by_letter_gets_a_warning(tmp_path: Path) -> None:
+def test_the_echo_of_a_command_is_no_part_of_the_latency(tmp_path: Path) -> None:
     """The command is long, because letters that are read late arrive as one piece."""
     echo = """
 import time
@@ -336,6 +339,7 @@ def read_with_echo():
     return line.split()[0]
 """
     changes = {"input()": "read_with_echo()", "seen = set()": f"seen = set(){echo}"}
+    changes[PRINT] = f"source is udp and {PRINT}"
     program = flood(tmp_path, changes, f"tell = '{{id}} {'x' * 200}'")
-    with pytest.warns(Notice, match="echoes its commands one character at a time"):
-        play(tmp_path, program, repeats=1)
+    rows = metrics.per_run(play(tmp_path, program, repeats=1))
+    assert rows["seconds_to_all"].max() < 1  # the echo takes longer
