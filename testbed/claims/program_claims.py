@@ -12,7 +12,7 @@ import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from testbed.analysis.queries import cell_conditions, polling, program_runs
+from testbed.analysis.queries import cell_conditions, fault_draws, polling, program_runs
 from testbed.analysis.queries.load import added_load, cost_period
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.growth_classes import LINEAR, TOLERANCE, Growth
@@ -174,10 +174,16 @@ JUDGES: Mapping[str, Judge] = {
 def _select_arms(tables: Sequence[RunTables], program: str) -> list[Arm]:
     """Returns a program's arms of disseminations. Times are in seconds, because not every program
     has a period."""
-    return [
-        replace(arm, rows=arm.rows.assign(rounds_to_all=arm.rows["seconds_to_all"]))
-        for arm in selection.select_dissemination_arms(tables, program)
-    ]
+    arms = []
+    for arm in selection.select_dissemination_arms(tables, program):
+        rows = arm.rows.assign(rounds_to_all=arm.rows["seconds_to_all"])
+        if not arm.faults:  # otherwise `widen_for_shared_faults` counts the draws
+            rows["draw"] = [
+                f"{place} {fault_draws.label_runs(tables[place], [run])}"
+                for place, run in zip(rows["directory"], rows["run"], strict=True)
+            ]
+        arms.append(replace(arm, rows=rows))
+    return arms
 
 
 def _skip_checks(claim: Claim, arm: Arm) -> list[Finding]:

@@ -14,6 +14,7 @@ from typing import Any
 
 import numpy as np
 
+from testbed.analysis.queries.load.independent_runs import compute_run_rates
 from testbed.analysis.stats import estimates, growth_classes
 from testbed.analysis.theory.chain import Floats, mean
 from testbed.analysis.theory.push_chain import push_chain
@@ -122,6 +123,9 @@ def assess_log_growth(
     """
     times = {n: arm.values(column, n) for n in arm.sizes}
     finished = {n: t[np.isfinite(t)] for n, t in times.items()}
+    for n in arm.sizes if "draw" in arm.rows else ():
+        if len(draws := arm.label_draws(n)[np.isfinite(times[n])]):
+            finished[n] = compute_run_rates(finished[n], np.ones(len(draws)), draws)
     reach = size_tests.Reach.from_arm(arm, column)
     notes = [reach.describe()]
     blocks = list(arm.blocks())

@@ -139,6 +139,13 @@ class Arm:
         """Returns a column's values in the healthy rows of one size."""
         return self._select_healthy_column(column, nodes).to_numpy(dtype=float)
 
+    def label_draws(self, nodes: int) -> NDArray[Any]:
+        """Returns a label for each of the `values` of one size. Rows with the same label shared a
+        start of a program, and are one sample."""
+        if "draw" in self.rows:
+            return self._select_healthy_column("draw", nodes).to_numpy()
+        return np.arange(len(self._select_healthy_column("nodes", nodes)))
+
     def _select_healthy_column(self, column: str, nodes: int) -> pd.Series[Any]:
         rows = self.rows
         wanted = (rows["nodes"].to_numpy() == nodes) & ~rows["voided"].to_numpy(bool)

@@ -10,6 +10,7 @@ from typing import Any
 import numpy as np
 
 from testbed.analysis.stats import estimates
+from testbed.analysis.stats.clustered import estimate_share, pool_shares
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion, margin_p_values
 from testbed.analysis.stats.growth_classes import LEVEL, MISFIT_ALPHA
 from testbed.verdicts import cut_short
@@ -74,15 +75,16 @@ class Reach:
     @classmethod
     def from_arm(cls, arm: Arm, column: str = "rounds_to_all") -> Reach:
         """Counts by size the runs of an arm that have a finite time in `column`."""
-        times = {nodes: arm.values(column, nodes) for nodes in arm.sizes}
-        shares = {n: Proportion(int(np.isfinite(t).sum()), len(t)) for n, t in times.items()}
+        shares = {}
+        for nodes in arm.sizes:
+            times, draws = arm.values(column, nodes), len(np.unique(arm.label_draws(nodes)))
+            shares[nodes] = estimate_share(int(np.isfinite(times).sum()), len(times), draws)
         goal = "half of the nodes" if column == "rounds_to_half" else cls.goal
         return cls(shares, goal, cut_short.describe_limit(arm, column))
 
     def pooled(self, smallest: int = 0) -> Proportion:
         """Returns the share of complete runs, over the size `smallest` and all larger ones."""
-        shares = [share for nodes, share in self.shares.items() if nodes >= smallest]
-        return Proportion(sum(s.successes for s in shares), sum(s.trials for s in shares))
+        return pool_shares([share for nodes, share in self.shares.items() if nodes >= smallest])
 
     @property
     def shown_up_to(self) -> int:

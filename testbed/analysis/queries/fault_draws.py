@@ -1,7 +1,9 @@
-"""Finds the runs that shared one draw of random faults. Together they are one sample.
+"""Finds the runs that shared one random draw, of faults or of a program's start. Together they are
+one sample.
 
-More runs with the same dead hosts say nothing about other dead hosts. Runs share a draw in real
-time, in validations, and in results of older versions.
+More runs with the same dead hosts say nothing about other dead hosts, and the same holds for the
+neighbours that a program chooses when it starts. Runs share faults in real time, in validations,
+and in results of older versions.
 """
 
 from __future__ import annotations
@@ -11,6 +13,7 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.records.tables import RunTables
 
 
@@ -36,8 +39,17 @@ def count_shared(tables: RunTables, runs: Iterable[int]) -> int:
     return draws if draws < len(labels) else 0
 
 
-def describe_shortage(runs: int, draws: int) -> str:
-    """Says that the runs had too few draws of their faults, and names the remedy."""
+def is_program_start(cell: Conditions) -> bool:
+    """Returns whether the draw that a cell's runs may share is a program's start."""
+    return cell.is_program and not any(fault.is_random for fault in cell.faults)
+
+
+def describe_shortage(runs: int, draws: int, *, of_program: bool = False) -> str:
+    """Says that the runs had too few draws of their faults, or too few starts `of_program`, and
+    names the remedy."""
+    if of_program:
+        starts = f"{draws} starts" if draws > 1 else "one start"
+        return f"the {runs} runs had only {starts} of the program; raise repeats"
     shared = f"{draws} draws" if draws > 1 else "one random draw"
     return f"the {runs} runs had only {shared} of their faults; set concurrent = 1"
 
@@ -46,12 +58,16 @@ _cache: WeakKeyDictionary[RunTables, dict[int, int]] = WeakKeyDictionary()
 
 
 def _find_first_runs(tables: RunTables) -> dict[int, int]:
-    """Maps each run that reused a draw of faults to the first run with that draw."""
+    """Maps each run that reused a draw to the first run with that draw."""
     if tables in _cache:
         return _cache[tables]
     cells = cell_conditions.read_conditions(tables)
     latest: dict[int, tuple[Any, int]] = {}
     first_runs: dict[int, int] = {}
+    if "program_start" in tables.runs:
+        for _, group in tables.runs.groupby(["cell", "boot", "program_start"])["run"]:
+            first, *others = group.tolist()
+            first_runs |= dict.fromkeys(others, first)
     for timeline in tables.manifest.get("timelines", ()):
         index, runs = timeline.get("cell"), timeline["runs"]
         if not (runs and index in cells and any(f.is_random for f in cells[index].faults)):

@@ -6,6 +6,7 @@ of all runs, but only as many trials as there are clusters. The successes may th
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 import scipy
@@ -44,6 +45,12 @@ class ClusteredProportion(Proportion):
 def estimate_share(successes: int, trials: int, clusters: int) -> Proportion:
     """Returns the share of successes, with an interval that allows for so many `clusters`. 0
     clusters means that the trials are independent."""
-    if clusters:
+    if 0 < clusters < trials:
         return ClusteredProportion(successes, trials, clusters)
     return Proportion(successes, trials)
+
+
+def pool_shares(shares: Sequence[Proportion]) -> Proportion:
+    """Returns the share of successes in all trials of several independent shares."""
+    clusters = sum(s.clusters if isinstance(s, ClusteredProportion) else s.trials for s in shares)
+    return estimate_share(sum(s.successes for s in shares), sum(s.trials for s in shares), clusters)

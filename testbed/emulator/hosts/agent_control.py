@@ -198,6 +198,8 @@ class AgentControl:
 
     def restart_all(self) -> None:
         nodes = range(len(self._host_names))
+        if self._program is not None:
+            self.send({"do": "renew"})
         self.kill([node for node in nodes if node not in self._killed_by_fault])
         self.revive(nodes)
         self.await_ready(nodes)

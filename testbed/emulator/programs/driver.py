@@ -601,6 +601,9 @@ class Driver:
                 if node.life is not None:
                     node.state.apply(Change.LEAVE)
                     os.kill(node.life.pid, host_sandbox.END)
+        elif do == "renew":
+            for node in addressed:
+                node.starts_anew = True
         elif do == "exit":
             self._shut_down()
 
@@ -626,7 +629,9 @@ class Driver:
         phase_before = node.state.apply(Change.KILL)
         if phase_before is Phase.QUEUED:
             os.close(node.state.namespace)
-        if node.life is not None:
+        if node.starts_anew and self.program.counts and node.life is not None:
+            self._ask_to_exit(node)  # it may print its counters only then
+        elif node.life is not None:
             self._kill_host(node)
         elif phase_before in (Phase.QUEUED, Phase.LEFT) or node.gone:
             self._report_kill(node)
@@ -640,22 +645,27 @@ class Driver:
         living = [node for node in self.nodes if node.life is not None]
         for node in self.nodes:
             if node.life is not None:
-                os.kill(node.life.pid, host_sandbox.END)
-                timeout = process_exit.ExitTimeout([node.life.pid], STOP_NS / SECOND_NS)
-                self._kill_if_hung(node, timeout)
+                self._ask_to_exit(node)
             else:
                 self._report({"is": "exited", "node": node.number})
         self.over = not living
 
-    def _kill_if_hung(
-        self, node: HostProgram, timeout: process_exit.ExitTimeout, _due_ns: int = 0
-    ) -> None:
-        """Kills a host that was asked to exit once its timeout has expired."""
-        if timeout.has_expired():
-            self._kill_host(node)
-        elif node.life is not None:
-            next_ns = monotonic_ns() + STOP_NS // 10
-            self._loop.at(next_ns, partial(self._kill_if_hung, node, timeout))
+    def _ask_to_exit(self, node: HostProgram) -> None:
+        """Sends a program its signal to stop, and kills it if it does not end in time."""
+        life = node.life
+        assert life is not None
+        os.kill(life.pid, host_sandbox.END)
+        timeout = process_exit.ExitTimeout([life.pid], STOP_NS / SECOND_NS)
+
+        def kill_if_hung(_due_ns: int = 0) -> None:
+            if node.life is not life:
+                return
+            if timeout.has_expired():
+                self._kill_host(node)
+            else:
+                self._loop.at(monotonic_ns() + STOP_NS // 10, kill_if_hung)
+
+        kill_if_hung()
 
     def close(self) -> None:
         """Kills all remaining programs, and sends the last reports."""

@@ -7,6 +7,7 @@ import json
 import os
 import random
 import re
+import shutil
 import signal
 import socket
 from collections import Counter, deque
@@ -32,7 +33,7 @@ from testbed.emulator.programs.output_parser import (
 )
 from testbed.emulator.programs.polling import Answers
 from testbed.emulator.programs.sent_bytes import SentBytes
-from testbed.experiment.programs.description import Program
+from testbed.experiment.programs.description import NEW_START, Program
 from testbed.experiment.programs.plain_text import find_matches
 
 AT_ONCE = 1000
@@ -139,9 +140,9 @@ class HostProgram:
         """The testbed's reason for ending the program, or ""."""
         self.gone = ""
         """How the program ended, if that was unexpected and it was not started again."""
-        self.steps = [
-            program.filled(words, self.values) for words in program.on(program.once_up, number)
-        ]
+        self.starts_anew = False
+        """Whether its next start must be independent of the earlier ones."""
+        self.steps = self._list_steps()
         """The commands that the host still has to run when all programs are up."""
         self.stumbled = ""
         """How the first of them ended, if it failed the last time."""
@@ -175,6 +176,8 @@ class HostProgram:
         """Starts the program. `first` is a node to join, if there is one. The caller must be in the
         host's network namespace.
         """
+        if self.starts_anew:
+            self._forget_earlier_starts()
         self.values["first"] = (first or self).values["address"]
         if "first_port" not in self.program.options:
             self.values["first_port"] = (first or self).values["port"]
@@ -212,6 +215,18 @@ class HostProgram:
             self.flush_stdin()
         self.why = self.gone = ""
         self.since_ns = now_ns
+
+    def _forget_earlier_starts(self) -> None:
+        """Gives the host an empty folder, a new seed and its setup commands again."""
+        shutil.rmtree(self.place.folder, ignore_errors=True)
+        if "seed" not in self.program.options:
+            self.values["seed"] = random.Random(str(self.values["seed"])).getrandbits(31)
+        self.steps, self.starts_anew = self._list_steps(), False
+        self._log.keep("testbed", NEW_START.encode())
+
+    def _list_steps(self) -> list[list[str]]:
+        commands = self.program.on(self.program.once_up, self.number)
+        return [self.program.filled(words, self.values) for words in commands]
 
     def _fill_peer_arguments(self) -> Iterator[str]:
         for other, address in enumerate(self.group.seen_addresses):

@@ -61,6 +61,8 @@ class Replicate:
     until_idle: bool = False
     """Whether an external program's packets were counted past the end of the run, until its traffic
     was idle."""
+    program_start: int = 0
+    """The number, from 1 within the network, of the program's start that served the run."""
 
     def note_quiet(self, last_message_ns: int) -> None:
         """Records that the protocol has stopped sending, and the time of its last message."""
@@ -92,6 +94,7 @@ class Replicate:
             "pending": self.pending,
             "reasons": "; ".join(self.reasons),
             "causes": void_reasons.join_causes(map(void_reasons.get_cause, self.reasons)),
+            **({"program_start": self.program_start} if self.program_start else {}),
         }
 
 

@@ -113,6 +113,9 @@ _NOT_WITH_SPEAKS = ("terminal", "interactive", "first_input", "base_port")
 
 WIRES = ("udp", "tcp")
 
+NEW_START = "(testbed) a new start\n"
+"""The line in a host's log after which the program knows nothing of the earlier runs."""
+
 NEIGHBOURS = "neighbours"
 SHAPES = ("grid", "line", "total", "tree", "tree2", "tree3", "tree4")
 """The option of a Maelstrom node that stands for Maelstrom's `--topology`, and its values."""
@@ -288,9 +291,10 @@ class Program:
 
     def counted(self, logs: Iterable[str]) -> dict[str, int]:
         """Returns the total of each `counts` pattern over the logs of all hosts. A pattern with the
-        regex group `count` adds its last match in each log; one with `more` adds all matches."""
+        regex group `count` adds its last match in each start of a host; one with `more` adds all
+        matches."""
         totals = dict.fromkeys(self.counts, 0)
-        for log in logs:
+        for log in (part for whole in logs for part in whole.split(NEW_START)):
             for name, pattern in self.counts.items():
                 matches = plain_text.find_matches(pattern, log)
                 if "count" in re.compile(pattern).groupindex:

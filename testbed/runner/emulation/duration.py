@@ -9,6 +9,8 @@ from testbed.experiment import Cell, Experiment
 from testbed.experiment.plan import saturation
 from testbed.experiment.plan.link_state import find_fixed_concurrency
 from testbed.experiment.plan.replicates import compute_concurrency, compute_spacing_s, warm_up_s
+from testbed.experiment.programs import catalog
+from testbed.records import loads
 
 EXPECTED_ROUNDS = 7
 """The typical number of rounds that a multicast takes to reach all nodes."""
@@ -16,10 +18,41 @@ EXPECTED_ROUNDS = 7
 _SKIPPING_DATAGRAMS_PER_S = 10_000
 """The approximate rate of datagrams that one processor handles with `clock = "skip"`."""
 
+_LEAST_PROGRAM_STARTS = 5
+"""Fewer samples give a very wide confidence interval."""
+
+_RUNS_PER_PROGRAM_START = 5
+"""A start takes several seconds. With five sizes of 80 runs, C1 still gets the 59 samples that can
+show a reliability of 95%."""
+
+_PROGRAM_START_S = 7.0
+"""The usual time to start an external program, measure its idle traffic, and wait for that traffic
+again after the runs."""
+
 
 def expected_s(cell: Cell) -> float:
     """Estimates the seconds that a cell takes, for the progress bar."""
     return start_s(cell) + playing_s(cell)
+
+
+def expected_with_claims_s(cell: Cell) -> float:
+    """Estimates the seconds that a cell takes if the user has claims, so that an external program
+    starts anew for each run."""
+    program = catalog.find(cell.protocol_source)
+    starts_s = cell.run.repeats * (_PROGRAM_START_S + program.settle_s) if program else 0.0
+    return expected_s(cell) + starts_s
+
+
+def count_program_starts(experiment: Experiment, cell: Cell) -> int:
+    """Returns how often an external program is started for a cell's multicasts. The runs of one
+    start count as one sample, so for a user's claims only concurrent runs share one."""
+    at_once = cell.run.concurrent or 1
+    if experiment.expect:
+        least, runs_per_start = loads.MEASUREMENTS, at_once
+    else:
+        least = 1 if cell.faults else _LEAST_PROGRAM_STARTS
+        runs_per_start = max(at_once, _RUNS_PER_PROGRAM_START)
+    return min(cell.run.repeats, max(least, -(-cell.run.repeats // runs_per_start)))
 
 
 def start_s(cell: Cell) -> float:

@@ -57,10 +57,15 @@ class IdleTraffic:
         """The most steps for which the program kept sending after a run. None until it is seen to
         stop."""
         self._was_cut_short = False
+        self.measure(start_ns, _START_OFFSET_STEPS)
+
+    def measure(self, start_ns: int, offset_steps: float) -> None:
+        """Measures the idle traffic of a program that has just started."""
         self.readings: list[Snapshot] = []
-        start_ns += round(_START_OFFSET_STEPS * self._step_ns)
+        start_ns += round(offset_steps * self._step_ns)
         for step in range(2 * IDLE_STEPS + 1):
-            self.readings = [*self.readings[-IDLE_STEPS:], read_at(start_ns + step * self._step_ns)]
+            reading = self._read_at(start_ns + step * self._step_ns)
+            self.readings = [*self.readings[-IDLE_STEPS:], reading]
             if step >= IDLE_STEPS and not self._has_startup_traffic():
                 break
         self._rates = self._estimate_rates(self.readings)
@@ -71,7 +76,6 @@ class IdleTraffic:
         ended: Snapshot,
         horizon_ns: int,
         *,
-        is_last: bool,
         is_fault_free: bool,
     ) -> tuple[Snapshot, bool]:
         """Waits until the traffic is back at the idle rate. Returns the last reading, and whether
@@ -80,16 +84,13 @@ class IdleTraffic:
 
         `before` and `ended` are the readings before and after the runs of this measurement.
 
-        The first measurement waits long, and so learns the program's pauses. Later ones may be
-        brief, because the next measurement counts any packets that they miss. The last one has no
-        successor, so it waits long again, unless the program has always fallen silent at once and
-        the network `is_fault_free` (no faults and no loss).
+        The first measurement waits long, and so learns the program's pauses. So do later ones,
+        unless the program has always fallen silent at once and the network `is_fault_free` (no
+        faults and no loss).
         """
         is_silent = not any(each.rate for each in self._rates)
         is_known_to_stop = is_silent and is_fault_free and self._tail_steps == 0
-        required_idle_steps = (
-            IDLE_STEPS if self._tail_steps is None or (is_last and not is_known_to_stop) else 1
-        )
+        required_idle_steps = 1 if is_known_to_stop else IDLE_STEPS
         start_ns, idle_readings = ended.time_ns, [ended]
         if not is_silent:
             start_ns += (before.time_ns - start_ns) % self._step_ns

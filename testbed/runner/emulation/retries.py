@@ -114,11 +114,6 @@ class Retries:
         )
         self._progress.judged(len(runs), sum(bool(each.reasons) for each in replicates))
 
-    def measure_idle_traffic(self, cell: Cell, idle_s: float) -> None:
-        """Measures the traffic that an external program sends without multicasts, for at least
-        `idle_s` seconds. It is measured only once, even if late runs are repeated afterwards."""
-        self._workloads.measure_idle_traffic(cell, idle_s)
-
     def _split_saturated_cell(self, cell: Cell) -> Iterator[Cell]:
         """Yields a saturated cell in parts with fewer runs, so that lateness spoils only one
         part. Each part is sized just before it runs, from the load controller's current rate and

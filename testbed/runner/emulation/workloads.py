@@ -17,6 +17,7 @@ import time
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import pairwise
+from random import Random
 
 from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
@@ -34,7 +35,7 @@ from testbed.progress import Progress
 from testbed.records import loads
 from testbed.records.fidelity import health
 from testbed.runner.emulation.dissemination import POLL_TIMEOUT_S, Dissemination
-from testbed.runner.emulation.duration import planned_s
+from testbed.runner.emulation.duration import count_program_starts, planned_s
 from testbed.runner.emulation.ending import EndDetector
 from testbed.runner.emulation.idle_traffic import IdleTraffic, choose_step_s
 from testbed.runner.emulation.load_control import LoadController
@@ -46,11 +47,6 @@ from testbed.runner.run_tables import crossing_time_s
 EVE_S = 0.05
 """The margin between a reading of the routers' counters and a stream's first multicast. The reading
 is made after the protocol's warm-up, so that the warm-up's packets are not counted."""
-
-PROGRAM_GROUPS = 5
-"""The number of groups in which an external program's multicasts are measured, per cell. More
-groups would narrow the confidence interval of its load, but each one waits some seconds for the
-traffic to end."""
 
 READ_TIME_PER_LINK_S = 0.0005
 """An upper bound on the time to read the counters of all routers, per link of the network."""
@@ -73,8 +69,10 @@ class Workloads:
         experiment: Experiment,
         seed: int,
         boot: int,
+        idle_s: float,
     ) -> None:
-        """`boot` is the serial number of the session's network within the experiment."""
+        """`boot` is the serial number of the session's network within the experiment. An external
+        program's idle traffic is measured for at least `idle_s` after each start."""
         self._session = session
         self._tables = tables
         self._load_controller = load_controller
@@ -84,20 +82,9 @@ class Workloads:
         self._boot = boot
         self._meter = LoadMeter(session, tables)
         self._idle_traffic: IdleTraffic | None = None
-        self._must_restart_all = False
-        """Whether an external program needs a restart on all hosts before the next run."""
-
-    def measure_idle_traffic(self, cell: Cell, idle_s: float) -> None:
-        """Measures the background traffic of an external program before its first multicast."""
-        program, meter = self._session.program, self._meter
-        assert program is not None
-        self._progress.note(f"{cell.protocol}, {cell.nodes} nodes: idle")
-        start_ns = time.monotonic_ns() + int(program.settle_s * 1e9)
-        interval_s = choose_step_s(idle_s, program.period_s)
-        self._idle_traffic = IdleTraffic(
-            meter.read_at, meter.count_program_packets, interval_s, start_ns
-        )
-        meter.add_program(cell, self._idle_traffic.readings)
+        self._idle_s = idle_s
+        self._program_starts = 0
+        """How many starts of an external program have served runs."""
 
     def make_batches(self, cell: Cell, round_s: float) -> Iterator[Batch]:
         """Makes the batches of a cell. Their runs get the next free numbers."""
@@ -169,8 +156,8 @@ class Workloads:
         cannot tell the runs apart, as with an external program. On links with rates, runs that take
         turns get a group each, because a run's backlog passes the routers before the next run.
         """
-        if self._idle_traffic:
-            self._run_program_batch(cell, batch, round_s, self._idle_traffic)
+        if self._session.program:
+            self._run_program_batch(cell, batch, round_s)
             return
         group_size = len(batch.replicates)
         if has_rates(self._session.graph) and (concurrency := find_fixed_concurrency(cell)):
@@ -202,32 +189,22 @@ class Workloads:
         self._session.wait_until_idle()
         self._meter.add_totals(batch.replicates, first_reading, final_reading or self._meter.read())
 
-    def _run_program_batch(
-        self, cell: Cell, batch: Batch, round_s: float, idle_traffic: IdleTraffic
-    ) -> None:
-        """Runs an external program's batch in groups, and measures the traffic of each group.
-
-        Each group injects the faults and undoes them, which is slow. So a batch with faults is one
-        group, unless `[expect]` has a bound on the mean load, which needs several measurements.
-        """
-        has_bound_on_mean = any(bound.of_mean for bound in self._experiment.expect)
-        groups_per_cell = (
-            loads.MEASUREMENTS if has_bound_on_mean else 1 if cell.faults else PROGRAM_GROUPS
-        )
-        run_count = len(batch.replicates)
-        group_count = min(run_count, math.ceil(groups_per_cell * run_count / cell.run.repeats))
+    def _run_program_batch(self, cell: Cell, batch: Batch, round_s: float) -> None:
+        """Runs an external program's batch in groups, each after a new start of the program."""
+        run_count, starts = len(batch.replicates), count_program_starts(self._experiment, cell)
+        group_count = min(run_count, math.ceil(starts * run_count / cell.run.repeats))
         for first, last in pairwise(
             run_count * index // group_count for index in range(group_count + 1)
         ):
             group = replace(batch, replicates=batch.replicates[first:last])
-            self._measure_program_group(cell, group, round_s, idle_traffic)
+            self._measure_program_group(cell, group, round_s)
 
-    def _measure_program_group(
-        self, cell: Cell, batch: Batch, round_s: float, idle_traffic: IdleTraffic
-    ) -> None:
+    def _measure_program_group(self, cell: Cell, batch: Batch, round_s: float) -> None:
         """Runs a group of an external program's multicasts, and counts its packets until the
         traffic is back at the idle rate. Faults are undone only after that."""
-        self._prepare_programs(cell)
+        self._prepare_programs(cell, batch)
+        idle_traffic = self._idle_traffic
+        assert idle_traffic is not None
         planned_run_s = planned_s(self._experiment, cell) / cell.run.repeats
         group = batch.replicates
         dissemination = Dissemination(
@@ -243,13 +220,10 @@ class Workloads:
                 readings.append(self._meter.read())
 
         dissemination.run(self._start_runs, on_end)
-        runs_done = sum(replicate.cell.index == cell.index for replicate in self._tables.replicates)
-        # Wait after void runs too, or the next measurement would count their packets.
         final_reading, is_idle = idle_traffic.wait_until_idle(
             readings[0],
             self._meter.read(),
             group[-1].start_ns + Horizon(cell, round_s).end_ns,
-            is_last=runs_done >= cell.run.repeats,
             is_fault_free=not (cell.faults or any(cell.losses())),
         )
         deaths = self._session.deaths()
@@ -261,17 +235,30 @@ class Workloads:
         self._void_if_links_late(group)
         self._meter.add_program(cell, [*readings, final_reading], group)
 
-    def _prepare_programs(self, cell: Cell) -> None:
-        """Restarts all programs after runs with faults or without multicasts, because a program may
-        remember the hosts that it has declared dead. It is called before a run, because a restart
-        after the last run would only take time, and might fail."""
-        if (program := self._session.program) is None:
+    def _prepare_programs(self, cell: Cell, batch: Batch) -> None:
+        """Gives a batch a start of the programs for itself, and measures their idle traffic. A
+        program may choose its neighbours only once, and remember hosts that it declared dead."""
+        program, meter = self._session.program, self._meter
+        if program is None:
             return
-        if self._must_restart_all:
+        if self._program_starts:
             self._session.restart_all()
-        if self._must_restart_all or not cell.run.messages:  # otherwise they have been idle
-            self._session.wait_until(time.monotonic() + program.settle_s)
-        self._must_restart_all = bool(cell.faults) or not cell.run.messages
+        self._program_starts += 1
+        for replicate in batch.replicates:
+            replicate.program_start = self._program_starts
+        self._session.wait_until(time.monotonic() + program.settle_s)
+        if not cell.run.messages:
+            return
+        if self._idle_traffic is None:
+            step_s = choose_step_s(self._idle_s, program.period_s)
+            self._idle_traffic = IdleTraffic(
+                meter.read_at, meter.count_program_packets, step_s, time.monotonic_ns()
+            )
+        else:
+            # Otherwise each first multicast would meet the program's timers in the same phase.
+            offset_steps = Random(batch.replicates[0].order.seed).random()
+            self._idle_traffic.measure(time.monotonic_ns(), offset_steps)
+        meter.add_program(cell, self._idle_traffic.readings)
 
     def _read_if_rate_limited(self, cell: Cell) -> Snapshot | None:
         """On a network with rate limits, reads the routers' counters just after the runs, before
@@ -377,7 +364,7 @@ class Workloads:
         round_s = self._load_controller.round_of(cell)
         program = self._session.program
         for batch in planned_batches:
-            self._prepare_programs(cell)
+            self._prepare_programs(cell, batch)
             group = batch.replicates
             # A fault may be late by a tenth of this time. A program's rounds are not synchronized
             # with the faults, but its multicasts are, so their interval counts as well.

@@ -69,6 +69,10 @@ _OMISSIONS = {
         "faults as one sample",
         "set concurrent = 1",
     ),
+    "program_starts": (
+        "the runs after each start of the program count as one sample{cells}",
+        "",
+    ),
     "field": (
         "runs shared one random radio layout{cells}, so the intervals exclude the variation "
         "between layouts",

@@ -175,8 +175,9 @@ def _advise_runs(
     sample, enough = f"{runs:,} {'runs' if runs > 1 else 'run'}", f"{total['repeats']:,}"
     change = Change("Add runs", total)
     if samples < runs:
-        sequential = more_runs_advice.scale_settings({"repeats": samples}, factor)
         sample += f" in {samples:,} {'batches' if samples > 1 else 'batch'}"
+    if samples < runs and not fault_draws.is_program_start(cell.cells[0]):
+        sequential = more_runs_advice.scale_settings({"repeats": samples}, factor)
         enough = f"{sequential['repeats']:,} sequential runs"
         change = Change("Run them sequentially", {"concurrent": 1, **sequential})
     goal = f"exclude {_name_rare_run(bound)}" if bound.keeps(values.mean()) else "refute the claim"

@@ -334,7 +334,10 @@ def _judge_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
     doubts: tuple[str, ...] = () if is_decided else (_describe_runs_needed(kept, bound.share),)
     if doubts:
         change = _suggest_runs_for_share(bound, kept, cell.runs)
-    if doubts and draws:
+    if doubts and draws and fault_draws.is_program_start(conditions):
+        doubts = (fault_draws.describe_shortage(trials, draws, of_program=True),)
+        change = Change("Add runs", {"repeats": -(-count_needed_runs(bound) * trials // draws)})
+    elif doubts and draws:
         doubts = (fault_draws.describe_shortage(trials, draws),)
         repeats = max(cell.runs, count_needed_runs(bound))
         change = Change("Run them sequentially", {"concurrent": 1, "repeats": repeats})

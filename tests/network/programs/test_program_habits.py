@@ -16,9 +16,10 @@ from testbed.analysis import metrics
 from testbed.emulator.kernel import namespaces
 from testbed.errors import Notice
 from testbed.reports.terminal import text_tables
+from testbed.summary.rows import cell_summary
 from tests import packages
 from tests.lateness import Late, assert_healthy
-from tests.network.programs.test_programs import play, short_idle_times  # noqa: F401
+from tests.network.programs.test_programs import EXPERIMENT, play, short_idle_times  # noqa: F401
 
 pytestmark = [
     pytest.mark.long,
@@ -118,6 +119,21 @@ def test_programs_restart_between_runs_but_not_after_the_last(tmp_path: Path) ->
     assert metrics.per_run(tables)["residue"].tolist() == [0, 0]
     logs = {path.resolve() for path in tmp_path.glob("results/**/logs/**/*h?.log")}
     assert sum(log.read_text().splitlines().count("started") for log in logs) == 2 * 4
+
+
+@pytest.mark.parametrize(("claims", "starts"), [("", 5), ("[expect]\nresidue = { most = 0 }", 11)])
+def test_each_batch_has_an_independent_start(tmp_path: Path, claims: str, starts: int) -> None:
+    report = "import os; print('start', os.environ['TESTBED_SEED'], os.listdir()); open('f', 'w')"
+    more = "once_up.h1 = ['sh', '-c', 'echo >>{here}/steps']\ncounts.got = '(?P<count>1) more'"
+    program = flood(tmp_path, {BIND: f"{report}; print('1 more'); {BIND}"}, more)
+    tables = play(tmp_path, program, text=EXPERIMENT + claims, nodes=2, repeats=11)
+    assert_healthy(tables)
+    (row,) = cell_summary.summarize_cells(tables)
+    assert row["seconds_to_all"].get("draws", 11) == len({*tables.runs["program_start"]}) >= starts
+    log = next(tmp_path.glob("results/*/latest/logs/*/h1.log")).read_text()
+    seeds = re.findall(r"start (\d+) \[\]", log)
+    assert len({*seeds}) == len((tmp_path / "steps").read_text()) >= starts
+    assert tables.manifest["boots"][0]["counts"] == {"got": 2 * len(seeds)}
 
 
 @NO_ALARM

@@ -379,7 +379,8 @@ def test_a_payload_that_is_never_read_voids_the_run(tmp_path: Path) -> None:
 
 
 def test_a_program_that_cannot_restart_is_quoted(tmp_path: Path) -> None:
-    file = node(tmp_path, "os.mkdir('lock'); bind(); time.sleep(99)")
+    enter = f"os.makedirs(h := '{tmp_path}/' + os.environ['TESTBED_NAME'], exist_ok=True)"
+    file = node(tmp_path, f"{enter}; os.chdir(h); os.mkdir('lock'); bind(); time.sleep(99)")
     with pytest.raises(SessionError, match=r"after a restart, bad on h.* 'lock'"):
         play(tmp_path, file, text=WATCH, messages=0)
 

@@ -51,7 +51,7 @@ class Added:
 def subtract_idle_traffic(tables: RunTables, cell: int, counts: Floats) -> Added:
     """Returns the packets that a cell's multicasts added to its idle traffic. `counts` has the
     packets of each row of `batches`, with a column for each router or link. The test against noise
-    uses the sum of the columns; a single negative result counts as 0."""
+    uses the sum of the columns; a column whose sum is negative counts as 0."""
     batches, idle = tables.batches, find_idle_rows(tables, cell)
     lengths = (batches["rounds"] * batches["runs"]).to_numpy(float)
     own = (
@@ -64,7 +64,11 @@ def subtract_idle_traffic(tables: RunTables, cell: int, counts: Floats) -> Added
         return Added(rows, counts[rows] * np.nan, "no_idle_count" if len(rows) else "")
     starts = np.searchsorted(np.flatnonzero(own), rows)
     packets, rounds = (np.add.reduceat(each[own], starts) for each in (counts, lengths))
-    added = packets - np.outer(rounds, counts[idle].sum(axis=0) / lengths[idle].sum())
+    # Each start of a program has an idle count of its own, because its neighbours may differ.
+    firsts = np.flatnonzero(~batches["batch"].iloc[idle].duplicated())
+    idle_packets, idle_rounds = (np.add.reduceat(each[idle], firsts) for each in (counts, lengths))
+    latest = (np.searchsorted(idle[firsts], rows) - 1).clip(min=0)
+    added = packets - (rounds / idle_rounds[latest])[:, None] * idle_packets[latest]
     rate = IdleRate.from_counts(counts[idle].sum(axis=1), lengths[idle])
     if not rate.rate:
         return Added(rows, added)
@@ -74,11 +78,12 @@ def subtract_idle_traffic(tables: RunTables, cell: int, counts: Floats) -> Added
     if _is_lost_in_noise(added.sum(axis=1), runs, rate.expected(rounds.sum())):
         return Added(rows, added * np.nan, "noise")
     error = Estimate(0.0, rate.shared_error((rounds / runs).mean()), rate.df)
-    return Added(rows, added.clip(min=0), error=error)
+    # A single batch may be negative by chance. Raising it to 0 would bias the mean.
+    return Added(rows, added * (added.sum(axis=0) > 0), error=error)
 
 
 def _is_lost_in_noise(added: Floats, runs: Floats, idle: Estimate) -> bool:
-    if added.min() < 0 or replace(idle, value=added.sum()).interval(_LEVEL).low <= 0:
+    if replace(idle, value=added.sum()).interval(_LEVEL).low <= 0:
         return True
     # If most packets are idle ones, the batches may show a scatter that the idle count has missed.
     is_minor = len(added) > 1 and added.sum() < idle.value

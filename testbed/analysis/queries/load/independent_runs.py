@@ -15,7 +15,7 @@ import numpy as np
 import pandas as pd
 from numpy.typing import ArrayLike
 
-from testbed.analysis.queries import cell_conditions, fault_draws, outcomes
+from testbed.analysis.queries import cell_conditions, fault_draws, outcomes, program_runs
 from testbed.analysis.queries.by_run import get_run_column
 from testbed.analysis.queries.load import load_trend
 from testbed.analysis.stats.estimates import Floats
@@ -29,7 +29,8 @@ def number_samples(tables: RunTables) -> pd.Series[Any]:
     """Returns the number of the sample to which each row of `batches` belongs.
 
     A script stores a long count of one rumor as several runs. These have the same seed, so they are
-    one sample. So are the runs of an older version that share one count.
+    one sample. So are the runs of an older version that share one count, and the intervals of one
+    count of a program's idle traffic.
     """
     batches, runs = tables.batches, tables.runs
     is_saturated = batches["cell"].isin(runs["cell"][runs["kind"] == "saturated"])
@@ -38,7 +39,7 @@ def number_samples(tables: RunTables) -> pd.Series[Any]:
         draws = batches["first_run"].map(get_run_column(tables, "seed").astype(str))
     positions = pd.Series(np.arange(len(batches)), batches.index)
     first_rows = positions.groupby([batches["cell"], draws], dropna=False).transform("first")
-    return first_rows.where(is_saturated, positions)
+    return first_rows.where(is_saturated | program_runs.is_idle_batch(tables), positions)
 
 
 def make_samples(tables: RunTables, rows: ArrayLike, values: ArrayLike) -> Floats:
@@ -97,6 +98,7 @@ def list_interval_omissions(tables: RunTables, cell: int, batches: pd.DataFrame)
     is_unsteady = conditions.run.kind == "saturated" and len(runs) and not conditions.is_steady
     # A timer that fires once in a run looks like a change of the load.
     is_biased = is_unsteady and find_biasing_timer(tables, cell, batches)
+    shared_draw = "program_starts" if fault_draws.is_program_start(conditions) else "faults"
     is_omitted = {
         "spreading": is_unsteady and _has_not_spread(tables, cell),
         "other_runs": len({*runs}) == 1 < len(runs),
@@ -104,7 +106,7 @@ def list_interval_omissions(tables: RunTables, cell: int, batches: pd.DataFrame)
         and not is_biased
         and load_trend.has_trend(tables, cell, batches, runs),
         "slow_timers": is_biased or (is_unsteady and _is_too_short(tables, cell, batches)),
-        "faults": fault_draws.count_shared(tables, valid_runs),
+        shared_draw: fault_draws.count_shared(tables, valid_runs),
         "field": conditions.topology == "random_geometric" and conditions.run.repeats != 1,
         "links": is_concurrent and conditions.counts("concurrent") and conditions.has_bursts,
     }

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 
 import pytest
 
@@ -29,6 +30,15 @@ def test_a_program_that_gossips_is_supported_whether_it_has_a_period_or_not(peri
     found = verdicts(synthetic.program(repeats=100, period_s=period_s))
     assert found["C1 form"] == found["C11 form"] == found["C20 whole"] == SUPPORTED
     assert found["C1 check: time"] == NOT_RUN
+
+
+@pytest.mark.parametrize(("runs_per_start", "is_supported"), [(5, True), (50, False)])
+def test_the_runs_of_one_start_are_one_sample(runs_per_start: int, is_supported: bool) -> None:
+    tables = synthetic.program(repeats=100)
+    starts = tables.runs.groupby("cell").cumcount() // runs_per_start + 1
+    found = verdicts(replace(tables, runs=tables.runs.assign(program_start=starts)))
+    assert (found["C1 form"] == SUPPORTED) == is_supported  # it pools the starts of all sizes
+    assert found["C20 whole"] != SUPPORTED
 
 
 def test_a_program_that_floods_from_its_source_is_refuted() -> None:

@@ -32,7 +32,9 @@ def emulation() -> Emulation:
 
 
 def workloads(tables: Emulation, session: Any = None) -> Workloads:
-    return Workloads(session, tables, tables.pace, Progress(), experiment=LATENCY, seed=1, boot=0)
+    return Workloads(
+        session, tables, tables.pace, Progress(), experiment=LATENCY, seed=1, boot=0, idle_s=5
+    )
 
 
 def runs(*, first: int, round_s: float) -> list[Replicate]:

@@ -44,6 +44,20 @@ def test_the_tail_is_in_the_cost_but_not_in_the_rate() -> None:
     assert row["core_packets_per_round"]["mean"] == 8
 
 
+def test_each_start_has_its_own_idle_rate() -> None:
+    tables = counted([5] * 5, [52])
+    first = tables.batches
+    second = first.assign(batch=first["batch"] + 9, core_packets=[15] * 5 + [18, 82])
+    tables = replace(tables, batches=pd.concat([first, second], ignore_index=True))
+    (row,) = cell_summary.summarize_cells(tables)
+    assert (row[LOAD]["mean"], row[LOAD]["sd"]) == (40, 0)
+
+
+def test_one_batch_below_the_idle_rate_counts_towards_the_mean() -> None:
+    (row,) = cell_summary.summarize_cells(counted([5] * 5, [52] * 9 + [2]))
+    assert row[LOAD]["mean"] == pytest.approx((9 * 40 - 10) / 10)
+
+
 def test_the_interval_has_the_error_of_the_idle_rate() -> None:
     """Four rounds, each with the error sqrt(1/5); Student's t is 2.776 for five steps."""
     (row,) = cell_summary.summarize_cells(counted([4, 6, 5, 4, 6], [52] * 3))
