@@ -289,6 +289,9 @@ class Gossip:
         saved, and its confidence interval is based on their variance. Rumors are measured
         concurrently if they cannot affect each other. If the machine falls behind, that part of the
         measurement is repeated with half as many rumors.
+
+        Raises `UsageError` if you omit `rounds` and a timer is too slow for the default length.
+        The message names the `rounds` that are needed.
         """
         whole_rounds = None if rounds is None else math.ceil(_check_positive("rounds", rounds))
         self._check_core()
