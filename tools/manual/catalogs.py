@@ -215,7 +215,6 @@ def _make_metrics_page() -> str:
 A metric has one value per run, except for the [percentiles](#percentiles).
 The terminal shows the main metrics, and `--json` shows all that are available.
 A metric that cannot be computed for a run is reported as missing, never as 0.
-See [Load](#load) for help with choosing a load metric.
 
 A [*correct* node](../guides/faults.md#correct-nodes-and-the-end-of-a-run) is one that is up and
 reachable from the source at the end of the run. A *period* is the length of one round, and a
@@ -261,10 +260,9 @@ def _tabulate_options(options: Iterable[Mapping[str, Any]]) -> str:
         (
             f"`{each['name']}`",
             "" if each["default"] in (None, "") else each["default"],
-            each["domain"].replace("|", ", "),
-            each["unit"],
+            each["domain"].replace("|", ", ") + (f" ({each['unit']})" if each["unit"] else ""),
             each["help"],
         )
         for each in options
     )
-    return format_table(("Key", "Default", "Values", "Unit", "Meaning"), rows)
+    return format_table(("Key", "Default", "Values", "Meaning"), rows)

@@ -32,15 +32,13 @@ This page states each built-in claim and how it is tested. See [Verdicts](verdic
 results. Most claims come from the *lecture*, a set of slides on epidemic multicast from a
 university course on distributed systems.
 
-`testbed validate` tests the numbered claims and `hierarchy`. To test the others, name them or pass
-`--full`. `hierarchy` is skipped if you change the conditions with `--set` or `--replace`, and
-`limits` runs only if you name it.
+[`testbed validate`](commands.md#testbed-validate) tests these claims. It skips `hierarchy` if you
+change the conditions with `--set` or `--replace`.
 The rules are fixed before a validation starts. Each claim has a file under `testbed/claims/` that
 begins with its ID, and gives its estimator, the predictions and the rationale for its ranges.
 
-Claims are grouped into families, whose members share one
-[error rate](../internals/statistics.md#error-rates). A claim that is not listed here forms a family
-of the same name:
+The claims of a family share one [error rate](../internals/statistics.md#error-rates). A claim that
+is not listed here forms a family of its own.
 """
 _RULES = f"""## Shared rules
 
@@ -80,9 +78,10 @@ marked as nested.
 **Requirements.** Runs that do not meet a claim's requirements get no verdict, and the output names
 the unmet requirement. The *horizon* is a run's time limit.
 No claim applies to runs with `transport = "tcp"`. This page uses the
-following names for common sets of requirements:
+following names for common requirements:
 """
 _REQUIREMENT_SETS = {
+    "no congestion": (assume.SPARE_CAPACITY,),
     "prompt delivery": (assume.NO_DUPLICATES, *assume.INSTANT),
     "independent loss": (assume.NO_BURSTS, assume.NO_CORRUPTION),
     "ideal network": assume.UNDISTURBED,
@@ -128,6 +127,8 @@ definitions, questions to the audience, and systems that the testbed does not mo
 
 """
 WIDTH = 110
+_PARAPHRASE = re.compile(r'(?<="): [^;]+')
+"""What a source says after the title of a slide. The table of the lecture's statements has it."""
 
 
 def make_claims_page() -> str:
@@ -136,7 +137,7 @@ def make_claims_page() -> str:
     families: dict[str, list[str]] = {}
     for claim in by_id:
         families.setdefault(claim.family, []).append(claim.id)
-    members = ((family, ", ".join(ids)) for family, ids in families.items() if ids != [family])
+    members = ((family, ", ".join(ids)) for family, ids in families.items() if len(ids) > 1)
     requirements = (
         (f"*{name}*", _join_requirements(group, defining=name))
         for name, group in _REQUIREMENT_SETS.items()
@@ -170,7 +171,7 @@ def _format_claim_section(claim: Claim) -> str:
         [
             f"## {claim.id}: {claim.title}\n",
             "\n".join(wrap_lines(claim.statement, WIDTH)) + "\n",
-            _format_list_item("Source", claim.source),
+            _format_list_item("Source", _PARAPHRASE.sub("", claim.source)),
             _format_list_item("Setup", ". ".join(map(_capitalize, claim.assumptions))),
             *_list_requirements(claim),
             *([_format_list_item("Target check", choices)] if choices else []),
@@ -212,7 +213,8 @@ def _join_requirements(
     names = []
     for name, group in sorted(_REQUIREMENT_SETS.items(), key=lambda item: -len(item[1])):
         members = {each.text for each in group}
-        if name != defining and members <= required and len(members.intersection(remaining)) > 1:
+        is_shorter = len(members.intersection(remaining)) >= min(2, len(members))
+        if name != defining and members <= required and is_shorter:
             names.append(f"*{name}*")
             remaining = [text for text in remaining if text not in members]
     return "; ".join([*names, *map(_format_setting, remaining)])

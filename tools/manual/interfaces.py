@@ -145,4 +145,7 @@ def _list_assignments(body: Sequence[ast.stmt]) -> Iterator[tuple[str, str, str,
             default = statement.value
             if isinstance(default, ast.Call) and ast.unparse(default.func) == "declare":
                 default = default.args[0]  # of a field of an impairment
+            elif isinstance(default, ast.Call) and ast.unparse(default.func) == "field":
+                keywords = {each.arg: each.value for each in default.keywords}
+                default = keywords.get("default", default)
             yield name, kind, ast.unparse(default) if default else "", about

@@ -40,6 +40,8 @@ _STATUSES = {
     143: "terminated by SIGTERM",
 }
 _EXPERIMENT = "EXPERIMENT is the name of a built-in experiment or the path of a TOML file."
+_SAID_ONCE = (_EXPERIMENT, "With --expect or [expect], the command exits", "The exit status is")
+"""The starts of the help paragraphs that the page's introduction and its exit statuses replace."""
 
 
 def render_pages() -> dict[str, str]:
@@ -83,6 +85,7 @@ def _render_commands_page() -> str:
 ## Exit statuses
 
 {format_table(("Status", "Meaning"), _STATUSES.items())}
+`run`, `simulate` and `sweep` exit with 3 or 4 only for the claims of `--expect` or `[expect]`.
 [Statistics](../internals/statistics.md#when-a-claim-holds) lists the exit status for each verdict.
 For `--registered`, all built-in claims are expected to hold.
 """
@@ -112,8 +115,8 @@ def _format_options(options: Iterable[tuple[str, str]]) -> str:
 
 def _render_command(name: str, command: click.Command, shared: Collection[tuple[str, str]]) -> str:
     usage = " ".join([name, *command.collect_usage_pieces(click.Context(command))])
-    about = inspect.cleandoc(command.help or "").replace("\b\n", "")
-    about = about.replace(f"\n\n{_EXPERIMENT}", "")  # the top of the page says it
+    paragraphs = inspect.cleandoc(command.help or "").replace("\b\n", "").split("\n\n")
+    about = "\n\n".join(each for each in paragraphs if not each.startswith(_SAID_ONCE))
     text = f"### {name}\n\n    {usage}\n\n{about}\n\n"
     options = _list_options(command)
     if own := [each for each in options if each not in shared]:
