@@ -92,7 +92,7 @@ def _summarize_standings(standings: Sequence[Standing]) -> str:
     clauses = []
     for one, several in wording.STANDINGS.items():
         if ids := [each.id for each in standings if each.word == one and not each.own]:
-            words = several if len(ids) > 1 else one
+            words = several if len(ids) > 1 else claim_standing.LABELS.get(one, one)
             names = [claim + titles.pop(claim, "") for claim in ids]
             clauses.append(f"{wording.join_or_count(names)} {words.replace('still ', '')}")
     clauses += (

@@ -93,6 +93,8 @@ def test_a_table_of_80_columns_breaks_no_word_and_has_hosts_first(
     }
     assert words.index("topology_aware:") < words.index("simulation")
     assert lines[-1] == "C15 is refuted; C12 was partly tested."
+    Outcome(Path("results"), "mine", 1, health, [], rows).show()
+    assert re.search(r'C12 \(".*"\) was partly tested', " ".join(capsys.readouterr().out.split()))
 
 
 def summary_row(**values: object) -> dict[str, object]:
