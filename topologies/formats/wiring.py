@@ -63,6 +63,8 @@ class Wiring:
     """For pairs of hosts, the links that their packets take, as places in `wires`."""
     problems: Sequence[str] = ()
     """What acts on the agents' packets and is missing here, each with its remedy in brackets."""
+    untraced: Sequence[str] = ()
+    """The hosts beyond the sample whose routes were read."""
 
 
 def abbreviate_distinct_names(names: Iterable[str]) -> str:

@@ -90,6 +90,11 @@ def convert(
         left_out.append(f"its routes ({pairs}: approximated by shortest paths)")
         problems.append(f"an experiment cannot follow the route from {pairs} (remove its detours)")
     node = layout.map_node_numbers(graph)
+    if graph.static_paths and wiring.untraced:
+        problems.append(
+            "packets have a choice of paths, and there are too many hosts to read the routes of "
+            f"{abbreviate_distinct_names(wiring.untraced)} (use {len(wiring.untraced)} fewer hosts)"
+        )
     gaps = (
         pair for pair, route in wiring.routes.items() if route is None and node.keys() >= {*pair}
     )

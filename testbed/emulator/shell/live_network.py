@@ -124,6 +124,7 @@ class _Reader:
                 if trace
             },
             [*self._problems, *describe_queue_problems(self._left[_QUEUES])],
+            self._left[_UNTRACED],
         )
 
     def probe_firewalls(self, wiring: Wiring) -> list[str]:

@@ -59,8 +59,8 @@ def read(
     `values` are its parameters. Call it only in a process of its own. Raises GraphError."""
     prepare()
     try:
-        chosen = (
-            topos.Chosen("", make(), {}, [])
+        chosen, has_main = (
+            (topos.Chosen("", make(), {}, []), False)
             if make
             else _load_topo(path, shlex.split(arguments), which, values)
         )
@@ -71,17 +71,31 @@ def read(
         wiring = mininet_topo.extract_wiring(chosen.topo)
     except (Exception, SystemExit) as error:
         raise GraphError(script_files.describe_error(error, path)) from None
-    with_class = [node for node in chosen.topo.nodes() if chosen.topo.nodeInfo(node).get("cls")]
-    of_classes = (
-        [f"the behaviour of custom node classes ({abbreviate_distinct_names(with_class)})"]
-        if with_class
-        else []
-    )
+    left_out, problems = [*chosen.left_out], [*wiring.problems]
+    if has_main and not which:
+        left_out.append("its main program")
+        problems.append(
+            "without namespaces, its main program cannot run (to use only its Topo, set "
+            f"topology.which={chosen.name}, set the Topo's arguments as topology.NAME, and pass "
+            "the options of Mininet(link=...) to addLink)"
+        )
+    classes = {node: chosen.topo.nodeInfo(node).get("cls") for node in chosen.topo.nodes()}
+    if custom := [node for node, kind in classes.items() if kind and not _is_standard(kind)]:
+        names = abbreviate_distinct_names(custom)
+        left_out.append(f"the behaviour of custom node classes ({names})")
+        problems.append(
+            f"without namespaces, the classes of {names} cannot set their routes and queues "
+            "(use a machine where `testbed doctor` reports that emulation works)"
+        )
     return (
-        replace(wiring, left_out=[*chosen.left_out, *of_classes]),
+        replace(wiring, left_out=left_out, problems=problems),
         f"from its Topo {type(chosen.topo).__name__} alone, because this machine has no namespaces "
         "(so routes are not checked, and compiled libraries could change your files)",
     )
+
+
+def _is_standard(kind: Any) -> bool:
+    return isinstance(kind, type) and kind.__module__.startswith(("mininet.", "testbed."))
 
 
 def _add_options_of_class(options: dict[str, Any], maker: Any) -> None:
@@ -95,7 +109,7 @@ def _add_options_of_class(options: dict[str, Any], maker: Any) -> None:
         options.update(custom["params"])
         return _add_options_of_class(options, custom["cls"])
     for kind in filter(None, (maker, *map(options.get, ("intf", "cls1", "cls2")))):
-        if not (isinstance(kind, type) and kind.__module__.startswith(("mininet.", "testbed."))):
+        if not _is_standard(kind):
             raise GraphError(
                 f"link {options['node1']}-{options['node2']}: without namespaces, the loss and "
                 f"delay of its class {getattr(kind, '__name__', kind)} cannot be read; pass them "
@@ -105,17 +119,12 @@ def _add_options_of_class(options: dict[str, Any], maker: Any) -> None:
 
 def _load_topo(
     path: Path, arguments: list[str], which: str, values: dict[str, Any]
-) -> topos.Chosen:
+) -> tuple[topos.Chosen, bool]:
+    """Returns the file's Topo, and whether the file has a main program."""
     names, has_main = _import_file(path, arguments)
     if not topos.makers(names):
         raise GraphError(
             "defines no Topo, and without namespaces a script's network cannot be built; define a "
             "Topo, or use a machine where `testbed doctor` reports that emulation works"
         )
-    chosen = topos.make_topo(names, arguments, which, **values)
-    if has_main and not which:
-        chosen.left_out.append(
-            "its main program, including the arguments that it passes to the Topo (set them as "
-            "topology.NAME) and to Mininet(link=...) (pass them to addLink)"
-        )
-    return chosen
+    return topos.make_topo(names, arguments, which, **values), has_main

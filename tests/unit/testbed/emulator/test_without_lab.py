@@ -51,9 +51,21 @@ def test_a_file_with_the_decorator_is_read() -> None:
 @pytest.mark.parametrize(
     "main", ['if __name__ == "__main__":\n    os.remove("data.txt")', "Mininet(Star(3))\n1 / 0"]
 )
-def test_a_main_program_is_named_as_left_out(main: str) -> None:
+def test_a_main_program_is_left_out_only_on_request(main: str) -> None:
+    with pytest.raises(GraphError, match=r"main program cannot run .*topology\.which=Star"):
+        build(STAR + main)
+    assert build(STAR + main, which="Star", size=3).nodes == 3
     with pytest.warns(Notice, match="ignored: its main program"):
-        assert build(STAR + main).nodes == 2
+        assert build(STAR + main, approximate=True).nodes == 2
+
+
+def test_a_custom_node_class_is_left_out_only_on_request():
+    text = "from mininet.node import Host\nclass Slow(Host): pass\n" + STAR
+    assert build(text.replace('f"h{n}"', 'f"h{n}", cls=Host')).nodes == 2
+    text = text.replace('f"h{n}"', 'f"h{n}", cls=Slow')
+    with pytest.raises(GraphError, match=r"the classes of h0.*h1 cannot set their routes"):
+        build(text)
+    assert build(text, approximate=True).nodes == 2
 
 
 def test_a_script_without_a_topo_is_refused() -> None:

@@ -186,6 +186,15 @@ def test_routes_around_a_link_are_kept_or_named() -> None:
     assert convert(twice, "ring").left_out[0].startswith("its routes (h1 to h2")
 
 
+@pytest.mark.parametrize(("more", "problems"), [("", 0), ("r2-r3 r3-r1", 1)])
+def test_unread_routes_are_a_problem_only_with_a_choice_of_paths(more, problems):
+    wiring = wired(f"h1-r1 h2-r2 h3-r2 r1-r2 {more}")
+    wiring = replace(wiring, routes={("h1", "h2"): ("r1", "r2")})
+    assert not convert(wiring, "mine").problems
+    found = convert(replace(wiring, untraced=["h3"]), "mine").problems
+    assert ["the routes of h3" in problem for problem in found] == [True] * problems
+
+
 @pytest.mark.long
 def test_no_host_of_a_random_network_vanishes_unnamed() -> None:
     rng = random.Random(1)
