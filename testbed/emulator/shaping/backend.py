@@ -186,7 +186,7 @@ class Backend(abc.ABC):
         """Returns the number of packets that are being delayed in a node's namespace."""
         return sum(shaped.held for shaped in self.counted(netns).values())
 
-    def dropped(self) -> dict[str, int]:
+    def dropped(self, nodes: Nodes) -> dict[str, int]:
         """Returns the number of packets dropped because the backend was too slow, by node."""
         return {}
 

@@ -91,7 +91,7 @@ class Relay(Nfqueue):
         self._processes.clear()
         self._names.clear()
 
-    def dropped(self) -> dict[str, int]:
+    def dropped(self, nodes: Nodes) -> dict[str, int]:
         return {
             key.split()[0]: sum(each["overflowed"] for each in self._fetch_counts(netns).values())
             for netns, key in self._names.items()

@@ -36,7 +36,7 @@ from testbed.emulator.kernel import bridge_hooks, nfqueue, rtnetlink
 from testbed.emulator.kernel.namespaces import in_netns
 from testbed.emulator.kernel.netlink import NetlinkError, NetlinkSocket
 from testbed.emulator.shaping.backend import Backend, Nodes, Port, ShapingCounts
-from testbed.errors import ShapingError
+from testbed.errors import ShapingError, TestbedError
 from topologies.links import impairment_effects
 from topologies.links.impairments import Impairment
 
@@ -215,9 +215,13 @@ class Nfqueue(Backend):
             table.remove()
             table.close()
 
-    def dropped(self) -> dict[str, int]:
+    def dropped(self, nodes: Nodes) -> dict[str, int]:
         drops = {}
-        for netns, node in self._names.items():
+        for node in self._names.values():
+            try:
+                netns = nodes.get(node).netns
+            except (KeyError, TestbedError):  # a script has deleted or stopped the node
+                continue
             with in_netns(netns):
                 drops[node] = nfqueue.count_overflows()
         return drops

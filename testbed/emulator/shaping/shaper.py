@@ -227,14 +227,14 @@ class Shaper:
         return [
             f"{node}: the kernel dropped {more} packets because {self.backend} could not keep up; "
             "use fewer hosts, a longer round or netem"
-            for node, packets in self._backend.dropped().items()
+            for node, packets in self._backend.dropped(self._net).items()
             if (more := packets - self._forgiven.get(node, 0))
         ]
 
     def discard_losses(self) -> None:
         """Removes any overload so far from `complaints`."""
         if self._backend is not None and not self._backend.dead():
-            self._forgiven = self._backend.dropped()
+            self._forgiven = self._backend.dropped(self._net)
 
     def late_ms(self) -> float:
         """Returns the p99 of how late packets were released since the last call; 0 without a

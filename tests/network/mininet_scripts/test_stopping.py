@@ -11,8 +11,10 @@ from typing import Any
 import pytest
 from mininet.topo import SingleSwitchTopo
 
+from testbed.emulator import shaping
 from testbed.emulator.kernel import bridge_hooks, namespaces, process_exit
 from testbed.emulator.network import Network, stopping
+from tests.network.weather import need_backend
 from topologies import two_subnets
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
@@ -34,6 +36,19 @@ def test_a_process_may_write_its_file(how: str, tmp_path: Path) -> None:
         if how == "suspended":
             process.send_signal(signal.SIGSTOP)
     assert (tmp_path / "file").read_text() == "all\n"
+
+
+@pytest.mark.parametrize("how", ["deleted", "terminated"])
+def test_a_network_stops_after_an_impaired_host_is_gone(how: str) -> None:
+    need_backend("nfqueue")
+    graph = two_subnets.build(4, access_up="delay_ms=1")
+    with Network(graph, shaped=False) as net:
+        net.shaping = shaping.apply(net, graph, "nfqueue")
+        if how == "deleted":
+            net.delHost(net["h2"])
+        else:
+            net["h2"].terminate()
+    assert net["h1"].ended
 
 
 def test_processes_that_ignore_sigterm_are_killed_after_one_grace_period() -> None:

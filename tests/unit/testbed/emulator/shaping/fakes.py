@@ -50,7 +50,7 @@ class Fake(Backend):
     def clear(self, netns: int) -> None:
         del self.holds[netns]
 
-    def dropped(self) -> dict[str, int]:
+    def dropped(self, nodes) -> dict[str, int]:
         return dict(self.overflows)
 
     def read_back(self, netns: int) -> dict[str, Impairment]:
