@@ -336,7 +336,7 @@ def _judge_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
         change = _suggest_runs_for_share(bound, kept, cell.runs)
     if doubts and draws and fault_draws.is_program_start(conditions):
         doubts = (fault_draws.describe_shortage(trials, draws, of_program=True),)
-        change = Change("Add runs", {"repeats": -(-count_needed_runs(bound) * trials // draws)})
+        change = _suggest_starts(bound, kept, draws, cell.runs, conditions.run.concurrent or 1)
     elif doubts and draws:
         doubts = (fault_draws.describe_shortage(trials, draws),)
         repeats = max(cell.runs, count_needed_runs(bound))
@@ -445,6 +445,18 @@ def _suggest_runs_for_share(bound: Bound, kept: Proportion, runs: int) -> Change
         return Change("Add runs", {"repeats": math.ceil(needed * runs / kept.trials)})
     factor = more_runs_advice.RESERVE * needed / kept.trials
     return Change("Add runs", more_runs_advice.scale_settings({"repeats": runs}, factor))
+
+
+def _suggest_starts(
+    bound: Bound, kept: Proportion, starts: int, runs: int, at_once: int
+) -> Change | None:
+    """Like `_suggest_runs_for_share`, for `runs` that shared some `starts` of a program. Runs that
+    are added for a claim share a start only if they are concurrent (`at_once`)."""
+    kept_starts = Proportion(kept.successes * starts // kept.trials, starts)
+    if not (change := _suggest_runs_for_share(bound, kept_starts, starts)):
+        return None
+    more_starts = max(1, change.settings["repeats"] - starts)
+    return Change("Add runs", {"repeats": runs + more_starts * at_once})
 
 
 def _explain_early_end(

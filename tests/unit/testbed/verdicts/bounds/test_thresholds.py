@@ -237,3 +237,18 @@ def test_a_sweep_has_the_verdicts_and_warnings_of_its_trials(tmp_path, capfd) ->
     assert cli.main(words) == 3
     for text in capfd.readouterr().out, sweep.report(tmp_path / "table.md").read_text():
         assert "if you meant a percentage" in " ".join(text.split())
+
+
+@pytest.mark.parametrize(
+    ("runs", "broken", "least", "most"), [(80, 0, 123, 123), (400, 9, 401, 999)]
+)
+def test_each_run_added_for_a_claim_is_a_new_start(runs, broken, least, most) -> None:
+    """80 runs in 16 starts lack 43 of the 59 samples."""
+    tables = synthetic.program((16,), runs)
+    tables.runs["program_start"] = tables.runs.index // 5 + 1
+    tables.runs["timing"] = ""  # as for every real program
+    tables.runs["reached_all"] = [1.0] * (runs - broken) + [0.0] * broken
+    found = expectations.read("mine.toml", {"reached_all": {"least": 0.95}})
+    tables.manifest["experiment"] = {"cells": [], "expect": [*map(asdict, found)]}
+    (verdict,) = thresholds.judge(tables)
+    assert least <= verdict.details[0]["change"]["settings"]["repeats"] <= most
