@@ -162,6 +162,15 @@ class Runs:
         """Whether the program has given any multicast an id of its own."""
         return bool(self._names)
 
+    def measure_source_wait_ns(self, node: int, id: str, now_ns: int) -> int | None:
+        """Returns the time since a node was told to send this multicast. Returns None if it is not
+        the source, or if any node has already delivered the multicast."""
+        multicast = self._known.get(id)
+        if multicast is None or multicast.source != node or multicast.run not in self.active:
+            return None
+        told_ns = self.active[multicast.run].told.get(id)
+        return None if told_ns is None else now_ns - told_ns
+
     def get_program_id(self, multicast: Multicast) -> str:
         """Returns the id by which the programs know a multicast."""
         return next((id for id, ours in self._names.items() if ours == multicast.id), multicast.id)

@@ -39,6 +39,8 @@ SLOW_NS = 8 * CHECK_NS
 """The time after which mere silence earns a warning. Working programs may take seconds."""
 FEWEST_BLOCKS = 3
 """One or two pieces of output may have the size of a buffer by chance."""
+PROMPT_NS = 10_000_000
+"""A source that prints its multicast so soon after the command has not held the line back."""
 
 
 class Diagnosis:
@@ -61,6 +63,7 @@ class Diagnosis:
         """Whether the patterns have found a multicast in an answer to `ask`."""
         self._said: set[object] = set()
         self._checked_ns = self._deliveries = self._blocks = self._late_ends = 0
+        self._source_reports = self._prompt_blocks = 0
         self._buffering = ""
         """The latest host that printed a delivery in a block."""
         self._overdue_ns = max(OVERDUE_NS, 2 * (self._program.period_s or 0) * 1e9)
@@ -99,8 +102,12 @@ class Diagnosis:
         if self._is_needed and self._awaited:
             self._is_answered |= id == self._runs.get_program_id(self._awaited)
 
-    def note_delivery(self, node: HostProgram) -> None:
+    def note_delivery(self, node: HostProgram, source_wait_ns: int | None) -> None:
+        """`source_wait_ns` is the time since the command, if a source prints its own multicast."""
         self._deliveries += 1
+        if source_wait_ns is not None:
+            self._source_reports += 1
+            self._prompt_blocks += node.in_block and source_wait_ns < PROMPT_NS
         if node.in_block:
             self._blocks += 1
             self._buffering = node.name
@@ -134,8 +141,10 @@ class Diagnosis:
             self._check_start(now_ns)
 
     def end_run(self, number: int, now_ns: int) -> None:
+        # A long report with each delivery looks like a full buffer, but appears at once.
+        has_long_reports = 2 * self._prompt_blocks > self._source_reports
         # Not earlier, because one burst of a stream's deliveries may also look like a block.
-        if self._is_habit(self._blocks):
+        if self._is_habit(self._blocks) and not has_long_reports:
             self._send("broken", "broken", f"{self._buffering} {pseudo_terminal.BUFFERS}")
         if self._runs.has_spread:
             self._send("spread", "spread")

@@ -322,8 +322,9 @@ class Driver:
         if event.kind == "ready":
             node.up = True
         elif event.kind == "delivered":
+            wait_ns = self._runs.measure_source_wait_ns(node.number, event.what, now_ns)
             self._runs.deliver(node.number, event.what, now_ns)
-            self._diagnosis.note_delivery(node)
+            self._diagnosis.note_delivery(node, wait_ns)
         elif event.kind == "sent":
             self._runs.assign_id(node.number, event.what, now_ns)
         elif event.kind in self.program.events:

@@ -32,6 +32,13 @@ class HostLog:
         self._room -= len(data)
         self._file.flush()
 
+    def mark(self, line: str) -> None:
+        """Appends a whole line, even if the log is full."""
+        self.end()
+        self._file.write(b"\n" * bool(self._within) + line.encode())
+        self._within = ""
+        self._file.flush()
+
     def end(self) -> None:
         """Writes the last output of a program that has ended."""
         if self._tail:

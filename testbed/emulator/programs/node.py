@@ -156,7 +156,7 @@ class HostProgram:
         """Whether it began with the overdue newline of a delivery."""
         self.echoed_ns = 0
         """When it was last seen to echo a command letter by letter."""
-        self._command, self._echo_pieces = b"", 0
+        self._unechoed, self._echo_pieces = b"", 0
         self._heard_ns = 0
         self.group = group
         self._lines, self._errors, self._beside = Lines(), Lines(), Lines()
@@ -222,7 +222,7 @@ class HostProgram:
         if "seed" not in self.program.options:
             self.values["seed"] = random.Random(str(self.values["seed"])).getrandbits(31)
         self.steps, self.starts_anew = self._list_steps(), False
-        self._log.keep("testbed", NEW_START.encode())
+        self._log.mark(NEW_START)
 
     def _list_steps(self) -> list[list[str]]:
         commands = self.program.on(self.program.once_up, self.number)
@@ -257,8 +257,8 @@ class HostProgram:
         command's placeholders. Returns why that failed, or ""."""
         if len(self.unsent) > MOST_UNSENT:
             return FULL
-        self._command, self._echo_pieces = self.program.tell.format_map(values).encode(), 0
-        self.unsent += self._command + b"\n"
+        self._unechoed, self._echo_pieces = self.program.tell.format_map(values).encode(), 0
+        self.unsent += self._unechoed + b"\n"
         return "" if self.flush_stdin() else CLOSED
 
     def flush_stdin(self) -> bool:
@@ -291,7 +291,9 @@ class HostProgram:
         """Reads the program's standard output so far, and yields the events in it."""
         assert self.life is not None
         data = pseudo_terminal.read(self.life.stdout)
-        if self.wants_terminal and pseudo_terminal.is_echo(data, self._command):
+        if self.wants_terminal and pseudo_terminal.is_echo(data, self._unechoed):
+            # Each letter counts once, because a log may repeat the id in many separate writes.
+            self._unechoed = self._unechoed.partition(data)[2]
             self._echo_pieces += 1
             if self._echo_pieces >= pseudo_terminal.ECHO_PIECES:
                 self.echoed_ns = now_ns

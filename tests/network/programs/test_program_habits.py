@@ -161,13 +161,20 @@ def test_broadcasts_reach_their_subnet(tmp_path: Path) -> None:
 def test_a_program_with_a_buffer_of_its_own_is_rejected(tmp_path: Path) -> None:
     changes = {
         BIND: f"{BIND}; out = open(1, 'wb', 4096)",
-        PRINT: r'out.writelines([f"got {id}\n".encode(), *[b"all is well\n"] * 400])',
+        PRINT: r'out.write(f"got {id}\n".encode())',
+        "[], [])[0]": r'[], [], 0.2)[0] or out.writelines([b"all is well\n"] * 400) or []',
     }
     with pytest.raises(errors.TestbedError, match="prints its deliveries in blocks"):
         play(tmp_path, flood(tmp_path, changes), repeats=1)
     rejected = pytest.raises(errors.TestbedError, match="in blocks")
     with rejected, testbed.Network("two_subnets", hosts=4) as net:
         net.start_gossip(str(tmp_path / "mine.toml")).measure_spread(2)
+
+
+@pytest.mark.quiet
+def test_a_long_report_with_each_delivery_is_no_buffer(tmp_path: Path) -> None:
+    changes = {PRINT: r'print(f"got {id}\n" + "a member is alive\n" * 220, end="")'}
+    assert_healthy(play(tmp_path, flood(tmp_path, changes), repeats=1))
 
 
 def test_newlines_before_the_text_are_rejected(tmp_path: Path) -> None:
@@ -359,3 +366,11 @@ def read_with_echo():
     program = flood(tmp_path, changes, f"tell = '{{id}} {'x' * 200}'")
     rows = metrics.per_run(play(tmp_path, program, repeats=1))
     assert rows["seconds_to_all"].max() < 1  # the echo takes longer
+
+
+def test_a_log_that_repeats_the_id_is_no_echo(tmp_path: Path) -> None:
+    """An unbuffered `print` writes each word separately."""
+    log = "[(time.sleep(0.02), print(word, end='')) for word in ('queued ', id, '\\n') * 12]"
+    changes = {PRINT: f"{PRINT} if source is udp else {log}", BIND: f"{BIND}; import time"}
+    rows = metrics.per_run(play(tmp_path, flood(tmp_path, changes), repeats=1))
+    assert rows["seconds_to_all"].min() > 0.7
