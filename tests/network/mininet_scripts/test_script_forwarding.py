@@ -204,6 +204,7 @@ def test_controllers_and_queues_that_change_no_figure_are_accepted(read):
     graph, _ = read(f"""{LAN}
 net.addController("c1", Controller, port=6634)
 s1.dpctl("add-flow", "actions=NORMAL"), s1.cmd("ovs-ofctl dump-flows s1")
+s1.cmd("ovs-ofctl add-flow s1 actions=output:flood")
 one.config(delay="1ms", enable_red=True)
 two.config(bw=1, use_tbf=True, delay="1ms")
 s1.cmd("tc qdisc replace dev s1-eth1 {TBF} 9k; tc qdisc add dev s1-eth1 parent 1:1 pfifo limit 7")
@@ -211,6 +212,16 @@ s1.cmd("tc qdisc replace dev s1-eth2 root bfifo limit 3000")
 raise SystemExit
 """)
     assert [host.receive.queue_packets for host in graph.hosts] == [7, None]
+
+
+def test_a_pause_for_enter_is_no_error(read):
+    graph, said = read(LAN + "input('Press Enter to stop (or Ctrl-C)')\nnet.stop()")
+    assert graph.nodes == 2 and "when the script waited for Enter" in said
+
+
+def test_a_question_about_the_network_needs_an_answer(read):
+    with pytest.raises(GraphError, match=r"EOFError.*pipe its answers"):
+        read(LAN + "one.config(loss=int(input('Loss?')))")
 
 
 def test_a_topo_is_rejected_for_a_remote_controller_in_its_arguments(read):
