@@ -138,10 +138,10 @@ class FaultInjector:
         self._execute_steps([Step(self.seconds(), do, tuple(nodes), fault, lifts=do in ENDS)])
         return self._done[-1][0]
 
-    def end(self, *, restart_all: bool = False, revives: bool = True) -> None:
+    def end(self, *, revives: bool = True) -> None:
         """Undoes all faults, and waits until all agents run again and no link holds packets that a
-        weather fault has delayed. `restart_all` also kills and starts the agents that no fault has
-        hit. Without `revives`, the dead stay down until `Session.restart_all`."""
+        weather fault has delayed. Without `revives`, the dead stay down until
+        `Session.restart_all`."""
         self._switch_host_links(sorted(self.state.down), up=True)
         for name in sorted(self.state.severed):
             self._switch_router_link(name, up=True)
@@ -159,10 +159,6 @@ class FaultInjector:
         dead = sorted(self.state.dead | self._parting)
         if self._parting:
             self._kill(sorted(self._parting))
-        if restart_all:
-            everyone = [*range(self._graph.nodes)]
-            self._kill([node for node in everyone if node not in dead])
-            dead = everyone
         if dead and revives:
             self._session.revive(dead)
         if revives or not dead:
