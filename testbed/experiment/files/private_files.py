@@ -35,12 +35,19 @@ _PRIVATE_KEY = re.compile(
 )
 """PEM (RFC 7468), also inside a JSON string. Code that only parses keys has no data after it."""
 
-_ASSIGNMENT = rb"""
+_NAME = rb"""
     (passw(or)?d | passphrase | secret | (api|auth|access|refresh|secret|private)[-_]?(key|token))
-    ["']?[ \t]*[:=][ \t]*
 """
+_ASSIGNMENT = _NAME + rb"""["']?[ \t]*[:=][ \t]*"""
 _SECRET_LITERAL = re.compile(
-    _ASSIGNMENT + rb"""b?["'](?!\$?\{)[^\s"'),]""", re.IGNORECASE | re.VERBOSE
+    rb"""
+    (   %b ["']?\]?[ \t]* (:[\w |\[\]]{1,40}= | [:=])  # also an item, or with a type
+      | (get|getenv|setdefault)\(["']\w{0,40} %b ["'],  # a default value
+    )   [ \t]*b?["'](?!\$?\{)[^\s"'),]
+    | =[\w.-]{1,80}[ ;&]password=\w  # in a connection string
+    """
+    % (_NAME, _NAME),
+    re.IGNORECASE | re.VERBOSE,
 )
 """Code has such names for ordinary variables too, so only a string counts there."""
 _SECRET_SETTING = re.compile(

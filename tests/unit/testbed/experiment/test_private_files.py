@@ -20,6 +20,10 @@ URL = "postgres://ann:made-up@db.invalid/runs"
 SECRETS = {
     "peers.csv": f"1,{URL}",
     "start.sh": 'PASSWORD="made up"',
+    "typed.py": 'password: str | None = "made up"',
+    "sets.py": 'os.environ["DB_PASSWORD"] = "made up"',
+    "gets.py": 'os.environ.get("DB_PASSWORD", "made up")',
+    "dsn.py": 'connect("host=db.invalid password=made-up")',
     "credentials.json": "{}",
     "db_password.txt": "made up",
     "secrets/peers.txt": "made up",
@@ -36,6 +40,8 @@ SECRETS = {
 ORDINARY = {
     "links.csv": "http://db.invalid:80/a@b, ssh://ann@db.invalid, amqp://ann:${PW}@db.invalid",
     "shares.js": 'secret = combine(shares); password = ask("Password: ")',
+    "login.py": 'FIELDS = ["password", "user"]; log_in(user=u, password=os.getenv("PASSWORD", ""))',
+    "typed_share.py": 'def split(secret: bytes, mode="fast"): f"host=db password={password}"',
     "token_ring.csv": "1,2",
     "secret_sharing.txt": "3 of 5",
     "keys.txt": "a b c",
@@ -60,7 +66,7 @@ def test_only_the_name_of_a_secret_that_a_protocol_opens_is_kept(tmp_path, monke
     assert is_hashed == (name in ORDINARY)
     assert (name in sources.contents) == (name in ORDINARY)
     assert sources.reasons.get(name) == ("a key or credentials" if name in SECRETS else None)
-    if name in SECRETS:
+    if name in SECRETS and file.suffix != ".py":  # modules are never sent
         with pytest.raises(RemoteError, match=r"not sent .* keep it outside your folder"):
             job_archive._choose_protocol_files(tmp_path / "mine.py", sources, set())
 
