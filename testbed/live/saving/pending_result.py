@@ -9,6 +9,7 @@ or plots. After a kill, its readers compute them.
 from __future__ import annotations
 
 import atexit
+import multiprocessing
 import os
 import shlex
 import warnings
@@ -67,7 +68,7 @@ def conclude_save(run_dir: Path, tables: RunTables, *, draws: bool) -> Result:
     place = run_dir.absolute()
     _cancel_judging(place)
     can_wait = place in _drawn if draws else tables.manifest["script"]["saves"] > EARLY_SAVES
-    if can_wait:
+    if can_wait and not multiprocessing.parent_process():  # workers skip the exit handlers
         return _defer_judging(run_dir, tables, draws=draws)
     outcome = finish.conclude(run_dir, draw_plots=draws)
     if draws:

@@ -548,6 +548,15 @@ def test_a_script_that_ends_early_leaves_current_plots_or_none(ending, is_drawn)
 
 
 @pytest.mark.long
+def test_saves_in_a_worker_process_get_their_plots():
+    loop = LOOP_OF_SAVES.format(ending="pass")
+    worker = f"worker = Process(target=exec, args=[{loop!r}]); worker.start(); worker.join()"
+    Path("loop.py").write_text(f"import testbed\nfrom multiprocessing import Process\n{worker}")
+    subprocess.run([sys.executable, "loop.py"], check=True)
+    assert "second" in Path("results/mine/latest/plots/overview.csv").read_text()
+
+
+@pytest.mark.long
 def test_rows_and_verdicts_are_named_after_the_core(start_network) -> None:
     net = start_network("two_subnets", nodes=4)
     for core in "r0", "r1":
