@@ -176,8 +176,11 @@ def describe_means(row: Row, chosen: Sequence[Measure]) -> Iterator[str]:
             and not measure.obstacle(row)
         ):
             mean = measure.figure.mean(row)
-            _, interval = result_words.format_with_interval(mean)
-            amount = f"{'about ' if mean.is_rough else ''}{measure.amounts([row])}{interval}"
+            number, interval = result_words.format_with_interval(mean)
+            amount = measure.amounts([row])
+            if interval:
+                amount = amount.replace(figures.number(mean.value), number, 1) + interval
+            amount = f"about {amount}" if mean.is_rough else amount
             omission = describe_omission(measure, row)
             subject = f"{name} of all deliveries" if name in PERCENTILES else f"the mean of {name}"
             yield f"{subject} was {amount}" + (f", which {omission}" if omission else "")

@@ -32,6 +32,13 @@ def test_chosen_metrics_only_add_to_the_effects_and_the_headline() -> None:
     assert [each.alpha for each in own.tables[0].measures] == pytest.approx([0.0225, 0.025])
 
 
+def test_a_chosen_mean_has_the_digits_of_its_interval():
+    cell = row("push", 9, last_hop=0.2032)
+    cell["last_hop"] |= {"low": 0.2022, "high": 0.2042}
+    headline = assembly.make_answer([cell | {"chosen_metrics": ["last_hop"]}]).headline
+    assert "was 0.203 " in headline and "0.202 to 0.204" in headline
+
+
 def test_the_headline_says_that_a_chosen_mean_omits_missed_deliveries() -> None:
     cell = row("push", 9, residue=0.2, t_last=3, last_hop=2)
     cell["last_hop"] |= {"low": -1, "high": 5}
