@@ -152,6 +152,7 @@ class HostProgram:
         self.lacks_terminal = False
         self.in_block = False
         """Whether the latest output looked like a full buffer."""
+        self._latest_bytes = 0
         self.ends_late = False
         """Whether it began with the overdue newline of a delivery."""
         self.echoed_ns = 0
@@ -486,7 +487,8 @@ class HostProgram:
         self, lines: Sequence[str], data: bytes, now_ns: int, source: str = "output"
     ) -> Iterator[ProgramEvent]:
         self._log.keep(source, data)
-        self.in_block = pseudo_terminal.is_block(data)
+        self.in_block = pseudo_terminal.is_block(data, self._latest_bytes)
+        self._latest_bytes = len(data)
         if self._check_output_flood(len(lines), len(data), now_ns):
             return
         for line in lines:

@@ -103,8 +103,10 @@ def is_echo(data: bytes, command: bytes) -> bool:
     return 0 < len(data) < 1000 and b"\n" not in data and data in command
 
 
-def is_block(data: bytes) -> bool:
+def is_block(data: bytes, bytes_before: int = 0) -> bool:
     """Returns whether a piece of output looks like a full buffer. C and Go fill theirs to the last
-    byte. Others write whole lines, but have 4 kB or more."""
+    byte. Others write whole lines, but have 4 kB or more. A few long lines may be one log
+    record, so they count only if the piece before them, of `bytes_before`, was as large."""
     lines = data.count(b"\n")
-    return (lines >= 4 and len(data) % 512 == 0) or (lines >= 20 and len(data) >= 3900)
+    is_large = len(data) >= 3900 and (lines >= 20 or bytes_before >= 3900)
+    return lines >= 4 and (len(data) % 512 == 0 or is_large)

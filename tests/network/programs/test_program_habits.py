@@ -177,6 +177,16 @@ def test_a_long_report_with_each_delivery_is_no_buffer(tmp_path: Path) -> None:
     assert_healthy(play(tmp_path, flood(tmp_path, changes), repeats=1))
 
 
+def test_a_buffer_of_long_lines_is_rejected(tmp_path):
+    changes = {
+        BIND: f"{BIND}; out = open(1, 'wb', 4096)",
+        PRINT: r'out.write(f"got {id}\n".encode())',
+        "[], [])[0]": r'[], [], 0.02)[0] or not out.write(b"." * 300 + b"\n") or []',
+    }
+    with pytest.raises(errors.TestbedError, match="prints its deliveries in blocks"):
+        play(tmp_path, flood(tmp_path, changes), repeats=2)
+
+
 def test_newlines_before_the_text_are_rejected(tmp_path: Path) -> None:
     ticking = {
         PRINT: r'print("\ngot", id, end="")',

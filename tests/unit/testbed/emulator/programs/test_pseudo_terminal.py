@@ -24,3 +24,4 @@ def test_all_bytes_pass_unchanged_also_in_a_long_line() -> None:
 def test_a_payload_or_a_few_lines_are_no_full_buffer() -> None:
     assert pseudo_terminal.is_block((b"all is well\n" * 100)[:1024])
     assert not any(map(pseudo_terminal.is_block, (b"", b"x" * 8191 + b"\n", b"all is well\n" * 30)))
+    assert not pseudo_terminal.is_block((b"x" * 999 + b"\n") * 4, bytes_before=80)
