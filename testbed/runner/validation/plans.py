@@ -45,6 +45,10 @@ DIVIDED = "full"
 """The only variant that divides the runs of an experiment among looks. In the others, a part of the
 runs would be too few to decide anything."""
 
+USERS_LOAD_COPIES = (1, 3, 4, 8)
+"""The multiples of the planned runs that each look adds to the load of a user's protocol. Its
+growth has a stricter test, which twice the planned runs seldom decide."""
+
 LIGHT_NODES, LIGHT_SHARE = 64, 0.05
 """The most hosts of a light experiment, and the time of its simulation over its time on hosts. The
 start of a larger network would make other experiments late."""
@@ -186,8 +190,20 @@ class Plan:
         steps = [step for step in steps if step.extends or not step.thin]
         if self.divided:
             return [step for step in steps if step.look == look]
-        times = 2 ** max(0, look - 1)  # as many runs as all earlier looks together
-        return [replace(step, experiment=_repeat_step(step, times), look=look) for step in steps]
+        return [
+            replace(step, experiment=_repeat_step(step, self._count_copies(step, look)), look=look)
+            for step in steps
+        ]
+
+    def _count_copies(self, step: Step, look: int) -> int:
+        """Returns how many times its planned runs a look adds to a step."""
+        has_users_load = any(
+            cell.run.kind == "saturated" and cell.protocol in self.stand_in.values()
+            for cell in step.experiment.cells
+        )
+        if has_users_load and not self.has_chosen_runs:
+            return USERS_LOAD_COPIES[look]
+        return 1 << max(0, look - 1)  # as many runs as all earlier looks together
 
 
 def make(

@@ -109,9 +109,9 @@ def test_no_nodes_are_advised_if_the_networks_parameters_set_its_size(tmp_path) 
     assert found.claims["C1"]["remedy"].endswith("give nodes in place of hosts_per_subnet")
 
 
-def test_each_further_look_doubles_the_saturated_runs_of_a_users_protocol(tmp_path) -> None:
+def test_further_looks_give_a_users_load_up_to_16_times_its_runs(tmp_path) -> None:
     file = tmp_path / "mine.py"
     file.write_text("from agents.protocols.push import Push\nclass Mine(Push): pass")
     plan = plans.make(["C11"], "quick", [], {"push": str(file)}, hosts=False)
     steps = [step for look in range(4) for step in plan.steps_of(["core_load"], look)]
-    assert [count_runs(step.experiment.cells[-1]) for step in steps] == [10, 10, 20, 40]
+    assert [count_runs(step.experiment.cells[-1]) for step in steps] == [10, 30, 40, 80]
