@@ -144,7 +144,7 @@ def test_a_disk_that_is_full_when_plots_are_drawn_keeps_the_run(tmp_path: Path) 
         drawn, _ = said("plot", "latency", "--results", str(disk))
         return status, text, rests, drawn
 
-    status, text, rests, drawn = on_a_disk(disk, "120k", full_then_larger)
+    status, text, rests, drawn = on_a_disk(disk, "240k", full_then_larger)  # the run takes half
     assert (status, text.count("\n"), rests, drawn) == (1, 1, [], 0)
     assert (
         "plots: No space left on device; free up disk space; the run itself is complete: testbed "

@@ -185,9 +185,10 @@ def test_the_report_does_not_fold_a_claim_that_the_user_selected(summary) -> Non
 
 
 @pytest.mark.browser
-def test_a_link_reaches_a_folded_claim(summary, tmp_path: Path) -> None:
+def test_a_link_reaches_a_folded_claim(summary, monkeypatch, tmp_path: Path) -> None:
     summary(everything())
     page = html.write(Path("results/validation/latest").resolve())
+    monkeypatch.undo()  # the fixture pretends that every command is installed
     with chromium.opened(f"{page.as_uri()}#C20", tmp_path / "profile") as browser:
         is_visible = "return document.getElementById('C20').checkVisibility();"
         assert browser.do(is_visible)
