@@ -6,7 +6,7 @@
 #   sh setup.sh --packages      only lists the missing packages, as `testbed setup` does
 #
 # You can run it again at any time. It only installs what is missing, and takes a fraction of a
-# second if nothing is. PYTHON=python3.12 selects the interpreter. If no suitable Python is found,
+# second if nothing is. PYTHON=/path/to/python selects the interpreter. If no suitable Python is found,
 # uv fetches one into .venv-python. Your pip configuration is used, including its mirrors and
 # certificates. macOS only supports simulation, so it needs no system packages or GNU tools.
 set -eu
@@ -81,16 +81,16 @@ LIST
 
 has() { command -v "$1" >/dev/null 2>&1; }
 
-# The versions that requirements.lock has libraries for.
+# The version that requirements.lock has libraries for.
 # On a Mac, a Python for Intel processors would get no libraries.
-supported="Python 3.11 to 3.14"
+needed=3.15
+supported="Python $needed"
 is_supported='import os, sys
 if sys.platform == "darwin" and os.uname()[4] != "arm64": sys.exit(1)
-sys.exit(not (3, 11) <= sys.version_info < (3, 15))'
+sys.exit(sys.version_info[:2] != (3, 15))'
 is_usable="import ensurepip, venv; $is_supported"
 # The oldest Python that pip installs uv for.
 can_install_uv='import ensurepip, venv, sys; sys.exit(sys.hexversion < 0x30800f0)'
-fetched_version=3.13 # that of Debian 13
 fetched=$root/.venv-python
 
 missing_programs() {
@@ -123,14 +123,15 @@ missing_packages() {
 }
 
 # find_python TEST: the path of the first Python that passes the test. The Python of .venv stays in
-# use. Next comes the system's own, because sudo and mn run that one too.
+# use. Next come the system's own, because other users can run these too.
 find_python() {
     former=
     [ ! -x .venv/bin/python ] || former=$(.venv/bin/python -c "$base" 2>/dev/null) || :
     if [ -n "${PYTHON:-}" ]; then
         set -- "$1" "$PYTHON"
     else
-        set -- "$1" "$former" /usr/bin/python3 python3 python3.14 python3.13 python3.12 python3.11
+        set -- "$1" "$former" /usr/bin/python3 "/usr/bin/python$needed" "/usr/local/bin/python$needed" \
+            python3 "python$needed"
     fi
     test=$1
     shift
@@ -151,12 +152,12 @@ find_python() {
 # Any Python with pip installs the pinned uv, and checks its hash. uv checks that of the new Python.
 fetch_with_pinned_uv() {
     "$1" -m venv --clear --without-pip "$fetched/uv" &&
-        "$fetched/uv/bin/python" testbed/install/libraries.py --python "$fetched_version" "$fetched" requirements.lock
+        "$fetched/uv/bin/python" testbed/install/libraries.py --python "$needed" "$fetched" requirements.lock
 }
 
 fetch_python() {
-    doing="fetching Python $fetched_version with uv into .venv-python"
-    install="python install --no-bin --install-dir .venv-python $fetched_version"
+    doing="fetching Python $needed with uv into .venv-python"
+    install="python install --no-bin --install-dir .venv-python $needed"
     if unfit=$(find_python pass); then
         if "$unfit" -c "$is_supported"; then
             say "$unfit cannot create .venv without the Debian package python$("$unfit" -c "$version")-venv"
@@ -179,7 +180,7 @@ fetch_python() {
         say "install uv (https://docs.astral.sh/uv/getting-started/installation/); then this command fetches a Python:"
     fi
     say "  $uv $install"
-    fail "no $supported found that can create .venv; fetch one as above and try again, or name one: PYTHON=python3.12 make setup"
+    fail "no $supported found that can create .venv; fetch one as above and try again, or name one: PYTHON=/path/to/python make setup"
 }
 
 all_locks="requirements.lock requirements-dev.lock"
@@ -364,7 +365,7 @@ if [ "${1:-}" = --packages ]; then
 fi
 if [ "$system" = Darwin ] && [ "$(uname -m)" != arm64 ]; then
     say "some pinned libraries have no builds for Intel Macs, or for a terminal under Rosetta"
-    say "to simulate with older ones, in a virtual environment of Python 3.11 to 3.13: pip install --prefer-binary ."
+    say "to simulate with older ones, in a virtual environment of $supported: pip install --prefer-binary ."
     fail "or use the virtual machine: vagrant up"
 fi
 [ -z "${PYTHON:-}" ] || has "$PYTHON" || fail "PYTHON=$PYTHON: no such program; set it to a Python interpreter, or unset it"

@@ -116,7 +116,7 @@ def _first_loss(chosen: assignment.Assignment, task: Task) -> str:
         for finding in diagnosis.collect_findings(task):
             if chosen.graded([finding.kind]) < chosen.graded([]):
                 return finding.kind
-    except (AttributeError, NameError):  # in the constructor
+    except AttributeError, NameError:  # in the constructor
         return "crash"
     report = verdict.judge(task)
     return "impure" if report.impurities else "promise" if report.failure else ""

@@ -86,7 +86,7 @@ class Peer:
         self.act(source, source.protocol.multicast(bytes(64), 0.0), -1, None)
         self.env.run(until=self.done)
 
-    def rounds(self, node: SimulatedNode) -> Generator[Any, Any, None]:
+    def rounds(self, node: SimulatedNode) -> Generator[Any, Any]:
         env, timing = self.env, node.timing
         while True:
             yield env.timeout(timing.due - env.now)
@@ -94,7 +94,7 @@ class Peer:
             self.write((round(env.now * 1e9), node.me, TICK, -1, k, NOTHING))
             self.act(node, node.protocol.on_round(k, env.now), -1, None)
 
-    def hear(self, node: SimulatedNode) -> Generator[Any, Any, None]:
+    def hear(self, node: SimulatedNode) -> Generator[Any, Any]:
         store = self.stores[node.me]
         while True:
             sender, message = yield store.get()

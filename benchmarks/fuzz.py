@@ -87,13 +87,13 @@ def failing(target: Target, batch: Sequence[bytes]) -> bytes | None:
             with in_time():
                 target.feed_all(batch)
             return None
-        except (Exception, Slow):
+        except Exception, Slow:
             traceback.print_exc()
     for data in batch:
         try:
             with in_time():
                 target.feed(data)
-        except (Exception, Slow):
+        except Exception, Slow:
             traceback.print_exc()
             return data
     return b"".join(batch) if target.feed_all else None

@@ -224,7 +224,7 @@ def _counters(data: bytes) -> None:
         routers.parse_traffic(objects)
         routers.parse_ports(objects, "offered_udp")
         routers.parse_counters(objects)
-    except (nft.NftError, routers.CountersError):
+    except nft.NftError, routers.CountersError:
         pass
 
 

@@ -167,7 +167,7 @@ def _call_after_import(name: str, callback: Callable[[Any], object]) -> None:
         sys.meta_path.insert(0, SimpleNamespace(find_spec=find_spec))
 
 
-def mark_if_drawn(network: _Network) -> _Network:
+def mark_if_drawn[Network: Wiring | Graph](network: _Network) -> _Network:
     """Returns the network, with a remark in `left_out` if its topology file has drawn random
     numbers."""
     if not (_remarks or any(generator.has_drawn() for generator in _generators)):

@@ -77,9 +77,9 @@ def find_mininet_script(name: str) -> Path | None:
         raise GraphError(f"{path.name}: {UNKNOWN_FORMAT}")
     try:
         tree = ast.parse(source)
-    except (SyntaxError, ValueError):  # running it says where
+    except SyntaxError, ValueError:  # running it says where
         return path
-    except (RecursionError, MemoryError):
+    except RecursionError, MemoryError:
         raise GraphError(
             f"{path.name}: is nested too deeply for Python; split its longest line"
         ) from None

@@ -25,7 +25,9 @@ _CHANGES = (
 """Python's audit events for changing a file, and for starting a program, which could change one."""
 
 
-def call_isolated(in_lab: Callable[[], _Result], otherwise: Callable[[], _Result]) -> _Result:
+def call_isolated[Result](
+    in_lab: Callable[[], _Result], otherwise: Callable[[], _Result]
+) -> _Result:
     """Returns the result of `in_lab`, called in a lab. If the machine refuses a lab, returns that
     of `otherwise`, called in a child process."""
     try:
@@ -46,7 +48,7 @@ def call_isolated(in_lab: Callable[[], _Result], otherwise: Callable[[], _Result
         child.end()
     if not returned:
         raise value
-    return cast(_Result, value)
+    return cast(Result, value)
 
 
 def _call_and_pickle(function: Callable[[], Any]) -> bytes:

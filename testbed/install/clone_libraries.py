@@ -2,8 +2,10 @@
 
 A script keeps the system's libraries for as long as they suffice. Once it or the testbed needs one
 that is missing, those of .venv take precedence. That is impossible after the system's numpy has
-been loaded, because compiled libraries need their own version of it. This module must run on
-Python 3.8.
+been loaded, because compiled libraries need their own version of it.
+
+Under sudo, `python3` is the distribution's, which may be too old for the testbed. The script is
+then started again with the Python of .venv. So this module must run on Python 3.8.
 """
 
 from __future__ import annotations
@@ -12,10 +14,13 @@ import os
 import shlex
 import sys
 from importlib.machinery import PathFinder
+from traceback import walk_stack
 from types import TracebackType
+from typing import NoReturn
 
 from testbed.install import commit
 
+_OLDEST_PYTHON = (3, 15)
 _VENV = commit.REPOSITORY / ".venv"
 _FOLDER = _VENV / "lib/python{}.{}/site-packages".format(*sys.version_info)
 _NUMERIC = ("matplotlib", "numpy", "pandas", "pyarrow", "scipy")
@@ -48,7 +53,9 @@ class _Finder:
 
 def install() -> None:
     """Installs the finder, and replaces the traceback of a missing library by the command that
-    works. Does nothing inside .venv, or if there is none."""
+    works. Does nothing inside .venv, or if there is none. A Python that is too old ends here."""
+    if sys.version_info < _OLDEST_PYTHON and sys.platform != "emscripten":  # Pyodide may be older
+        _leave_old_python()
     if not _VENV.is_dir() or os.path.realpath(sys.prefix) == os.path.realpath(_VENV):
         return
     if _FOLDER.is_dir():
@@ -58,9 +65,7 @@ def install() -> None:
     def explain(
         kind: type[BaseException], error: BaseException, trace: TracebackType | None
     ) -> None:
-        if sys.version_info < (3, 11) and isinstance(error, (ImportError, SyntaxError, TypeError)):
-            print(_format_remedy("is too old"), file=sys.stderr)
-        elif isinstance(error, ModuleNotFoundError) and _is_in_venv(error.name or ""):
+        if isinstance(error, ModuleNotFoundError) and _is_in_venv(error.name or ""):
             print(_format_remedy(f"has no {error.name}"), file=sys.stderr)
         else:
             print_traceback(kind, error, trace)
@@ -68,8 +73,31 @@ def install() -> None:
     sys.excepthook = explain
 
 
+def _leave_old_python() -> NoReturn:
+    """Starts a script again with the Python of .venv. Other programs, such as a notebook, would
+    lose their state, so they get the command in an error."""
+    problem = "is older than Python {}.{}".format(*_OLDEST_PYTHON)
+    command = _make_venv_command()
+    if not os.path.exists(command[0]) or os.path.realpath(sys.prefix) == os.path.realpath(_VENV):
+        sys.exit(f"testbed: {sys.executable} {problem}; run `make setup` in {commit.REPOSITORY}")
+    callers = [
+        frame
+        for frame, _ in walk_stack(sys._getframe())
+        if "importlib" not in frame.f_code.co_filename
+        and frame.f_globals.get("__name__", "").partition(".")[0] != "testbed"
+    ]
+    if len(callers) == 1 and os.path.isfile(callers[0].f_code.co_filename):
+        sys.stdout.flush()
+        os.execv(command[0], command)
+    sys.exit(_format_remedy(problem))
+
+
+def _make_venv_command() -> list[str]:
+    arguments = sys.orig_argv[1:] if hasattr(sys, "orig_argv") else sys.argv
+    return [str(_VENV / "bin/python"), *arguments]
+
+
 def _format_remedy(problem: str) -> str:
     sudo = ["sudo"] if "SUDO_UID" in os.environ else []
-    arguments = sys.orig_argv[1:] if hasattr(sys, "orig_argv") else sys.argv
-    command = shlex.join([*sudo, str(_VENV / "bin/python"), *arguments])
+    command = shlex.join([*sudo, *_make_venv_command()])
     return f"testbed: {sys.executable} {problem}; run: {command}"

@@ -154,7 +154,7 @@ class PacketBalance:
         so the reading has none of their losses."""
         try:
             self._first = None if self._session.program else reading or self._read_kernel_counts()
-        except (TestbedError, OSError):  # the next check reads again, and reports the error
+        except TestbedError, OSError:  # the next check reads again, and reports the error
             self._first = None
         idle = not self._monitor.running
         self._began_at_rest = bool(idle and self._first and not self._first.under_way.total())

@@ -154,7 +154,7 @@ def move_folder(partial: Path, path: Path, last: str) -> None:
                     fsync(each)
             write_atomically_by(path / last, lambda beside: shutil.copyfile(partial / last, beside))
             fsync(path.parent)
-        except (OSError, ResultsError):
+        except OSError, ResultsError:
             shutil.rmtree(path, ignore_errors=True)
             raise
 
@@ -331,14 +331,14 @@ def lock_directory(directory: Path, flags: int = 0) -> int:
     """
     try:
         descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return -1
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | flags)
         # The count of its links would show it too, but some shares have none for folders.
         if os.path.samestat(os.fstat(descriptor), os.stat(directory)):
             return descriptor
-    except (BlockingIOError, FileNotFoundError):
+    except BlockingIOError, FileNotFoundError:
         pass
     os.close(descriptor)
     return -1

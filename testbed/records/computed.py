@@ -18,7 +18,7 @@ LOADED_NS = time.time_ns()
 """When this process began to load the code that computes them."""
 
 
-def memoize_result(tables: RunTables, name: str, compute: Callable[[], _T]) -> _T:
+def memoize_result[T](tables: RunTables, name: str, compute: Callable[[], _T]) -> _T:
     """Returns the cached result `name` of these tables, calling `compute` the first time. The
     caller must not change it."""
     known = results.setdefault(tables, {})
@@ -28,7 +28,7 @@ def memoize_result(tables: RunTables, name: str, compute: Callable[[], _T]) -> _
     return value
 
 
-def memoize_prediction(key: tuple[Any, ...], compute: Callable[[], _T]) -> _T:
+def memoize_prediction[T](key: tuple[Any, ...], compute: Callable[[], _T]) -> _T:
     """Returns the cached prediction for `key`, calling `compute` the first time. It is a number or
     a list of numbers that depends only on the key, such as a mean of the reference."""
     if repr(key) not in predictions:

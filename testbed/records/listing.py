@@ -96,7 +96,7 @@ def describe_result(path: Path) -> StoredResult:
                     _add_run_details(result, json.loads(lines.readline())), state="unfinished"
                 )
         return _add_sweep_details(result, path)
-    except (TestbedError, OSError, ValueError, LookupError, TypeError, AttributeError):
+    except TestbedError, OSError, ValueError, LookupError, TypeError, AttributeError:
         return replace(result, state="unreadable")
 
 

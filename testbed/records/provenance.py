@@ -194,7 +194,7 @@ def _find_caller_uid() -> int:
 def _find_own_version() -> str:
     try:
         return str(sys.modules["testbed"].__version__)
-    except (OSError, KeyError, ValueError):  # the packages were copied without their pyproject.toml
+    except OSError, KeyError, ValueError:  # the packages were copied without their pyproject.toml
         return "unknown"
 
 
@@ -216,7 +216,7 @@ def _read_first_output_line(*command: str) -> str:
 def _read_command_output(command: list[str]) -> str:
     try:
         done = subprocess.run(command, capture_output=True, text=True, timeout=10, check=False)
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return ""
     return (done.stdout or done.stderr).strip() if done.returncode == 0 else ""
 

@@ -186,7 +186,7 @@ def _try_writing_to(
         with new_run(results, directory.final.parent.name, seed) as new_directory:
             write(new_directory)
             return new_directory.finish()
-    except (OSError, TestbedError):
+    except OSError, TestbedError:
         return None
 
 
@@ -417,7 +417,7 @@ def read_headline(run_dir: Path) -> str:
     versions."""
     try:
         return (run_dir / HEADLINE).read_text("utf-8").strip()
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""
 
 

@@ -154,7 +154,9 @@ class RunTables:
         return self.runs[~self.runs["voided"].astype(bool)]
 
 
-def cached_frame(compute: Callable[P, Rows]) -> Callable[P, Rows]:
+def cached_frame[**P, Rows: ("pd.DataFrame", "pd.Series[float]", "pd.Series[bool]")](
+    compute: Callable[P, Rows],
+) -> Callable[P, Rows]:
     """Caches the frame that a function computes from tables, because many metrics, claims and plots
     need it. The tables are its first argument; further arguments have results of their own.
 

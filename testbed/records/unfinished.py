@@ -157,7 +157,7 @@ def ignore_errors_if_ended(path: Path) -> Iterator[None]:
     run at `path`."""
     try:
         yield
-    except (OSError, RunError):
+    except OSError, RunError:
         if not is_obsolete(path):
             raise
 

@@ -123,7 +123,7 @@ def _select_user_protocol_cells(cells: Iterable[Cell]) -> list[Cell]:
 
 
 @captured_output.capture_output()
-def _run_probe(cell: Cell, probe: Callable[..., _Result]) -> _Result | None:
+def _run_probe[Result](cell: Cell, probe: Callable[..., _Result]) -> _Result | None:
     """Calls `probe` with the cell's protocol, its options and a few nodes in the cell's subnets,
     and returns the result. Returns None if the options do not fit so few nodes. Raises `UsageError`
     if the protocol hangs in the cell's own network."""

@@ -261,7 +261,7 @@ def _killed(pid: int) -> bool:
         os.kill(pid, signal.SIGSTOP)
         state = Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][:1]
         os.kill(pid, signal.SIGKILL)
-    except (ProcessLookupError, FileNotFoundError):
+    except ProcessLookupError, FileNotFoundError:
         return False
     return state not in "ZX"
 

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 from packaging.version import Version
 
+from testbed.install import clone_libraries
 from tests import packages
 from topologies.script import OLDEST_PYTHON
 
@@ -23,12 +24,12 @@ ROOT = Path(__file__).parents[2]
 # Says which Python it is, makes a .venv, and writes down which libraries it is to install.
 PYTHON = """#!/bin/sh
 log() { echo "$*" >>"$LOG"; }
-version=${VERSION:-3.12}
-case $0 in *cpython-3.13* | *.venv/bin/*) version=3.13 NO_VENV= ;; esac
+version=${VERSION:-3.15}
+case $0 in *cpython-3.15* | *.venv/bin/*) version=3.15 NO_VENV= ;; esac
 case "$1 $2" in -c*ensurepip*) [ -z "${NO_VENV:-}" ] || exit 1 ;; esac
 case "$1 $2" in
--c*11*version_info*) case $version in 3.1[1-4]) ;; *) exit 1 ;; esac ;;
--c*base_prefix*) echo "/fake 3 12" ;;
+-c*version_info*15*) [ "$version" = 3.15 ] || exit 1 ;;
+-c*base_prefix*) echo "/fake 3 15" ;;
 -c*_base_executable*) cat .venv/base ;;
 -c*version_info*) echo "$version" ;;
 "-m venv")
@@ -42,8 +43,8 @@ case "$1 $2" in
     log "$@"
     cp "$0" "$4/uv/bin/uv"
     [ "${FAIL:-}" != python ] || exit 1
-    mkdir -p "$4/cpython-3.13.1/bin"
-    cp "$0" "$4/cpython-3.13.1/bin/python3"
+    mkdir -p "$4/cpython-3.15.1/bin"
+    cp "$0" "$4/cpython-3.15.1/bin/python3"
     ;;
 testbed/install/libraries.py*)
     log "$@"
@@ -62,7 +63,7 @@ NEEDED = (
 LOCKS = ("requirements.lock", "requirements-dev.lock")
 MAIN = f"testbed/install/libraries.py {LOCKS[0]}"
 ALL = f"{MAIN} {LOCKS[1]}"
-FETCH = "python install --no-bin --install-dir .venv-python 3.13"
+FETCH = "python install --no-bin --install-dir .venv-python 3.15"
 VENV = "-m venv --without-pip .venv"
 COMMANDS = ("brctl", "iperf", "ip", "tc", "ping", "mnexec", "ifconfig", "nft", "tcpdump", "sysctl")
 
@@ -81,7 +82,7 @@ class Clone:
         script = self.folder / "setup.sh"
         # On the machine itself tc and nft would be found.
         text = script.read_text().replace(":/usr/sbin:/sbin", "")
-        script.write_text(text.replace("/usr/bin/python3", f"{self.bin}/python3"))
+        script.write_text(re.sub("/usr(/local)?/bin/python", f"{self.bin}/python", text))
         for name in NEEDED:
             (self.bin / name).symlink_to(str(shutil.which(name)))
         for name in COMMANDS:
@@ -226,8 +227,8 @@ def test_only_the_tests_need_the_other_programs_of_stock_mininet(user: Clone) ->
 def test_the_package_that_makes_a_venv_fits_the_python(user: Clone) -> None:
     user.program("sudo", LOGS)
     done = user.setup(NO_VENV="1")
-    assert "python3.12-venv: creates the virtual environment .venv" in done.stderr
-    assert user.done()[-1].endswith("nftables python3.12-venv")
+    assert "python3.15-venv: creates the virtual environment .venv" in done.stderr
+    assert user.done()[-1].endswith("nftables python3.15-venv")
     assert (done.returncode, "cannot create .venv" in done.stderr) == (1, True)
 
 
@@ -344,14 +345,14 @@ def test_a_venv_of_somebody_else_is_an_error(finished: Clone) -> None:
     assert "remove it first" in done.stderr
 
 
-@pytest.mark.parametrize("version", ["3.8", "3.10", "3.15"])
+@pytest.mark.parametrize("version", ["3.8", "3.11", "3.16"])
 def test_a_python_that_does_not_fit_fetches_one_that_does(clone: Clone, version: str) -> None:
     clone.program("apt-get", LOGS)
     done = clone.setup(VERSION=version)
     assert done.returncode == 0, done.stderr
-    assert f"python3 is Python {version}, and the libraries need Python 3.11 to" in done.stderr
-    assert "fetching Python 3.13 with uv" in done.stderr
-    assert re.search("creating .venv with .*/.venv-python/cpython-3.13", done.stderr)
+    assert f"python3 is Python {version}, and the libraries need Python 3.15" in done.stderr
+    assert "fetching Python 3.15 with uv" in done.stderr
+    assert re.search("creating .venv with .*/.venv-python/cpython-3.15", done.stderr)
     assert clone.done()[2:] == [VENV, MAIN]
     assert clone.setup(VERSION=version).stderr == ""
 
@@ -361,7 +362,7 @@ def test_a_python_that_cannot_be_fetched_is_an_error_with_the_command(clone: Clo
     assert done.returncode == 1
     *_, command, last = done.stderr.splitlines()
     assert command.endswith(f" .venv-python/uv/bin/uv {FETCH}")
-    assert "no Python 3.11 to 3.14 found" in last
+    assert "no Python 3.15 found" in last
 
 
 def test_an_old_python_without_pip_gets_its_package_or_the_command(user: Clone) -> None:
@@ -374,7 +375,7 @@ def test_an_old_python_without_pip_gets_its_package_or_the_command(user: Clone) 
 
 def test_without_any_python_the_uv_of_the_user_fetches_one(clone: Clone) -> None:
     (clone.bin / "python3").rename(clone.folder / "download")
-    place = ".venv-python/cpython-3.13.1/bin"
+    place = ".venv-python/cpython-3.15.1/bin"
     clone.program("uv", f"{LOGS}mkdir -p {place}; cp download {place}/python3\n")
     assert clone.setup().returncode == 0
     assert clone.done() == [f"uv {FETCH}", VENV, MAIN]
@@ -393,14 +394,14 @@ def test_the_python_of_an_activated_venv_can_be_named(finished: Clone) -> None:
 
 
 def test_an_unfit_python_does_not_replace_a_venv(finished: Clone) -> None:
-    finished.program("python3.8", PYTHON.replace("3.12}", "3.8}"))
+    finished.program("python3.8", PYTHON.replace("3.15}", "3.8}"))
     done = finished.setup(PYTHON="python3.8")
     assert (done.returncode, finished.done()) == (0, [])
     assert "PYTHON=python3.8 is ignored" in done.stderr
 
 
 def test_uv_helps_if_the_package_that_makes_a_venv_cannot_be_installed(user: Clone) -> None:
-    place = ".venv-python/cpython-3.13.1/bin"
+    place = ".venv-python/cpython-3.15.1/bin"
     user.program("uv", f"{LOGS}mkdir -p {place}; cp '{user.bin}/python3' {place}\n")
     assert user.setup(NO_VENV="1").returncode == 0
     assert user.done() == [f"uv {FETCH}", VENV, MAIN]
@@ -463,14 +464,14 @@ def test_an_intel_mac_is_told_its_two_ways(mac: Clone) -> None:
     assert "pip install --prefer-binary ." in done.stderr and "vagrant up" in done.stderr
 
 
-def test_the_set_up_takes_the_versions_of_python_that_the_project_names() -> None:
+def test_the_set_up_takes_the_version_of_python_that_the_project_names() -> None:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
-    oldest, *_, newest = re.findall(r"Python :: 3\.(\d+)", str(project["classifiers"]))
+    (oldest,) = re.findall(r"Python :: 3\.(\d+)", str(project["classifiers"]))
     assert project["requires-python"] == f">=3.{oldest}"  # only the lock file has an upper limit
     script = (ROOT / "setup.sh").read_text()
-    assert f'supported="Python 3.{oldest} to 3.{newest}"' in script
-    assert f"(3, {oldest}) <= sys.version_info < (3, {int(newest) + 1})" in script
-    assert (3, int(oldest)) == OLDEST_PYTHON
+    assert f"needed=3.{oldest}\n" in script
+    assert f"sys.version_info[:2] != (3, {oldest})" in script
+    assert (3, int(oldest)) == OLDEST_PYTHON == clone_libraries._OLDEST_PYTHON
 
 
 def test_another_system_is_sent_to_the_virtual_machine(clone: Clone) -> None:

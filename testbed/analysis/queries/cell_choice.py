@@ -137,7 +137,7 @@ def text_matches_value(text: str, value: Any) -> bool:
     words = str(value).lower() if isinstance(value, bool) else str(value)
     try:
         return _read_number(text) == _read_number(words)
-    except (ArithmeticError, ValueError):
+    except ArithmeticError, ValueError:
         return text.replace(" ", "") in (words.replace(" ", "") or '""', value)
 
 

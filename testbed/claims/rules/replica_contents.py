@@ -8,7 +8,7 @@ checksum of `agents.parts.replicas`. A database with another one is not judged.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 import pandas as pd
 
@@ -22,7 +22,7 @@ from testbed.verdicts.claim import Claim
 from testbed.verdicts.selection import Arm
 from testbed.verdicts.verdict import Finding
 
-Writes: TypeAlias = Mapping[MessageId, bytes]
+type Writes = Mapping[MessageId, bytes]
 """The payload of each write of a run."""
 UNKNOWN = (
     "its `STATE` notes are not checksums from `agents.parts.replicas.Replica`, so its data cannot "

@@ -17,7 +17,7 @@ import warnings
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Generic, NoReturn, TypeVar, cast
+from typing import NoReturn, TypeVar, cast
 
 from testbed.emulator.kernel import namespaces
 from testbed.emulator.kernel.process_exit import ExitTimeout
@@ -32,7 +32,7 @@ class NoAnswer(Exception):
     """The process has ended without an answer. A task may raise this to end silently."""
 
 
-class ChildProcess(Generic[T]):
+class ChildProcess[T]:
     """Begins a task. Call `end` in any case."""
 
     def __init__(self, task: Callable[[], T], *, idle: bool = False) -> None:
@@ -66,7 +66,7 @@ class ChildProcess(Generic[T]):
         """Waits for the result of the task. Raises `NoAnswer`."""
         try:
             return cast(T, pickle.load(self._pipe))
-        except (EOFError, pickle.UnpicklingError):
+        except EOFError, pickle.UnpicklingError:
             raise NoAnswer from None
 
     def terminate(self) -> None:
@@ -95,7 +95,7 @@ class ChildProcess(Generic[T]):
                 if overdue:
                     os.kill(self._pid, signal.SIGKILL)
                 ended, status = os.waitpid(self._pid, 0 if overdue else os.WNOHANG)
-            except (ProcessLookupError, ChildProcessError):  # the program ignores SIGCHLD
+            except ProcessLookupError, ChildProcessError:  # the program ignores SIGCHLD
                 ended, status = self._pid, 0
             if ended:
                 self._status = os.waitstatus_to_exitcode(status)
@@ -125,7 +125,7 @@ def _defer_signals() -> Iterator[None]:
                 signal.raise_signal(each)
 
 
-def suppress_failures(task: Callable[[], T]) -> Callable[[], T]:
+def suppress_failures[T](task: Callable[[], T]) -> Callable[[], T]:
     """Wraps a task so that an error or a warning makes it raise `NoAnswer`. The parent then does
     the task itself, and meets the problem as if there were only one process."""
 
@@ -154,7 +154,7 @@ def _run_task_and_exit(task: Callable[[], object], write: int, parent: int, idle
             status = 0
     except SystemExit as error:
         status = error.code if isinstance(error.code, int) else 1
-    except (NoAnswer, BrokenPipeError, MemoryError):
+    except NoAnswer, BrokenPipeError, MemoryError:
         pass
     except Exception:
         traceback.print_exc()

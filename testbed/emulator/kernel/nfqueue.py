@@ -15,7 +15,7 @@ import socket
 import struct
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from testbed.emulator.kernel.netlink import (
     attribute,
@@ -449,7 +449,7 @@ def pack_verdict(
     return _pack_queue_message(_NFQNL_MSG_VERDICT, 0, ticket, number, body)
 
 
-Held: TypeAlias = tuple["HeaderQueue", bytes, bytes]
+type Held = tuple["HeaderQueue", bytes, bytes]
 """A packet's queue, its id and its IP header."""
 
 

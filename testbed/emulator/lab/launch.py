@@ -48,7 +48,7 @@ def _make_supervisor(shell: bool = False, grace_s: float = GRACE_S) -> Superviso
     return Supervisor(shell, grace_s)
 
 
-def call(function: Callable[[], _Result], *outside: Method) -> _Result:
+def call[Result](function: Callable[[], _Result], *outside: Method) -> _Result:
     """Runs `function` in a new lab and returns its result, which must be picklable.
 
     An exception in the lab is raised here, with its traceback from the lab as a note, and warnings
@@ -75,7 +75,7 @@ def call(function: Callable[[], _Result], *outside: Method) -> _Result:
     has_succeeded, value = pickle.loads(pickled_outcome)
     if not has_succeeded:
         raise value
-    return cast(_Result, value)
+    return cast(Result, value)
 
 
 def _pickle_error(error: BaseException) -> bytes:

@@ -271,7 +271,7 @@ def _restore_terminal(broken: Callable[[], bool]) -> Iterator[None]:
     try:
         modes = termios.tcgetattr(0)
         foreground = os.tcgetpgrp(0) == os.getpgrp()
-    except (OSError, termios.error):
+    except OSError, termios.error:
         modes, foreground = None, False
     try:
         yield

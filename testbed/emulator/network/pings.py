@@ -125,7 +125,7 @@ def _read_impairments(net: Any) -> list[Impairment] | None:
             return None
         try:
             ways += netem.Netem().read_back(node.netns).values() if queues else ()
-        except (TestbedError, ZeroDivisionError):  # no impairment describes these options
+        except TestbedError, ZeroDivisionError:  # no impairment describes these options
             return None
     return ways
 

@@ -131,7 +131,7 @@ def find_error_line(lines: Sequence[str]) -> str:
 def _parse_json_events(line: str) -> Iterator[ProgramEvent]:
     try:
         document = json.loads(line)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return
     if isinstance(document, dict):
         for key, kind in JSON_KINDS.items():
@@ -142,6 +142,6 @@ def _parse_json_events(line: str) -> Iterator[ProgramEvent]:
 def _is_json(data: bytearray) -> bool:
     try:
         json.loads(data)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return False
     return True

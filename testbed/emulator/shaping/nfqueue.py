@@ -220,7 +220,7 @@ class Nfqueue(Backend):
         for node in self._names.values():
             try:
                 netns = nodes.get(node).netns
-            except (KeyError, TestbedError):  # a script has deleted or stopped the node
+            except KeyError, TestbedError:  # a script has deleted or stopped the node
                 continue
             with in_netns(netns):
                 drops[node] = nfqueue.count_overflows()

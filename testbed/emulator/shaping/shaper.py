@@ -200,7 +200,7 @@ class Shaper:
                     held[port.router] = self._backend.read_back(self._netns[port.router])
                 found = held[port.router][port.way]
                 compare(self._backend, [port], {port.way: found})
-            except (KeyError, ShapingError):
+            except KeyError, ShapingError:
                 altered.add(key)
         return altered
 

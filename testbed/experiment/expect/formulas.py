@@ -65,7 +65,7 @@ def evaluate(text: str, get_setting: Callable[[str], object]) -> float:
         values[name] = float(value)
     try:
         limit = _compute(_parse(text), values)
-    except (ArithmeticError, ValueError):
+    except ArithmeticError, ValueError:
         limit = math.nan
     if not math.isfinite(limit):
         settings = " and ".join(f"{name} = {value:g}" for name, value in values.items())
@@ -88,7 +88,7 @@ def _parse(text: str) -> ast.expr:
     try:
         with warnings.catch_warnings(action="ignore"):
             tree = ast.parse(code, mode="eval").body
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         raise FormulaError(f"{text!r} is not a formula; {_SYNTAX}") from None
     _collect_names(tree)
     return tree

@@ -126,7 +126,7 @@ def _parse_row(where: str, table: Any) -> Row:
     when = given.pop("time_s")
     try:
         time_s = math.nan if isinstance(when, bool) else float(when)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         time_s = math.nan
     if not 0 <= time_s < math.inf:
         raise UsageError(f"{where}: time_s = {when!r}: give a non-negative number of seconds")
@@ -323,7 +323,7 @@ def _trace_weather(
     return [*weather.courses()], weather.overridden
 
 
-def key_by_router_port(graph: Graph, changes: Mapping[str, T]) -> dict[tuple[str, str], T]:
+def key_by_router_port[T](graph: Graph, changes: Mapping[str, T]) -> dict[tuple[str, str], T]:
     """Returns the changes keyed by (router, direction), as traffic shaping names ports: `h1>`
     becomes ("r1", "p0 in")."""
     hosts = {host.name: host for host in graph.hosts}

@@ -48,7 +48,7 @@ def hash_all_variables(module: ModuleType, by_identity: bool = True) -> dict[str
         if not (name.startswith("__") or isinstance(value, ModuleType)):
             try:
                 text = json.dumps(value, default=to_serializable)
-            except (AttributeError, RecursionError, TypeError, ValueError):
+            except AttributeError, RecursionError, TypeError, ValueError:
                 text = _hash_object(value, by_identity)
             digests[name] = hashlib.sha256(text.encode()).digest()
     return digests

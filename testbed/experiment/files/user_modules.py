@@ -179,7 +179,7 @@ def _read_data_again(with_new_data: set[str]) -> None:
         opened_files.forget(path)
         try:
             _as_imported[module] = hash_all_variables(importlib.reload(module))
-        except (Exception, SystemExit):  # the protocol's import will report it
+        except Exception, SystemExit:  # the protocol's import will report it
             for each in sorted(_add_importers({name})):
                 _unload_module(each, {name})
             return _read_data_again(with_new_data & _first_read.keys())

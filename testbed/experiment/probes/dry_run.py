@@ -134,12 +134,12 @@ def shrink_groups(cell: Cell, max_nodes: int) -> tuple[tuple[range, ...], ...]:
     return tuple(tuple(map(shrink, graph.groups(node))) for node in kept)
 
 
-def call_in_child(function: Callable[[Setup], _Result], setup: Setup) -> _Result | None:
+def call_in_child[Result](function: Callable[[Setup], _Result], setup: Setup) -> _Result | None:
     """Calls `function(setup)` in a child process, and returns its result; None if it failed or
     timed out. Results are cached."""
     try:
         result: _Result = pickle.loads(_read_cached(function, setup))
-    except (EOFError, pickle.UnpicklingError):
+    except EOFError, pickle.UnpicklingError:
         return None
     return result
 

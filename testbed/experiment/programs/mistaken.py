@@ -31,7 +31,7 @@ def is_program(name: str, *, surely: bool = True) -> bool:
     source = path.read_bytes()
     try:
         nodes = [*ast.walk(ast.parse(source))]
-    except (SyntaxError, ValueError, RecursionError):
+    except SyntaxError, ValueError, RecursionError:
         return path.suffix != ".py" and (path.suffix in INTERPRETERS or os.access(path, os.X_OK))
     if _OF_PROTOCOLS.search(source) or not _OF_PROGRAMS.search(source):
         return False

@@ -102,5 +102,5 @@ def _may_write_history() -> bool:
     user."""
     try:
         return Path.home().stat().st_uid == os.geteuid()
-    except (OSError, RuntimeError):  # no such directory, or no home at all
+    except OSError, RuntimeError:  # no such directory, or no home at all
         return False

@@ -228,7 +228,7 @@ def _subtract_router_counts(later: RouterCounts, earlier: RouterCounts) -> Route
     )
 
 
-def _subtract_counts(later: Mapping[Key, int], earlier: Mapping[Key, int]) -> dict[Key, int]:
+def _subtract_counts[Key](later: Mapping[Key, int], earlier: Mapping[Key, int]) -> dict[Key, int]:
     return {key: packets - earlier.get(key, 0) for key, packets in later.items()}
 
 

@@ -76,6 +76,6 @@ def _does_simulation_stall(replicate: Replicate) -> bool:
             simulation.advance(order.first_ns + replicate.stop_ns - replicate.start_ns)
     except StandstillError:
         return True
-    except (Hung, Exception):  # the hosts report errors of the protocol
+    except Hung, Exception:  # the hosts report errors of the protocol
         return False
     return False

@@ -37,7 +37,7 @@ class Master:
                     command, stdin=nothing, stdout=nothing, stderr=nothing, timeout=timeout_s
                 ).returncode
             )
-        except (FileNotFoundError, subprocess.TimeoutExpired):
+        except FileNotFoundError, subprocess.TimeoutExpired:
             return False
 
     def command(self, command: str | None, terminal: bool = False) -> list[str]:

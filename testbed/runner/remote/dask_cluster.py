@@ -388,7 +388,7 @@ class Cluster(Pool[Task]):
             return False
         try:
             self._cluster.renew()
-        except (OSError, TimeoutError):
+        except OSError, TimeoutError:
             return False
         return bool(self._cluster.workers)
 

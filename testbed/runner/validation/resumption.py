@@ -111,7 +111,7 @@ def find_newest_seed(folder: Path) -> int | None:
     try:
         newest = max((folder / NAME).glob(PATTERN), key=os.path.getmtime)
         return int(newest.name.split("-")[1])
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
 
 
@@ -225,7 +225,7 @@ def _read_log(path: Path, file: FileIO) -> tuple[dict[str, Any], list[dict[str, 
     for number, text in enumerate(texts or [b""]):
         try:
             line = json.loads(text)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             line = None
         kinds = {"experiment": str, "run_dir": str, "spoilt": str} if number else {"seed": int}
         known = line if isinstance(line, dict) else {}

@@ -21,7 +21,7 @@ task's libraries again at each call."""
 
 
 @contextmanager
-def in_background(task: Callable[[], T]) -> Iterator[Callable[[], T]]:
+def in_background[T](task: Callable[[], T]) -> Iterator[Callable[[], T]]:
     """Starts a task in a forked process if that is possible. Yields a function that returns the
     task's result; call it once.
 

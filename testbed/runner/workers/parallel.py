@@ -10,7 +10,7 @@ from collections.abc import Callable, Generator, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 from itertools import islice
-from typing import Generic, TypeVar
+from typing import TypeVar
 
 from testbed.emulator.kernel.child_process import suppress_failures
 from testbed.errors import TestbedError
@@ -25,13 +25,13 @@ busier beside a slow chunk, but their results take memory, and an interruption l
 
 
 @dataclass(eq=False)
-class _Chunk(Generic[Item, Result]):
+class _Chunk[Item, Result]:
     items: Sequence[Item]
     has_begun: bool = False
     result: Result | None = None
 
 
-class OrderedWork(Generic[Item, Result]):
+class OrderedWork[Item, Result]:
     """Chunks that are still to be done."""
 
     def __init__(self, chunks: Iterator[Sequence[Item]]) -> None:
@@ -64,7 +64,7 @@ class OrderedWork(Generic[Item, Result]):
                             workers.start(chunk)
                             chunk.has_begun = True
                         answers = [*workers.answers()] if window[0].result is None else []
-                    except (OSError, TestbedError):
+                    except OSError, TestbedError:
                         return
                     for answer in answers:
                         self._store_result(answer.task, *answer.value)

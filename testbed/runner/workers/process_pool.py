@@ -20,7 +20,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
 from multiprocessing.connection import wait
-from typing import Any, Generic, Self, TypeVar, cast
+from typing import Any, Self, TypeVar, cast
 
 from testbed import spelling
 from testbed.emulator import lab
@@ -35,7 +35,7 @@ Result = TypeVar("Result")
 
 
 @dataclass
-class _Worker(Generic[Task]):
+class _Worker[Task]:
     task: Task
     process: ChildProcess[tuple[TestbedError | None, Any]]
     began: float
@@ -44,7 +44,7 @@ class _Worker(Generic[Task]):
 
 
 @dataclass(frozen=True, slots=True)
-class Answer(Generic[Task]):
+class Answer[Task]:
     """The result of a task that succeeded."""
 
     task: Task
@@ -53,7 +53,7 @@ class Answer(Generic[Task]):
     crowd: int
 
 
-class Pool(ABC, Generic[Task]):
+class Pool[Task](ABC):
     """Works on several tasks at once. A context manager: what still runs at its end is ended."""
 
     def __enter__(self) -> Self:
@@ -128,7 +128,7 @@ class Workers(Pool[Task]):
             yield Answer(worker.task, value, time.monotonic() - worker.began, worker.crowd)
 
 
-def call_in_lab(name: str, work: Callable[[], Result]) -> Result:
+def call_in_lab[Result](name: str, work: Callable[[], Result]) -> Result:
     """Calls `work` in a new lab, and returns its result, which must fit into a pipe's buffer. Its
     `TestbedError` is raised again here. `name` is for error messages."""
     read_end, write_end = os.pipe()
@@ -168,7 +168,7 @@ def ending(status: int) -> str:
     )
 
 
-def attempt(work: Callable[[Task], Any], task: Task) -> tuple[TestbedError | None, Any]:
+def attempt[Task](work: Callable[[Task], Any], task: Task) -> tuple[TestbedError | None, Any]:
     """Calls `work` on a task. Returns (None, result), or (error, None) if it raised an exception
     other than `NoAnswer`."""
     try:

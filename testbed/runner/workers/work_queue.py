@@ -133,7 +133,7 @@ class WorkQueue:
                     else:
                         with suppress(OSError):  # the terminal is gone
                             getattr(self._progress, kind)(value)
-        except (EOFError, OSError):
+        except EOFError, OSError:
             self._dead.append((name, worker))
         except BaseException as error:
             self._errors.append(error)

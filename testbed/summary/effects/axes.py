@@ -250,7 +250,7 @@ def describe_axis_values(
     return f"{preposition or 'at'} {joint.join(f'{100 * value:.4g}%' for value in values)} {noun}"
 
 
-def group_by(items: Iterable[_T], key: Callable[[_T], Any]) -> list[list[_T]]:
+def group_by[T](items: Iterable[_T], key: Callable[[_T], Any]) -> list[list[_T]]:
     """Groups the items by their key, in the order in which the keys first occur."""
     groups: dict[Any, list[_T]] = {}
     for item in items:

@@ -29,7 +29,7 @@ def find_impurities(file: Path, agents: Collection[str] = purity.AGENTS) -> list
     read or parsed, because loading it reports that error."""
     try:
         return purity.find_impurities(file.read_bytes(), agents, calls=purity.DRAFT)
-    except (OSError, ValueError, SyntaxError, RecursionError, MemoryError):
+    except OSError, ValueError, SyntaxError, RecursionError, MemoryError:
         return []
 
 
@@ -55,7 +55,7 @@ def judge(
     variables = None if is_shipped else SharedVariables(plugin)
     try:
         result = diagnosis.Diagnosis() if is_shipped else diagnosis.diagnose(task)
-    except (OptionError, MemoryError):  # callers have their own messages for these
+    except OptionError, MemoryError:  # callers have their own messages for these
         raise
     except (Exception, SystemExit) as error:  # from a constructor, or a call of exit()
         return make_crash_report(plugin.path, error)

@@ -55,7 +55,7 @@ def check(pyodide: Path) -> None:
     """Raises `UsageError` if the folder has not the right version of Pyodide."""
     try:
         version = json.loads((pyodide / "package.json").read_text("utf-8"))["version"]
-    except (OSError, ValueError, KeyError):
+    except OSError, ValueError, KeyError:
         version = "none"
     if version != VERSION:
         raise UsageError(

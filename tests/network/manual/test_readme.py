@@ -44,7 +44,7 @@ def after_setup(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
     (folder / "apt-get").unlink(missing_ok=True)
     script = tmp_path_factory.mktemp("clone") / "setup.sh"
     text = (ROOT / "setup.sh").read_text()
-    script.write_text(text.replace(":/usr/sbin:/sbin", "").replace("/usr/bin/python3", "python3"))
+    script.write_text(re.sub(":/usr/sbin:/sbin|/usr(/local)?/bin/(?=python)", "", text))
     said = subprocess.run(["sh", script], env={"PATH": str(folder)}, capture_output=True, text=True)
     link(*re.findall(r"^setup:   ([\w.-]+): ", said.stderr, re.M))
     return {**os.environ, "PATH": str(folder)}

@@ -72,7 +72,7 @@ def _find_family(letter: str) -> str:
                 # matplotlib's cached list lacks the fonts that were installed after it was made.
                 font_manager.fontManager.addfont(file)
                 return font_manager.ttfFontProperty(font).name
-        except (OSError, RuntimeError, NotImplementedError):  # a damaged font, or one of bitmaps
+        except OSError, RuntimeError, NotImplementedError:  # a damaged font, or one of bitmaps
             continue
     return ""
 

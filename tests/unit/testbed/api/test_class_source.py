@@ -109,11 +109,7 @@ def test_a_local_subclass_of_a_shipped_protocol_runs_with_its_closure(tmp_path):
 
 def test_options_that_were_defined_again_do_not_replace_those_of_the_class(cell):
     few = cell(MESSAGES.replace("option(0,", "option(1,")).Few
-    if sys.version_info >= (3, 14):  # annotations are a function there, which knows its cell
-        assert "option(0," in class_source.make_source(few)
-    else:
-        with pytest.raises(testbed.UsageError, match="run the"):
-            class_source.make_source(few)
+    assert "option(0," in class_source.make_source(few)
 
 
 @pytest.mark.parametrize(

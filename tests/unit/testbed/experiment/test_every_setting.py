@@ -176,7 +176,7 @@ def drawn(table):
             made = faults.parse("test", [table])
             run = {"round_s": 1.0, "horizon_rounds": 20}
             sampling.check(made, graph, kind="dissemination", concurrent=1, **run)
-        except (UsageError, Notice):
+        except UsageError, Notice:
             return None
     return sampling.FaultSampler(made, graph, **run).draw(1, source=0)
 

@@ -71,6 +71,31 @@ def test_libraries_that_do_not_fit_end_with_the_command_that_works(
     assert said.removeprefix("system numpy, ") == f"testbed: {sys.executable} {remedy}"
 
 
+@pytest.mark.parametrize(
+    ("script", "has_venv", "said"),
+    [
+        ("import testbed", True, "restarted: -S mine.py a b\n"),
+        (
+            "exec('import testbed')",
+            True,
+            "Python 3.15; run: {}/.venv/bin/python -S mine.py 'a b'\n",
+        ),
+        ("import testbed", False, "is older than Python 3.15; run `make setup` in {}\n"),
+    ],
+)
+def test_an_old_python_hands_only_a_script_to_that_of_the_clone(script, has_venv, said, tmp_path):
+    run(tmp_path, "", "")
+    if has_venv:
+        python = tmp_path / ".venv/bin/python"
+        python.parent.mkdir()
+        python.write_text('#!/bin/sh\necho restarted: "$@" >&2')
+        python.chmod(0o755)
+    (tmp_path / "mine.py").write_text(f"import sys\nsys.version_info = (3, 11, 2)\n{script}")
+    command = [sys.executable, "-S", "mine.py", "a b"]
+    done = subprocess.run(command, cwd=tmp_path, env={}, capture_output=True, text=True)
+    assert done.stderr.endswith(said.format(tmp_path))
+
+
 def test_other_errors_keep_their_traceback(tmp_path: Path) -> None:
     assert "Traceback" in run(tmp_path, "import absent", "")
 
