@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, nullcontext
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Literal, cast
 
 from testbed import machine
 from testbed.api import result_classes
@@ -17,9 +17,8 @@ if TYPE_CHECKING:
     from testbed.reports.terminal.outcome import Outcome
     from testbed.runner.tasks import Task
 
-_T = TypeVar("_T")
-type _Protocol = "str | Path | type[Protocol]"
-type _Settings = "Mapping[str, Any] | str | Iterable[str]"
+type _Protocol = str | Path | type[Protocol]
+type _Settings = Mapping[str, Any] | str | Iterable[str]
 
 
 def run(
@@ -359,7 +358,7 @@ def compare(
         )
 
 
-def in_lab[T](function: Callable[[], _T]) -> _T:
+def in_lab[T](function: Callable[[], T]) -> T:
     """Calls a function in private namespaces, where an unprivileged user can start a `Network`.
 
     The function runs in a forked process, so it cannot change the caller's variables. Its result
@@ -390,7 +389,7 @@ def output_folder(path: str | Path = "results") -> Iterator[Path]:
         yield folder
 
 
-def _run_task[T](task: Task[_T], shown: bool) -> _T:
+def _run_task[T](task: Task[T], shown: bool) -> T:
     from testbed import progress
     from testbed.emulator import lab
 

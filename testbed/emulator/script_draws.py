@@ -18,15 +18,13 @@ from functools import partial
 from importlib.machinery import PathFinder
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any, TypeVar
+from typing import Any
 
 from agents.seeds import derive_seed
 from testbed.experiment.files.user_modules import is_installed
 from topologies import file_reader_hook
 from topologies.formats.wiring import Wiring
 from topologies.graph import Graph
-
-_Network = TypeVar("_Network", bound=Wiring | Graph)
 
 _PROCESS_SEED = secrets.randbits(32)
 """Without an experiment's seed, all cells must still get the same draws."""
@@ -167,7 +165,7 @@ def _call_after_import(name: str, callback: Callable[[Any], object]) -> None:
         sys.meta_path.insert(0, SimpleNamespace(find_spec=find_spec))
 
 
-def mark_if_drawn[Network: Wiring | Graph](network: _Network) -> _Network:
+def mark_if_drawn[Network: Wiring | Graph](network: Network) -> Network:
     """Returns the network, with a remark in `left_out` if its topology file has drawn random
     numbers."""
     if not (_remarks or any(generator.has_drawn() for generator in _generators)):

@@ -8,14 +8,12 @@ import os
 import pickle
 import sys
 from collections.abc import Callable
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from testbed.emulator import lab
 from testbed.emulator.kernel.child_process import ChildProcess, NoAnswer
 from testbed.errors import LabRefused
 from topologies.model.errors import GraphError
-
-_Result = TypeVar("_Result")
 
 _CHANGES = (
     *("os.remove", "os.rename", "os.rmdir", "os.truncate", "os.link", "os.symlink", "os.chmod"),
@@ -25,9 +23,7 @@ _CHANGES = (
 """Python's audit events for changing a file, and for starting a program, which could change one."""
 
 
-def call_isolated[Result](
-    in_lab: Callable[[], _Result], otherwise: Callable[[], _Result]
-) -> _Result:
+def call_isolated[Result](in_lab: Callable[[], Result], otherwise: Callable[[], Result]) -> Result:
     """Returns the result of `in_lab`, called in a lab. If the machine refuses a lab, returns that
     of `otherwise`, called in a child process."""
     try:

@@ -11,14 +11,12 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field, replace
 from functools import partial, wraps
-from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary
 
 if TYPE_CHECKING:
     import pandas as pd
 
-P = ParamSpec("P")
-Rows = TypeVar("Rows", "pd.DataFrame", "pd.Series[float]", "pd.Series[bool]")
 
 AMOUNTS = ("packets", "bytes", "data_packets", "data_bytes", "control_packets", "control_bytes")
 """The counts of a router or link. Bytes are those of IP packets, with their headers."""
@@ -154,7 +152,7 @@ class RunTables:
         return self.runs[~self.runs["voided"].astype(bool)]
 
 
-def cached_frame[**P, Rows: ("pd.DataFrame", "pd.Series[float]", "pd.Series[bool]")](
+def cached_frame[**P, Rows: (pd.DataFrame, pd.Series[float], pd.Series[bool])](
     compute: Callable[P, Rows],
 ) -> Callable[P, Rows]:
     """Caches the frame that a function computes from tables, because many metrics, claims and plots

@@ -7,7 +7,6 @@ import random
 import warnings
 from collections.abc import Callable, Iterable
 from dataclasses import replace
-from typing import TypeVar
 
 import numpy as np
 
@@ -23,7 +22,6 @@ from testbed.simulator.sandbox.watchdog import call_time_limit, describe_hang, t
 
 NODES, ROUNDS = payload_probe.NODES, payload_probe.ROUNDS
 """The size of the trial simulation: its maximum number of nodes, and its rounds."""
-_Result = TypeVar("_Result")
 
 
 def preflight_check(cells: Iterable[Cell]) -> None:
@@ -123,7 +121,7 @@ def _select_user_protocol_cells(cells: Iterable[Cell]) -> list[Cell]:
 
 
 @captured_output.capture_output()
-def _run_probe[Result](cell: Cell, probe: Callable[..., _Result]) -> _Result | None:
+def _run_probe[Result](cell: Cell, probe: Callable[..., Result]) -> Result | None:
     """Calls `probe` with the cell's protocol, its options and a few nodes in the cell's subnets,
     and returns the result. Returns None if the options do not fit so few nodes. Raises `UsageError`
     if the protocol hangs in the cell's own network."""

@@ -8,7 +8,7 @@ samples. The engines are models, so they can only support "verified (model)".
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 import pandas as pd
 
@@ -18,8 +18,6 @@ from testbed.simulator.rounds import counts, median, rumor, uniform
 from testbed.simulator.rounds.curves import InfectionCurves
 from testbed.simulator.rounds.parameters import EpidemicParameters
 from testbed.verdicts.selection import Arm
-
-T = TypeVar("T")
 
 FACTOR = {"quick": 1.0, "default": 2.0, "full": 10.0}
 """The factor for the number of runs that a claim asks for, by the variant of a validation."""
@@ -115,7 +113,7 @@ class ModelSampler:
             "srm_star", runs, conditions, lambda n, s: srm_star.sample(n, s, **conditions)
         )
 
-    def _draw_cached(
+    def _draw_cached[T](
         self, engine: str, runs: int, conditions: Mapping[str, Any], draw: Callable[[int, int], T]
     ) -> T:
         runs = self.runs(runs)

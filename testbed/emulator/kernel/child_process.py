@@ -17,12 +17,10 @@ import warnings
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import NoReturn, TypeVar, cast
+from typing import NoReturn, cast
 
 from testbed.emulator.kernel import namespaces
 from testbed.emulator.kernel.process_exit import ExitTimeout
-
-T = TypeVar("T")
 
 _AUTOGROUP = Path("/proc/self/autogroup")
 _POLL_S = 0.01

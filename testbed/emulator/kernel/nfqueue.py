@@ -449,7 +449,7 @@ def pack_verdict(
     return _pack_queue_message(_NFQNL_MSG_VERDICT, 0, ticket, number, body)
 
 
-type Held = tuple["HeaderQueue", bytes, bytes]
+type Held = tuple[HeaderQueue, bytes, bytes]
 """A packet's queue, its id and its IP header."""
 
 

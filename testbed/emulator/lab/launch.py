@@ -10,7 +10,7 @@ import tempfile
 import traceback
 from collections.abc import Callable
 from contextlib import closing
-from typing import TypeVar, cast
+from typing import cast
 
 from testbed import spelling
 from testbed.emulator.lab.relay import Method, Relay
@@ -20,8 +20,6 @@ from testbed.errors import LabError, LabRefused
 GRACE_S = 15.0
 """Seconds that the function in a lab has to save its results after a signal, before the lab is
 ended."""
-
-_Result = TypeVar("_Result")
 
 
 def run(main: Callable[[], int], *, shell: bool = False, grace_s: float = GRACE_S) -> int:
@@ -48,7 +46,7 @@ def _make_supervisor(shell: bool = False, grace_s: float = GRACE_S) -> Superviso
     return Supervisor(shell, grace_s)
 
 
-def call[Result](function: Callable[[], _Result], *outside: Method) -> _Result:
+def call[Result](function: Callable[[], Result], *outside: Method) -> Result:
     """Runs `function` in a new lab and returns its result, which must be picklable.
 
     An exception in the lab is raised here, with its traceback from the lab as a note, and warnings

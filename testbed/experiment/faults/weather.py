@@ -22,7 +22,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from agents.options import suggest_names
 from testbed.errors import Notice, UsageError
@@ -31,8 +31,6 @@ from topologies.graph import Graph, router_port
 from topologies.links.impairments import FIELDS, Impairment, parse_field_value
 from topologies.links.precedence import Layer, combine, make_layer
 from topologies.model.errors import GraphError
-
-T = TypeVar("T")
 
 NEEDED = ("time_s", "link")
 """The fields that each row must have."""

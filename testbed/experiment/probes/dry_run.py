@@ -20,7 +20,7 @@ from functools import cache
 from heapq import heappop, heappush
 from itertools import count
 from random import Random
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from agents import api, groups
 from agents.options import make
@@ -39,8 +39,6 @@ SILENT_ROUNDS = 40
 """A group that says it has stopped must stay silent for so long."""
 TIMEOUT_S = 5
 """Of processor time. A protocol that hangs is left to the real run, which says where."""
-
-_Result = TypeVar("_Result")
 
 
 @dataclass(frozen=True)
@@ -134,11 +132,11 @@ def shrink_groups(cell: Cell, max_nodes: int) -> tuple[tuple[range, ...], ...]:
     return tuple(tuple(map(shrink, graph.groups(node))) for node in kept)
 
 
-def call_in_child[Result](function: Callable[[Setup], _Result], setup: Setup) -> _Result | None:
+def call_in_child[Result](function: Callable[[Setup], Result], setup: Setup) -> Result | None:
     """Calls `function(setup)` in a child process, and returns its result; None if it failed or
     timed out. Results are cached."""
     try:
-        result: _Result = pickle.loads(_read_cached(function, setup))
+        result: Result = pickle.loads(_read_cached(function, setup))
     except EOFError, pickle.UnpicklingError:
         return None
     return result

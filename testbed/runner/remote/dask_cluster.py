@@ -28,7 +28,7 @@ from testbed.errors import TestbedError, UsageError
 from testbed.records import provenance
 from testbed.runner.remote import dask_worker, job_archive
 from testbed.runner.remote.job import Job
-from testbed.runner.workers.process_pool import Answer, Pool, Task
+from testbed.runner.workers.process_pool import Answer, Pool
 
 CONNECT_S = 10
 EXAMINE_S = 60
@@ -277,7 +277,7 @@ def _check_workers(
     return accepted
 
 
-class Cluster(Pool[Task]):
+class Cluster[Task](Pool[Task]):
     """Runs tasks on the workers of a cluster."""
 
     def __init__(

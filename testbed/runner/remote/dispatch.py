@@ -18,7 +18,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from testbed.errors import TestbedError, UsageError
 from testbed.experiment import Experiment
@@ -43,8 +43,6 @@ _FRUITLESS = 10
 
 _SAME = {"settings": "setting", "code": "code", "seed": "--seed", "name": "--name"}
 """What must be equal so that a command continues a job, in words."""
-
-_Answer = TypeVar("_Answer")
 
 
 @run_directory.expect_verdicts()
@@ -176,7 +174,7 @@ class _Reconnector:
     def ask(self, request: str, *arguments: str, data: bytes = b"") -> dict[str, Any]:
         return self.retry(lambda: self().ask(request, *arguments, data=data))
 
-    def retry(self, request: Callable[[], _Answer]) -> _Answer:
+    def retry[Answer](self, request: Callable[[], Answer]) -> Answer:
         """Returns the result of `request`, which is repeated if the connection breaks.
 
         If the first connection fails, that is an error at once.

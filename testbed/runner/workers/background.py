@@ -8,12 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from typing import TypeVar
 
 from testbed import machine
 from testbed.emulator.kernel.child_process import ChildProcess, NoAnswer, suppress_failures
-
-T = TypeVar("T")
 
 allowed = False
 """Only the command `testbed` forks for these tasks. A program that calls the library would load the

@@ -10,14 +10,10 @@ from collections.abc import Callable, Generator, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 from itertools import islice
-from typing import TypeVar
 
 from testbed.emulator.kernel.child_process import suppress_failures
 from testbed.errors import TestbedError
 from testbed.runner.workers.process_pool import Workers
-
-Item = TypeVar("Item")
-Result = TypeVar("Result")
 
 AHEAD = 3
 """Chunks for each process that may begin before the first one is done. More would keep processors

@@ -20,7 +20,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
 from multiprocessing.connection import wait
-from typing import Any, Self, TypeVar, cast
+from typing import Any, Self, cast
 
 from testbed import spelling
 from testbed.emulator import lab
@@ -29,9 +29,6 @@ from testbed.emulator.lab import GRACE_S
 from testbed.errors import TestbedError
 from testbed.records import atomic_files
 from testbed.runner.workers import plugin_exit
-
-Task = TypeVar("Task")
-Result = TypeVar("Result")
 
 
 @dataclass
@@ -85,7 +82,7 @@ class Pool[Task](ABC):
             yield from self.answers()
 
 
-class Workers(Pool[Task]):
+class Workers[Task](Pool[Task]):
     """A context manager. Processes that still run at its end are ended.
 
     Errors name a task by its `str`.

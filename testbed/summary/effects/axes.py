@@ -9,12 +9,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 from testbed.summary.rows import row_settings
 from testbed.summary.rows.cell_row import Row
-
-_T = TypeVar("_T")
 
 RIVALS = "protocol"
 """Stands for the axis in a comparison of rivals."""
@@ -250,9 +248,9 @@ def describe_axis_values(
     return f"{preposition or 'at'} {joint.join(f'{100 * value:.4g}%' for value in values)} {noun}"
 
 
-def group_by[T](items: Iterable[_T], key: Callable[[_T], Any]) -> list[list[_T]]:
+def group_by[T](items: Iterable[T], key: Callable[[T], Any]) -> list[list[T]]:
     """Groups the items by their key, in the order in which the keys first occur."""
-    groups: dict[Any, list[_T]] = {}
+    groups: dict[Any, list[T]] = {}
     for item in items:
         groups.setdefault(key(item), []).append(item)
     return [*groups.values()]
