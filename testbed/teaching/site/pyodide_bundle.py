@@ -14,11 +14,12 @@ from pathlib import Path
 
 from testbed.errors import UsageError
 
-VERSION = "0.29.5"
-SHA512 = "TkYrUv9m8QmfImADKRmpwZulL48E0uUaBSO+dvRQKyAJc0qh9gu7jn8btyHPh3NZm1r2IH2YrJhIr7Q2B9urAw=="
+VERSION = "314.0.8"
+"""Its first number is the version of Python that all modules of `find_modules` must support."""
+SHA512 = "74Wq1kXOC+CCEzAfxuRAO701nAcCMLjf8NrwvWpu8S41dVMXwXmLQ05dYB+F4e46AdnGo0oq7YHSVUpHsoarLQ=="
 """The checksum of that version's npm package, as `npm view pyodide@VERSION` gives it."""
 PYODIDE = (
-    *("pyodide.js", "pyodide.asm.js", "pyodide.asm.wasm", "pyodide-lock.json"),
+    *("pyodide.mjs", "pyodide.asm.mjs", "pyodide.asm.wasm", "pyodide-lock.json"),
     "python_stdlib.zip",
 )
 PROJECT = "project.zip"

@@ -6,7 +6,8 @@ const forms = [...document.querySelectorAll("form[data-chapter]")];
 const code = document.querySelector("#code");
 const start = document.querySelector("#start");
 const program = document.querySelector("#worker");
-const script = URL.createObjectURL(new Blob([program.textContent], { type: "text/javascript" }));
+// Pyodide needs a module worker, which Chromium does not start from a blob in a page opened from disk.
+const script = `data:text/javascript,${encodeURIComponent(program.textContent)}`;
 const files = Promise.all(program.dataset.files.split(" ").map(read)).then(Object.fromEntries);
 files.catch((error) => fail(error.message));
 const calm = matchMedia("(prefers-reduced-motion: reduce)");
@@ -27,7 +28,7 @@ async function read(name) {
 }
 
 function load() {
-  const made = new Worker(script);
+  const made = new Worker(script, { type: "module" });
   made.ready = false;
   made.question = null; // asked before Python had loaded
   made.onmessage = ({ data }) => {

@@ -1,4 +1,3 @@
-"use strict";
 addEventListener("unhandledrejection", ({ reason }) => { throw reason; }); // the page hears of it
 // Python in a worker, so that the page stays alive while a protocol runs. The first message has the
 // files that Python needs, by name; the others are questions.
@@ -8,10 +7,12 @@ onmessage = async ({ data: files }) => {
     const type = name.endsWith(".wasm") ? "application/wasm" : "application/octet-stream";
     return new Response(files[name], { headers: { "Content-Type": type } });
   };
-  for (const name of ["pyodide.js", "pyodide.asm.js"]) {
-    importScripts(URL.createObjectURL(new Blob([files[name]], { type: "text/javascript" })));
-  }
-  const python = await loadPyodide({ indexURL: "https://files.invalid/" }); // only `fetch` sees this address
+  const load = (name) => import(URL.createObjectURL(new Blob([files[name]], { type: "text/javascript" })));
+  const { loadPyodide } = await load("pyodide.mjs");
+  const python = await loadPyodide({
+    indexURL: "https://files.invalid/", // only `fetch` sees this address
+    createPyodideModule: (await load("pyodide.asm.mjs")).default,
+  });
   python.unpackArchive(files["project.zip"], "zip", { extractDir: "/project" });
   const answer = python.runPython(`
 import signal, sys

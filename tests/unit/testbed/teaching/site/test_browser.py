@@ -6,6 +6,7 @@ import inspect
 import json
 import subprocess
 from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -76,15 +77,21 @@ class Quiet(SimpleHTTPRequestHandler):
         pass
 
 
+@contextmanager
+def serve(folder: Path) -> Iterator[str]:
+    """Serves a folder on loopback; yields its address."""
+    with ThreadingHTTPServer(("127.0.0.1", 0), partial(Quiet, directory=str(folder))) as server:
+        Thread(target=server.serve_forever, daemon=True).start()
+        yield f"http://127.0.0.1:{server.server_port}/"
+        server.shutdown()
+
+
 @pytest.fixture
 def page(pyodide: Path, tmp_path: Path) -> Iterator[Page]:
     """The page in a browser, served on loopback."""
     folder = write(tmp_path / "site", pyodide).parent
-    with ThreadingHTTPServer(("127.0.0.1", 0), partial(Quiet, directory=str(folder))) as server:
-        Thread(target=server.serve_forever, daemon=True).start()
-        with opened(f"http://127.0.0.1:{server.server_port}/", tmp_path / "browser") as page:
-            yield page
-        server.shutdown()
+    with serve(folder) as address, opened(address, tmp_path / "browser") as page:
+        yield page
 
 
 def press(page: Page, chapter: str) -> str:
@@ -153,6 +160,19 @@ def test_an_endless_loop_can_be_stopped_and_an_error_selects_its_line(page: Page
     assert "Nothing ran" in page.do(
         "return document.querySelector('#own .chapter-result').textContent"
     )
+
+
+@pytest.mark.browser
+def test_the_worker_cannot_connect_to_another_server(page: Page, tmp_path: Path) -> None:
+    with serve(tmp_path) as address:
+        request = f"""fetch("{address}", {{ mode: "no-cors" }})
+            .then(() => postMessage("connected"), () => postMessage("blocked"));"""
+        outcome = page.do(f"""
+            const extended = script + encodeURIComponent({json.dumps(request)});
+            const made = new Worker(extended, {{ type: "module" }});
+            return new Promise((done) => {{ made.onmessage = ({{ data }}) => done(data); }});
+        """)
+    assert outcome == "blocked"
 
 
 @pytest.mark.browser

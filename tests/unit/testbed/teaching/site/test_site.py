@@ -226,6 +226,14 @@ def test_the_archive_has_all_that_the_browser_needs(site: Path, tmp_path: Path) 
     assert json.loads(done.stdout) == tried(WHISPER, tmp_path / "try")
 
 
+def test_the_modules_use_no_syntax_or_builtin_that_is_too_new_for_pyodide() -> None:
+    target = f"--target-version=py{pyodide_bundle.VERSION.partition('.')[0]}"
+    ruff = [sys.executable, "-m", "ruff", "check", "--isolated", "--no-cache", "--select=F821"]
+    files = pyodide_bundle.find_modules().values()
+    done = subprocess.run([*ruff, target, *files], capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
 def test_a_missing_or_other_pyodide_is_named_with_the_remedy(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
