@@ -236,7 +236,7 @@ def _collect_scope(value: Any) -> dict[str, Any]:
                 scope[name] = cell.cell_contents
             except ValueError:  # the variable has no value yet
                 continue
-    for name in ("__class__", "__classdict__"):  # Python's own cells, the second one from 3.14 on
+    for name in ("__class__", "__classdict__"):  # Python's own cells
         scope.pop(name, None)
     return scope
 

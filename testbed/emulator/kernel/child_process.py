@@ -42,7 +42,7 @@ class ChildProcess[T]:
         self._pipe = open(read, "rb")
         self._pid = 0
         try:
-            # Python 3.12 warns of threads. Those of Arrow and OpenBLAS are prepared for a fork.
+            # Python warns of threads. Those of Arrow and OpenBLAS are prepared for a fork.
             quiet = warnings.catch_warnings(action="ignore", category=DeprecationWarning)
             with _defer_signals(), quiet:
                 self._pid = os.fork()

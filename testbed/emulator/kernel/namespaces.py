@@ -1,7 +1,7 @@
 """System calls for namespaces, mounts and processes, and work inside one network namespace.
 
-Python has `os.setns` and `os.unshare` only since 3.12. Builds for old versions of libc, such as
-conda's, lack `os.pidfd_open`. Here all versions call libc, so that only one way needs tests. See
+The calls go through libc. The errors of `os.setns` and `os.unshare` do not name the call that
+failed, and builds of Python for old versions of libc, such as conda's, lack `os.pidfd_open`. See
 namespaces(7), setns(2), clone(2), pidfd_open(2).
 """
 

@@ -93,7 +93,7 @@ def main(host: str, command: Sequence[str] = (), run: str | None = None) -> int:
         )
     refusal, refuse = os.pipe()
     with warnings.catch_warnings():
-        # Python 3.12 warns about every fork in a process with threads. This one takes no lock
+        # Python warns about every fork in a process with threads. This one takes no lock
         # before the exec, so it is safe.
         warnings.simplefilter("ignore", DeprecationWarning)
         sys.stdout.flush()

@@ -91,7 +91,7 @@ class Supervisor:
         mask = signal.pthread_sigmask(signal.SIG_BLOCK, FORWARDED)
         try:
             with warnings.catch_warnings():
-                # Python 3.12 warns of any fork beside threads; see lab.run on threads.
+                # Python warns of any fork beside threads; see lab.run on threads.
                 warnings.simplefilter("ignore", DeprecationWarning)
                 self._child = os.fork()
             if not self._child:

@@ -150,7 +150,7 @@ def _read_cached(function: Callable[[Setup], object], setup: Setup) -> bytes:
 def read_from_child(function: Callable[[], object]) -> bytes:
     """Runs the function in a forked child, and returns its pickled result; empty if it failed."""
     reader, writer = os.pipe()
-    # Python 3.12 warns of a script's threads. The child ends by its timers if it meets their locks.
+    # Python warns of a script's threads. The child ends by its timers if it meets their locks.
     with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
         pid = os.fork()
     if pid == 0:

@@ -79,8 +79,8 @@ def _serve_jobs() -> int:
     """Forks a process for each job folder on standard input. Returns in each forked process with
     the job's exit status, and in the fork server with 0 when the worker has ended."""
     answers = os.dup(1)
-    # From 3.12 on, Python would warn in each job's log of the idle threads that libraries have
-    # started on import. The fork server runs no code in them.
+    # Python would warn in each job's log of the idle threads that libraries have started on
+    # import. The fork server runs no code in them.
     warnings.filterwarnings("ignore", r"This process .* is multi-threaded", DeprecationWarning)
     for line in sys.stdin:
         folder = Path(json.loads(line))

@@ -12,7 +12,7 @@ from testbed.simulator.events.queues import TRAINS, keeps_trains
 from testbed.simulator.memory_limit import check_memory, check_setting, free_bytes
 
 HOST_BYTES = 6_000
-"""Memory for a node with its protocol object. Push takes 4,543 bytes on Python 3.11
+"""Memory for a node with its protocol object. Push takes about 4,700 bytes
 (benchmarks/events.py); other protocols take more."""
 
 EVENT_BYTES = 130

@@ -14,7 +14,6 @@ import io
 import pickle
 import random
 import sys
-import warnings
 from collections.abc import Collection
 from pathlib import Path
 from struct import Struct
@@ -38,9 +37,8 @@ def take_snapshot(files: Collection[str]) -> bytes | None:
     pickler = _StatePickler(data, {module.__name__ for module in modules})
     pickler.waiting += [*modules, random.getstate(), np.random.get_state()]
     try:
-        with warnings.catch_warnings(action="ignore"):  # Python 3.12 warns of pickled iterators
-            while pickler.waiting:
-                pickler.dump(pickler.waiting.pop())
+        while pickler.waiting:
+            pickler.dump(pickler.waiting.pop())
     except Exception:
         return None
     return data.getvalue()

@@ -246,6 +246,6 @@ def test_more_loss_on_the_way_into_hosts_is_added_to_theirs() -> None:
 
 
 def test_a_wrapped_build_keeps_its_parameters() -> None:
-    """From Python 3.14 on, `wraps` does not copy annotations that were assigned."""
+    """`wraps` does not copy annotations that were assigned."""
     wrapped = wraps(star.build)(lambda **values: star.build(**values))
     assert describe(wrapped) == describe(star.build)
