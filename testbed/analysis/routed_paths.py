@@ -95,7 +95,7 @@ def _trace_shortest_routes(graph: Graph) -> Iterator[NDArray[np.int64]]:
             following = np.append(table.targets[table.target_of[receiver]].hops, -1)
         else:
             following, below = np.append(parents, -1), homes[receiver]
-            while (above := parents[below]) >= 0:
+            while (above := int(parents[below])) >= 0:
                 following[above], below = below, above
         following[homes[receiver]] = -1
         hops = [starts]

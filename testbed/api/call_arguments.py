@@ -226,9 +226,10 @@ _MOST_VALUES = 100_000
 
 def _find_load_error(asked: dict[str, Any], settings: Sequence[str]) -> str:
     """Returns why the experiment is refused with these settings, or "" if it loads."""
+    changed: dict[str, Any] = asked | {"settings": settings}
     try:
         with warnings.catch_warnings(action="ignore"):  # the real call repeats them
-            loader.load(**asked | {"settings": settings}, reread=False)
+            loader.load(**changed, reread=False)
     except UsageError as error:
         return str(error)
     return ""

@@ -185,7 +185,7 @@ class Claim:
                         *([part] if part in self.parts else []),
                         because=f"it assumes that {assumption.text}{details}",
                     )
-                    stated = _make_arm_fields(arm) | {"runs": 0, "voided": 0}
+                    stated: dict[str, Any] = _make_arm_fields(arm) | {"runs": 0, "voided": 0}
                     return replace(
                         finding, assumption=assumption.text, assumption_details=details, **stated
                     )

@@ -61,7 +61,8 @@ def list_sources(arm: Arm, nodes: int) -> tuple[int, ...]:
     sources = arm.values("chosen_source", nodes)
     if (is_drawn := np.isnan(sources)).all():
         return ()
-    spaced = (np.arange(is_drawn.sum()) + 0.5) * nodes / max(1, is_drawn.sum())
+    drawn = int(is_drawn.sum())
+    spaced = (np.arange(drawn) + 0.5) * nodes / max(1, drawn)
     return tuple(sorted(map(int, [*sources[~is_drawn], *spaced])))
 
 

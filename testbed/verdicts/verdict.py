@@ -309,7 +309,7 @@ def _make_verdict(
     level = 1 - 2 * step.alpha
     measured = finding.measured
     low, high = measured.interval(level) if measured else estimates.Interval(math.nan, math.nan)
-    decided = {
+    decided: dict[str, Any] = {
         "conditions": dict(finding.conditions),
         "measured": measured.value if measured else math.nan,
         "p_refute": refute.p,

@@ -25,11 +25,12 @@ def get_run_column(tables: RunTables, column: str) -> pd.Series[Any]:
 def look_up_runs(values: pd.Series[float], runs: ArrayLike) -> NDArray[np.float64]:
     """Looks up each run number of `runs` in `values`, which is indexed by run. Gives NaN for a run
     that is not there."""
-    return np.append(values.to_numpy(float), np.nan)[_find_positions(values, runs)]
+    padded: NDArray[np.float64] = np.append(values.to_numpy(float), np.nan)
+    return padded[_find_positions(values, runs)]
 
 
 def count_per_run(
-    tables: RunTables, runs: ArrayLike, weights: ArrayLike | None = None
+    tables: RunTables, runs: ArrayLike, weights: NDArray[Any] | pd.Series[Any] | None = None
 ) -> pd.Series[float]:
     """Counts how often each run occurs in `runs`, the column `run` of some table. With `weights`,
     sums these instead."""

@@ -111,7 +111,7 @@ def _predict_part(part: str, conditions: Mapping[str, Any]) -> float:
         if part == SYNCHRONOUS and n > LARGEST:
             return 1.0
         times = (
-            np.array([_predict_last_round(n, fan_out)])
+            np.array([_predict_last_round(n, fan_out)], dtype=float)
             if part == SYNCHRONOUS
             else _compute_probe_times(n, fan_out)
         )

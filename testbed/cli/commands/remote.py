@@ -152,7 +152,8 @@ def run(
     target = machines.find(machine)
 
     def load(more: Sequence[str]) -> experiment.Experiment:
-        return experiment.load(**asked | {"settings": [*asked["settings"], *more]})
+        changed: dict[str, Any] = asked | {"settings": [*asked["settings"], *more]}
+        return experiment.load(**changed)
 
     with use_seed(seed := choose_seed(seed, continues=resume)):
         loaded = load_with_needed_sizes(load, engine="")

@@ -67,8 +67,11 @@ class Axis:
                 f"{_format_axis_name(self.key)}: give the number of points in the range, such as "
                 f"{self.low:g}..{self.high:g}/5, or add {random}"
             )
-        space = np.geomspace if self.log else np.linspace
-        return list(dict.fromkeys(map(self._round_value, space(self.low, self.high, self.steps))))
+        if self.log:
+            points = np.geomspace(self.low, self.high, self.steps)
+        else:
+            points = np.linspace(self.low, self.high, self.steps)
+        return list(dict.fromkeys(map(self._round_value, points)))
 
     def at(self, share: float) -> Any:
         """Returns the value at a position in [0, 1) along the axis."""

@@ -37,7 +37,8 @@ def distinct_hits(
             left = ups - position if position < hits else others - ups - (position - hits)
             chance *= np.maximum(left, 0.0) / (others - position)
         drawn[:, hits] = chance
-    return drawn @ _make_thinning_matrix(fan_out, success_ratio)
+    reached: Floats = drawn @ _make_thinning_matrix(fan_out, success_ratio)
+    return reached
 
 
 def compute_miss_probability(

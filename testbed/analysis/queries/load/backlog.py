@@ -77,8 +77,8 @@ def compute_host_backlogs(tables: RunTables) -> pd.DataFrame:
     frame: pd.DataFrame = sends[["run", "host"]].assign(
         bytes=sends["bytes"] * share, packets=sends["packets"] * share
     )
-    frame = frame[share > 0].groupby(["run", "host"], as_index=False).sum()
-    return frame
+    by_host: pd.DataFrame = frame[share > 0].groupby(["run", "host"], as_index=False).sum()
+    return by_host
 
 
 @cached_frame

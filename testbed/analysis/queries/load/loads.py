@@ -80,7 +80,8 @@ class CellLoad:
     def per_multicast(self, column: str) -> Floats:
         """Returns the counts in a column divided by the multicasts sent; NaN if none was sent, and
         in saturated runs."""
-        return self._get_cost_counts(column) / np.where(self.multicasts, self.multicasts, np.nan)
+        multicasts: Floats = np.where(self.multicasts, self.multicasts, np.nan)
+        return self._get_cost_counts(column) / multicasts
 
     def per_round(self, column: str) -> Floats:
         """Returns the counts in a column as rates per round and run. NaN for measurements outside

@@ -131,4 +131,5 @@ def _resample(intervals: pd.DataFrame, column: str, edges_s: Floats) -> Floats:
         times_s, totals = times_s[:-1], totals[:-1]
     slack_s = _SLACK * edges_s[1]
     is_inside = (edges_s >= times_s[0] - slack_s) & (edges_s <= times_s[-1] + slack_s)
-    return np.diff(np.where(is_inside, np.interp(edges_s, times_s, totals), np.nan))
+    at_edges: Floats = np.where(is_inside, np.interp(edges_s, times_s, totals), np.nan)
+    return np.diff(at_edges)

@@ -111,12 +111,12 @@ def average_last_notes(tables: RunTables, name: str) -> pd.Series[float]:
     return means.reindex(tables.runs["run"]).astype(float)
 
 
-def count_states_at(tables: RunTables, run: int, times_ns: Times) -> Times:
+def count_states_at(tables: RunTables, run: int, times_ns: Times) -> NDArray[np.int64]:
     """Returns how many different states the nodes of a run have at each of the times."""
     rows = tabulate_states(tables)
     rows = rows[rows["run"] == run]
     last = rows.pivot_table(index="time_ns", columns="host", values="state", aggfunc="last")
-    distinct = np.concatenate([[0], last.ffill().nunique(axis=1).to_numpy()])
+    distinct: NDArray[np.int64] = np.concatenate([[0], last.ffill().nunique(axis=1).to_numpy()])
     return distinct[np.searchsorted(last.index.to_numpy(), times_ns, side="right")]
 
 

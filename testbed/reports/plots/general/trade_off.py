@@ -179,7 +179,7 @@ class TradeOffPlot(drawing.Plot):
         for series in group_cells(cells, (*self.layout.hue, *self.layout.shade)).values():
             if self.layout.has_curves:
                 curve = [cell for cell, *_ in group_cells(series, self.layout.x).values()]
-                style = self.styles[curve[0]] | {"marker": "", "gid": "curve"}
+                style: marks.Style = self.styles[curve[0]] | {"marker": "", "gid": "curve"}
                 axes.plot(*self._list_values(curve, x, y), **style)
             self._draw_points(axes, series, x, y)
         ringed_cells = [cell for cell in cells if cell in unbeaten]

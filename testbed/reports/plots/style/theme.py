@@ -405,8 +405,9 @@ def draw_intervals(
     numbers = [(mean.value, *mean.interval(LEVEL)) for mean in means]
     middle, low, high = np.array(numbers, dtype=float).reshape(-1, 3).T
     style: dict[str, Any] = {"marker": look.marker, "ls": look.line, "color": look.colour}
+    style |= {"capsize": 3, **more}
     errors = np.abs([middle - low, high - middle])
-    return axes.errorbar(at, middle, yerr=errors, **(style | {"capsize": 3} | more))
+    return axes.errorbar(at, middle, yerr=errors, **style)
 
 
 def append_unit(words: str, metric: str) -> str:
