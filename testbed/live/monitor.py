@@ -415,7 +415,8 @@ class Monitor:
                             self._extract_opinions(piece) if self.detects_failures else ()
                         )
                 self.datagrams.add(records, hosts)
-                self._unsampled_late_ns.append(records["value"][np.isin(records["event"], _TIMED)])
+                is_timed = np.isin(records["event"], _TIMED)
+                self._unsampled_late_ns.append(records["value"][is_timed])
             for path, size in self._offsets.items():
                 _free_trace_prefix(path, size)
 

@@ -241,7 +241,8 @@ def sends_to_last_infection(tables: RunTables) -> pd.Series[float]:
     infecting_sends = np.flatnonzero(
         (peer == look_up_runs(receiver, run)) & (host == look_up_runs(sender, run))
     )
-    positions_in_run = infecting_sends - np.searchsorted(run, run[infecting_sends]) + 1.0
+    run_starts = np.searchsorted(run, run[infecting_sends])
+    positions_in_run = infecting_sends - run_starts + 1.0
     counts = (
         _select_last_by_run(positions_in_run, run[infecting_sends])
         .reindex(last_ns.index)

@@ -92,7 +92,8 @@ def _count_router_packets(
     if graph.lan == "routed":
         sums = (links.groupby(end)["packets"].sum() for end in ("source", "target"))
         on_links = [routers["router"].map(each).fillna(0).to_numpy(float) for each in sums]
-        packets = np.minimum(packets, np.maximum(*on_links))
+        busier = np.maximum(*on_links)
+        packets = np.minimum(packets, busier)
     return zip(routers["label"], packets, strict=True)
 
 

@@ -140,7 +140,8 @@ def _estimate_ordering_wait_ms(link: Impairment) -> float:
 def _is_routed(sends: pd.DataFrame, graph: Graph) -> pd.Series[bool]:
     subnet = np.unique([host.subnet for host in graph.hosts], return_inverse=True)[1]
     peers = sends["peer"].clip(0, graph.nodes - 1)
-    return pd.Series((sends["peer"] < 0) | (subnet[sends["host"]] != subnet[peers]))
+    leaves_subnet = subnet[sends["host"]] != subnet[peers]
+    return pd.Series((sends["peer"] < 0) | leaves_subnet)
 
 
 def _find_peak_loads(

@@ -105,8 +105,10 @@ def read_cell_loads(tables: RunTables, kind: Kind) -> Iterator[CellLoad]:
     ends = np.searchsorted(batch, table["batch"].to_numpy(int)) + table["part"].to_numpy(int)
     measured, starts, sizes = np.unique(ends, return_index=True, return_counts=True)
     least = single_runs.compute_min_rounds(tables)
-    for number in np.unique(cell[measured[usable[measured]]]):
-        in_cell = (cell[measured] == number) & usable[measured]
+    cell_of, is_usable = cell[measured], usable[measured]
+    numbers = cell_of[is_usable]
+    for number in np.unique(numbers):
+        in_cell = (cell_of == number) & is_usable
         rows, batches = starts[in_cell, None] + np.arange(sizes[in_cell][0]), measured[in_cell]
         counted = dict(zip(batch[batches], runs[batches], strict=True))
         load = CellLoad(int(number), table, rows, batches, int(sum(counted.values())))
@@ -144,7 +146,9 @@ def _compute_window_shares(tables: RunTables, load: CellLoad) -> Floats:
         outcomes.is_in_rate_window(tables).to_numpy(),
     )
     ends = load.batches + 1
-    starts = np.maximum(np.append(0, ends[:-1]), np.searchsorted(batch, batch[load.batches]))
+    previous_ends = np.append(0, ends[:-1])
+    batch_starts = np.searchsorted(batch, batch[load.batches])
+    starts = np.maximum(previous_ends, batch_starts)
     before = np.append(0, np.cumsum(inside))
     shares: Floats = (before[ends] - before[starts]) / (ends - starts)
     return shares[:, None]

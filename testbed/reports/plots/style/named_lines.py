@@ -114,7 +114,8 @@ def draw(
             entries.append((artist, label))
         if named and len(line.low):
             reach = np.array([line.low, line.high])
-            bars = np.nan_to_num(np.abs(reach - np.array(line.y)))
+            offsets = reach - np.array(line.y)
+            bars = np.nan_to_num(np.abs(offsets))
             axes.errorbar(line.x, line.y, yerr=bars, fmt="none", ecolor=colour, capsize=3, lw=1.2)
     if names and lines and theme.paper_size() == "column":  # no room beside the axes
         text_fitting.add_legend_above_axes(axes, [(line, rename(text)) for line, text in entries])
