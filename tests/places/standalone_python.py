@@ -6,16 +6,25 @@ import hashlib
 import json
 import shutil
 import subprocess
+import sys
 import tarfile
 from pathlib import Path
 
 import pytest
 
 from tests.places.minimal_debian import CACHE, Debian
-from tests.vm import emulated
+
+NEEDED = "{}.{}".format(*sys.version_info)
+"""The version that setup.sh fetches, which is that of every .venv."""
 
 RELEASES = "https://github.com/astral-sh/python-build-standalone/releases/download"
 """The start of an address, which uv replaces with that of the mirror."""
+
+MIRROR = "/python-mirror"
+UV_SETTINGS = f"""
+python-install-mirror = "file://{MIRROR}"
+python-downloads-json-url = "{MIRROR}/list.json"
+"""
 
 CONTROL = """Package: python3
 Version: {version}
@@ -51,16 +60,18 @@ def install_as_only_python(debian: Debian, version: str) -> None:
     debian.as_root("dpkg-deb -b /tmp/python3 && dpkg -i /tmp/python3.deb && apt-mark hold python3")
 
 
-def mirror(version: str, site: Path) -> dict[str, str]:
-    """Serves a Python on loopback in the form of uv's. Returns the variables that send uv there.
+def add_mirror(root: Path) -> None:
+    """Gives the Debian in a folder a mirror with the Python that setup.sh fetches, and sends the uv
+    of every user there.
 
     uv knows the hashes of its own downloads, so it also gets a list with the hash of this one.
     """
-    place, archive = of_conda_forge(version), CACHE / f"python{version}.tar.gz"
+    place, archive = of_conda_forge(NEEDED), CACHE / f"python{NEEDED}.tar.gz"
     if not archive.exists():
         with tarfile.open(f"{archive}.partial", "w:gz", compresslevel=1) as packed:
-            packed.add(place, "python")
+            packed.add(place, "python", filter=_omit_bytecode)
         Path(f"{archive}.partial").rename(archive)
+    site = Path(f"{root}{MIRROR}")
     (site / "1").mkdir(parents=True)
     shutil.copy(archive, site / "1" / "python.tar.gz")
     told = subprocess.check_output([place / "bin" / "python3", "--version"], text=True).split()[1]
@@ -76,8 +87,10 @@ def mirror(version: str, site: Path) -> dict[str, str]:
         "sha256": hashlib.sha256(archive.read_bytes()).hexdigest(),
     }
     (site / "list.json").write_text(json.dumps({f"cpython-{told}-linux-x86_64-gnu": download}))
-    address = emulated.served(site)
-    return {
-        "UV_PYTHON_INSTALL_MIRROR": address,
-        "UV_PYTHON_DOWNLOADS_JSON_URL": f"{address}/list.json",
-    }
+    (root / "etc/uv").mkdir()
+    (root / "etc/uv/uv.toml").write_text(UV_SETTINGS)
+
+
+def _omit_bytecode(member: tarfile.TarInfo) -> tarfile.TarInfo | None:
+    """uv leaves it to the user to compile the standard library."""
+    return None if member.name.endswith("/__pycache__") else member

@@ -15,12 +15,11 @@ import pytest
 
 from tests import containers, kernel_features
 from tests.pages import SEED, VALIDATE
-from tests.places import standalone_python
+from tests.places.standalone_python import NEEDED, of_conda_forge
 
 pytestmark = [pytest.mark.places, pytest.mark.timeout(1800)]
 
 ROOT = Path(__file__).parents[2]
-PYTHONS = ("3.11", "3.12", "3.13", "3.14")
 SMALL = ("latency", "--protocol", "push", "--set", "nodes=8", "--repeats", "2", "--seed", "1")
 
 
@@ -48,19 +47,15 @@ def first_results(clone: Path, python: Path) -> None:
         assert "results:" in done(".venv/bin/testbed", command, *SMALL, folder=clone)
 
 
-@pytest.mark.parametrize("version", PYTHONS)
-def test_a_python_of_conda_forge(version: str, clone: Path) -> None:
-    first_results(clone, standalone_python.of_conda_forge(version) / "bin" / "python")
+def test_a_python_of_conda_forge(clone: Path) -> None:
+    first_results(clone, of_conda_forge(NEEDED) / "bin" / "python")
 
 
-@pytest.mark.parametrize("version", PYTHONS)
-def test_a_python_of_uv(version: str, clone: Path) -> None:
+def test_a_python_of_uv(clone: Path) -> None:
     find = (Path(sys.prefix, "bin", "uv"), "python", "find", "--managed-python")
-    found = subprocess.run(
-        [*find, "--no-python-downloads", version], capture_output=True, text=True
-    )
+    found = subprocess.run([*find, "--no-python-downloads", NEEDED], capture_output=True, text=True)
     if found.returncode:
-        pytest.skip(f"uv has no such Python here: uv python install {version}")
+        pytest.skip(f"uv has no such Python here: uv python install {NEEDED}")
     first_results(clone, Path(found.stdout.strip()))
 
 

@@ -1,6 +1,6 @@
 """The commands of the README and the tutorial, word for word, as a plain user with sudo on a
-minimal Debian. Only a seed is added, to validations. No test installs anything there.
-`tests/vm/test_machine.py` runs Vagrant's commands.
+minimal Debian. Only a seed is added, to validations. No test installs anything there,
+but uv downloads its Python from a local mirror. `tests/vm/test_machine.py` runs Vagrant's commands.
 
 `pytest -s -m places tests/places/test_pages.py -k debian13` shows the end of each command's output,
 and its time. Variables that begin with `TESTBED_` are passed on. The tests see the last commit.
@@ -32,7 +32,7 @@ def debian(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Debian]:
     debian = Debian(SUITES[request.param], tmp_path / "debian")
     if request.param == "python310":
         standalone_python.install_as_only_python(debian, "3.10")
-        debian.variables |= standalone_python.mirror("3.13", tmp_path / "mirror")
+    standalone_python.add_mirror(debian.root)
     yield debian
     shutil.rmtree(debian.root)  # a gigabyte
 
@@ -47,8 +47,6 @@ def follow(page: str, debian: Debian) -> None:
         elif not step.command.startswith(("vagrant ", *OWN_TESTS)):
             seed = f" {pages.SEED}" if step.command.startswith("testbed validate") else ""
             done = debian.attempt(sourced + step.command + seed, step.typed)
-            if remedy := re.fullmatch(r"testbed: \S+ is too old; run: (.*)\n", done.stdout):
-                done = debian.attempt(remedy[1], step.typed)
             said = done.stdout
             assert done.returncode == 0, f"{step.command}\n{said}"
             # Mininet's command line goes on after a command that failed.
@@ -111,8 +109,7 @@ def test_make_test_is_green(debian: Debian) -> None:
 
 @pytest.mark.parametrize("debian", ["python310"], indirect=True)
 def test_a_python_that_cannot_be_fetched_leaves_a_command_that_fetches_it(debian: Debian) -> None:
-    good = debian.variables["UV_PYTHON_INSTALL_MIRROR"]
-    failed = debian.attempt(f"UV_PYTHON_INSTALL_MIRROR={good}/empty make setup")
+    failed = debian.attempt("UV_PYTHON_INSTALL_MIRROR=file:///empty make setup")
     assert failed.returncode and "/usr/bin/python3 is Python 3.10" in failed.stdout
     (command,) = re.findall(r"^setup:   (\S*uv python install .*)", failed.stdout, re.M)
     debian.output(command)

@@ -16,6 +16,7 @@ import pytest
 from testbed.emulator import lab
 from testbed.records import run_directory
 from tests import pages
+from tests.places import standalone_python
 from tests.vm import emulated
 
 pytestmark = [pytest.mark.vm, pytest.mark.timeout(5400)]
@@ -31,6 +32,7 @@ def folder(tmp_path: Path) -> Iterator[Path]:
 
 def test_a_libvirt_machine_works_through_its_life_cycle(folder: Path) -> None:
     root, guest = emulated.made(folder, emulated.LIBVIRT, emulated.CLOUD_IMAGE)
+    standalone_python.add_mirror(guest)
     emulated.cloud_image(guest, folder / "site")
 
     def in_a_lab() -> None:
@@ -46,6 +48,7 @@ def test_a_libvirt_machine_works_through_its_life_cycle(folder: Path) -> None:
 
 def test_a_container_works_through_its_life_cycle(folder: Path) -> None:
     root, guest = emulated.made(folder, emulated.PODMAN, ("apt-utils",))
+    standalone_python.add_mirror(guest)
     with emulated.with_podman(root, guest) as computer:
         computer.vagrant("up", "--provider", "docker")
         assert "no installed boxes" in computer.vagrant("box", "list")
