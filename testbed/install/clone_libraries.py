@@ -13,6 +13,7 @@ from __future__ import annotations
 import os
 import shlex
 import sys
+from importlib import import_module
 from importlib.machinery import PathFinder
 from traceback import walk_stack
 from types import TracebackType
@@ -56,7 +57,7 @@ def install() -> None:
     works. Does nothing inside .venv, or if there is none. A Python that is too old ends here."""
     if sys.version_info < _OLDEST_PYTHON and sys.platform != "emscripten":  # Pyodide may be older
         _leave_old_python()
-    if not _VENV.is_dir() or os.path.realpath(sys.prefix) == os.path.realpath(_VENV):
+    if not _VENV.is_dir() or _is_python_of_venv():
         return
     if _FOLDER.is_dir():
         sys.meta_path.insert(0, _Finder)
@@ -73,12 +74,20 @@ def install() -> None:
     sys.excepthook = explain
 
 
+def _is_python_of_venv() -> bool:
+    """The path counts too: in a damaged .venv, Python has another prefix, and would be started
+    again without end."""
+    is_same_prefix = os.path.realpath(sys.prefix) == os.path.realpath(_VENV)
+    return is_same_prefix or sys.executable == str(_VENV / "bin/python")
+
+
 def _leave_old_python() -> NoReturn:
     """Starts a script again with the Python of .venv. Other programs, such as a notebook, would
     lose their state, so they get the command in an error."""
+    import_module("agents.sudo_caches")  # root has just cached these modules in the user's clone
     problem = "is older than Python {}.{}".format(*_OLDEST_PYTHON)
     command = _make_venv_command()
-    if not os.path.exists(command[0]) or os.path.realpath(sys.prefix) == os.path.realpath(_VENV):
+    if not os.path.exists(command[0]) or _is_python_of_venv():
         sys.exit(f"testbed: {sys.executable} {problem}; run `make setup` in {commit.REPOSITORY}")
     callers = [
         frame
@@ -86,7 +95,8 @@ def _leave_old_python() -> NoReturn:
         if "importlib" not in frame.f_code.co_filename
         and frame.f_globals.get("__name__", "").partition(".")[0] != "testbed"
     ]
-    if len(callers) == 1 and os.path.isfile(callers[0].f_code.co_filename):
+    # The command does not find a script that has changed its working directory.
+    if len(callers) == 1 and os.path.isfile(sys.argv[0]):
         sys.stdout.flush()
         os.execv(command[0], command)
     sys.exit(_format_remedy(problem))

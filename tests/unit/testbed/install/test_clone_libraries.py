@@ -20,6 +20,8 @@ def run(clone: Path, script: str, system: str, version: str = VERSION) -> str:
     (clone / "testbed/install").mkdir(parents=True)
     for name in "install/commit.py", "install/clone_libraries.py":
         shutil.copy(ROOT / "testbed" / name, clone / "testbed" / name)
+    (clone / "agents").mkdir()
+    shutil.copy(ROOT / "agents/sudo_caches.py", clone / "agents")
     start = "from testbed.install import clone_libraries\nclone_libraries.install()"
     (clone / "testbed/__init__.py").write_text(start)
     places = {
@@ -80,6 +82,11 @@ def test_libraries_that_do_not_fit_end_with_the_command_that_works(
             True,
             "Python 3.15; run: {}/.venv/bin/python -S mine.py 'a b'\n",
         ),
+        (
+            "import os; os.chdir('/'); import testbed",
+            True,
+            "Python 3.15; run: {}/.venv/bin/python -S mine.py 'a b'\n",
+        ),
         ("import testbed", False, "is older than Python 3.15; run `make setup` in {}\n"),
     ],
 )
@@ -94,6 +101,34 @@ def test_an_old_python_hands_only_a_script_to_that_of_the_clone(script, has_venv
     command = [sys.executable, "-S", "mine.py", "a b"]
     done = subprocess.run(command, cwd=tmp_path, env={}, capture_output=True, text=True)
     assert done.stderr.endswith(said.format(tmp_path))
+
+
+OLD_SCRIPT = "import sys\nsys.version_info = (3, 11, 2)\nimport testbed"
+
+
+def test_an_old_python_in_a_damaged_venv_is_started_only_once(tmp_path: Path) -> None:
+    run(tmp_path, "", "")
+    python = tmp_path / ".venv/bin/python"
+    python.parent.mkdir()
+    python.symlink_to(os.path.realpath(sys.executable))  # and there is no pyvenv.cfg
+    (tmp_path / "mine.py").write_text(OLD_SCRIPT)
+    command = [sys.executable, "-S", "mine.py"]
+    done = subprocess.run(command, cwd=tmp_path, env={}, capture_output=True, text=True, timeout=30)
+    assert done.stderr.startswith(f"testbed: {python} is older than Python 3.15; run `make setup`")
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_an_old_python_under_sudo_leaves_no_files_of_root(tmp_path: Path) -> None:
+    run(tmp_path, "", "")
+    (tmp_path / "mine.py").write_text(OLD_SCRIPT)
+    for cache in list(tmp_path.rglob("__pycache__")):
+        shutil.rmtree(cache)
+    for path in (tmp_path, *tmp_path.rglob("*")):
+        os.chown(path, 1, 1)
+    sudo = {"SUDO_UID": "1", "SUDO_GID": "1"}
+    subprocess.run([sys.executable, "-S", "mine.py"], cwd=tmp_path, env=sudo, capture_output=True)
+    assert list(tmp_path.glob("testbed/install/__pycache__/*"))
+    assert [path for path in tmp_path.rglob("*") if path.stat().st_uid == 0] == []
 
 
 def test_other_errors_keep_their_traceback(tmp_path: Path) -> None:
