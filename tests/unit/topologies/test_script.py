@@ -119,7 +119,7 @@ def old_python(version: str) -> str:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("version", ["3.8", "3.9", "3.10"])
+@pytest.mark.parametrize("version", ["3.8", "3.11", "3.13"])
 def test_an_old_python_enters_the_environment_or_names_the_remedy(
     version: str, tmp_path: Path
 ) -> None:
@@ -129,6 +129,11 @@ def test_an_old_python_enters_the_environment_or_names_the_remedy(
     done = subprocess.run(command, capture_output=True, text=True)
     assert done.returncode == 1
     assert "too old" in done.stderr and done.stderr.endswith("; run `make setup`\n")
+    subprocess.run([command[0], "-m", "venv", "--without-pip", tmp_path / ".venv"], check=True)
+    outdated = subprocess.run(command, capture_output=True, text=True)
+    assert outdated.stderr.startswith(f"two_subnets: {tmp_path}/.venv/bin/python is Python 3.")
+    assert outdated.stderr.endswith(", which is too old; run `make setup`\n")
+    shutil.rmtree(tmp_path / ".venv")
     (tmp_path / ".venv").mkdir()
     python_in(tmp_path / ".venv")
     assert "--loss-ratio" in subprocess.check_output(command, text=True)
