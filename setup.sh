@@ -6,8 +6,8 @@
 #   sh setup.sh --packages      only lists the missing packages, as `testbed setup` does
 #
 # You can run it again at any time. It only installs what is missing, and takes a fraction of a
-# second if nothing is. PYTHON=/path/to/python selects the interpreter. If no suitable Python is found,
-# uv fetches one into .venv-python. Your pip configuration is used, including its mirrors and
+# second if nothing is. PYTHON=/path/to/python selects the interpreter. If no suitable Python is
+# found, uv fetches one into .venv-python. Your pip configuration is used, including its mirrors and
 # certificates. macOS only supports simulation, so it needs no system packages or GNU tools.
 set -eu
 
@@ -315,7 +315,7 @@ make_environment() {
         fail ".venv: belongs to another user; remove it first: sudo rm -rf '$root/.venv'"
     fi
     rm -rf .venv-old
-    size="about 180 MB of libraries to fetch, 0.7 GB on disk"
+    size="about 190 MB of libraries to fetch, 0.7 GB on disk"
     [ "$locks" != "$all_locks" ] || size="about 270 MB of libraries to fetch, 1.0 GB on disk"
     if is_sound; then
         doing="updating .venv; in total $size"
