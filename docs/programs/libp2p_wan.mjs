@@ -1,9 +1,9 @@
 // A gossipsub peer that subscribes only when it is connected to all others, so that its mesh does not favour near peers.
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { gossipsub } from '@chainsafe/libp2p-gossipsub'
-import { noise } from '@chainsafe/libp2p-noise'
-import { yamux } from '@chainsafe/libp2p-yamux'
+import { gossipsub } from '@libp2p/gossipsub'
+import { noise } from '@libp2p/noise'
+import { yamux } from '@libp2p/yamux'
 import { identify } from '@libp2p/identify'
 import { tcp } from '@libp2p/tcp'
 import { multiaddr } from '@multiformats/multiaddr'
@@ -21,6 +21,7 @@ const node = await createLibp2p({
   connectionManager: {
     maxIncomingPendingConnections: 100,
     dialTimeout: TIMEOUT_MS,
+    addressDialTimeout: TIMEOUT_MS,
     inboundUpgradeTimeout: TIMEOUT_MS,
     inboundStreamProtocolNegotiationTimeout: TIMEOUT_MS,
     outboundStreamProtocolNegotiationTimeout: TIMEOUT_MS
