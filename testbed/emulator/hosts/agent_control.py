@@ -351,6 +351,8 @@ class AgentControl:
             self._exited_nodes |= {*crashed_nodes}
         elif nodes_to_restart := sorted(previously_ready_nodes.intersection(crashed_nodes)):
             self._spawn(nodes_to_restart)
+        elif self._program is not None and any(map(self._missed_runs.get, crashed_nodes)):
+            self._spawn(crashed_nodes)  # a run's input may have crashed it before it was ready
         else:
             self._failed_to_start |= dict.fromkeys(crashed_nodes, self._death_reasons[-1])
 

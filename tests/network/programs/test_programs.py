@@ -385,6 +385,17 @@ def test_a_program_that_cannot_restart_is_quoted(tmp_path: Path) -> None:
         play(tmp_path, file, text=WATCH, messages=0)
 
 
+def test_a_second_crash_within_a_run_only_voids_it(tmp_path):
+    """The second one comes before the program is ready, as if the next multicast had caused it."""
+    source = """
+if os.path.exists("crashed"):
+    os.rmdir("crashed"); sys.exit("too early")
+bind(); input(); os.mkdir("crashed"); sys.exit("bad input")
+"""
+    tables = play(tmp_path, node(tmp_path, source), text=WATCH, messages=1, repeats=1)
+    assert "bad input" in tables.runs["reasons"][0]
+
+
 MIXED = """
 import os, runpy, sys
 programs = sys.argv.pop(1)
