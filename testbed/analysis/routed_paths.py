@@ -92,7 +92,7 @@ def _trace_shortest_routes(graph: Graph) -> Iterator[NDArray[np.int64]]:
     for receiver, *_ in graph.receiver_groups:
         if graph.has_cycles:
             table = graph.next_hops()
-            following = np.append(table.targets[table.target_of[receiver]].hops, -1)
+            following = np.append(table.targets[table.target_of[receiver]].hops, np.int64(-1))
         else:
             following, below = np.append(parents, -1), homes[receiver]
             while (above := int(parents[below])) >= 0:

@@ -24,13 +24,14 @@ from testbed.install import commit
 _OLDEST_PYTHON = (3, 15)
 _VENV = commit.REPOSITORY / ".venv"
 _FOLDER = _VENV / "lib/python{}.{}/site-packages".format(*sys.version_info)
+_ALL_FOLDERS = [str(folder) for folder in _VENV.glob("lib/python*/site-packages")]
+"""Listed now, because `glob` imports modules, which would call the finder again."""
 _NUMERIC = ("matplotlib", "numpy", "pandas", "pyarrow", "scipy")
 
 
 def _is_in_venv(name: str) -> bool:
     """Returns whether .venv has this top-level module, for any version of Python."""
-    folders = [str(folder) for folder in _VENV.glob("lib/python*/site-packages")]
-    return "." not in name and PathFinder.find_spec(name, folders) is not None
+    return "." not in name and PathFinder.find_spec(name, _ALL_FOLDERS) is not None
 
 
 class _Finder:

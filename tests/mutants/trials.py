@@ -210,7 +210,9 @@ def main(protocols: Sequence[str], *, anew: bool = False) -> None:
     left = [each for each in left if anew or each.key not in found]
     gc.set_threshold(*GC_THRESHOLDS)
     claims.names()  # imports them once, for all processes
-    with multiprocessing.Pool(machine.count_processors(), maxtasksperchild=1) as pool:
+    with multiprocessing.get_context("fork").Pool(
+        machine.count_processors(), maxtasksperchild=1
+    ) as pool:
         for mutant, parts in pool.imap_unordered(_try, left):
             found[mutant.key] = parts
             print(f"{mutant.protocol}, {mutant.says or 'right'}: {parts}", flush=True)

@@ -151,7 +151,7 @@ def _build_grouped_spanning_tree(
             joined.union(*link)
             tree.add_edge(*link)
 
-    parents = dict(nx.bfs_predecessors(tree, root))
+    parents = {child: parent for parent, child in nx.bfs_edges(tree, root)}
     levels = nx.single_source_shortest_path_length(tree, root)
     # For each router, the fewest groups that a link in its subtree stays within.
     kept = {name: count_shared_groups(name, parent) for name, parent in parents.items()}

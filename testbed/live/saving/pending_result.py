@@ -68,7 +68,7 @@ def conclude_save(run_dir: Path, tables: RunTables, *, draws: bool) -> Result:
     place = run_dir.absolute()
     _cancel_judging(place)
     can_wait = place in _drawn if draws else tables.manifest["script"]["saves"] > EARLY_SAVES
-    if can_wait and not multiprocessing.parent_process():  # workers skip the exit handlers
+    if can_wait and not multiprocessing.parent_process():  # a pool may kill its workers
         return _defer_judging(run_dir, tables, draws=draws)
     outcome = finish.conclude(run_dir, draw_plots=draws)
     if draws:

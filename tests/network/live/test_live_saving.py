@@ -550,8 +550,8 @@ def test_a_script_that_ends_early_leaves_current_plots_or_none(ending, is_drawn)
 @pytest.mark.long
 def test_saves_in_a_worker_process_get_their_plots():
     loop = LOOP_OF_SAVES.format(ending="pass")
-    worker = f"worker = Process(target=exec, args=[{loop!r}]); worker.start(); worker.join()"
-    Path("loop.py").write_text(f"import testbed\nfrom multiprocessing import Process\n{worker}")
+    pool = f"with multiprocessing.get_context('fork').Pool(1) as pool: pool.apply(exec, [{loop!r}])"
+    Path("loop.py").write_text(f"import testbed, multiprocessing\n{pool}")
     subprocess.run([sys.executable, "loop.py"], check=True)
     assert "second" in Path("results/mine/latest/plots/overview.csv").read_text()
 

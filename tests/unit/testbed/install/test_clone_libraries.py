@@ -141,5 +141,6 @@ def test_a_python_without_libraries_draws_plots_with_those_of_the_clone(tmp_path
         pytest.skip("the clone has no .venv for this Python")
     script = "import testbed\ntestbed.simulate('latency', protocols='push', nodes=4, repeats=2)"
     variables = os.environ | {"PYTHONPATH": str(ROOT)}
-    subprocess.run([sys.executable, "-S", "-c", script], cwd=tmp_path, env=variables, check=True)
+    command = [sys._base_executable, "-S", "-c", script]
+    subprocess.run(command, cwd=tmp_path, env=variables, check=True)
     assert list(tmp_path.glob("results/latency/latest/plots/*.png"))
