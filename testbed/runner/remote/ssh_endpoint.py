@@ -46,7 +46,7 @@ END_S = 60.0
 """The time that a job has to end after Ctrl-C. Its lab may take up to 45 s on a busy machine."""
 
 FREE_MB = {"install": 1500, "start": 100}
-"""The free disk space that a request needs. The libraries of a set-up take some 900 MB."""
+"""The free disk space that a request needs. A set-up that fetches Python takes some 1,200 MB."""
 
 
 class Refused(Exception):
