@@ -24,6 +24,8 @@ pytestmark = [pytest.mark.places, pytest.mark.timeout(3600)]
 
 SUITES = {"debian12": "bookworm", "debian13": "trixie", "python310": "bookworm"}
 OWN_TESTS = ("make validate", "make test")
+MENTIONED = "testbed validate limits"
+"""The README names this command among its results, before the reader has set anything up."""
 ACTIVATE = ". .venv/bin/activate\n"
 
 
@@ -44,7 +46,7 @@ def follow(page: str, debian: Debian) -> None:
     for step in steps:
         if step.command.startswith(". "):
             sourced += f"{step.command}\n"
-        elif not step.command.startswith(("vagrant ", *OWN_TESTS)):
+        elif not step.command.startswith(("vagrant ", MENTIONED, *OWN_TESTS)):
             seed = f" {pages.SEED}" if step.command.startswith("testbed validate") else ""
             done = debian.attempt(sourced + step.command + seed, step.typed)
             said = done.stdout
