@@ -1,8 +1,8 @@
 """Imports Mininet without setuptools, which would take longer than Mininet itself.
 
 `mininet.node` imports `distutils.version`, to compare versions of Open vSwitch. setuptools provides
-that module, and loads all of itself for it. So Mininet gets a stand-in, which imports the true
-module when it is called. Other code never sees the stand-in.
+that module, and loads all of itself for it. So Mininet gets a stand-in, which other code never
+sees.
 """
 
 from __future__ import annotations
@@ -14,8 +14,8 @@ from types import ModuleType
 NAME = "distutils.version"
 
 
-def _parse_strict_version(text: str) -> object:
-    return import_module(NAME).StrictVersion(text)
+def _parse_strict_version(text: str) -> list[int]:
+    return [*map(int, text.split("."))]
 
 
 if NAME not in sys.modules:

@@ -9,12 +9,12 @@ PROGRAM = """
 import sys
 import testbed.emulator.network
 from mininet.node import OVSSwitch
-print(sorted({"distutils", "distutils.version", "setuptools"} & {*sys.modules}))
 for OVSSwitch.OVSVersion in ("1.9", "2.17"):
     print(OVSSwitch.isOldOVS())
+print(sorted({"distutils", "distutils.version", "setuptools"} & {*sys.modules}))
 """
 
 
-def test_distutils_is_loaded_only_to_compare_versions():
+def test_versions_are_compared_without_distutils():
     done = subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, text=True)
-    assert done.stdout.split() == ["[]", "True", "False"], done.stderr
+    assert done.stdout.split() == ["True", "False", "[]"], done.stderr
