@@ -23,9 +23,7 @@ import sys
 import sysconfig
 import zipfile
 from collections.abc import Iterable, Mapping
-from importlib import metadata
 from importlib.util import find_spec
-from itertools import chain
 from pathlib import Path
 
 PLACE = Path(sys.prefix)
@@ -71,10 +69,6 @@ WITHOUT_EFFECT = {
 }
 """Settings that would change nothing here. The user is told of all others that are left out."""
 
-RETIRED = ("numba", "llvmlite")
-"""Libraries that only earlier lock files named. They would keep 190 MB in an updated `.venv`. Each
-stands before those that it requires."""
-
 ALIASES = {"default-timeout": "timeout", "pypi-url": "index-url"}
 YES = ("1", "on", "t", "true", "y", "yes")
 
@@ -84,13 +78,7 @@ def main(locks: list[str]) -> int:
     settings = _read_pip_settings()
     if left_out := sorted(settings.keys() - FETCHING - WITHOUT_EFFECT):
         _print_notice(f"these pip settings are ignored for .venv: {', '.join(left_out)}")
-    for_pip = _make_pip_variables(settings)
-    if not _install_libraries(locks, settings):
-        return 1
-    if unused := _find_unused_libraries():
-        _print_notice(f"removing libraries that the testbed no longer uses: {', '.join(unused)}")
-        return 0 if _run_installer([*PIP, "uninstall", "--yes", *unused], for_pip) else 1
-    return 0
+    return 0 if _install_libraries(locks, settings) else 1
 
 
 def _install_libraries(locks: list[str], settings: Mapping[str, str]) -> bool:
@@ -136,21 +124,6 @@ def requirements(locks: Iterable[str]) -> dict[str, str]:
     name."""
     text = "\n".join(Path(lock).read_text() for lock in locks)
     return {each[1]: each[0] for each in re.finditer(r"^([\w.-]+)==.*(?:\n    .*)*", text, re.M)}
-
-
-def _find_unused_libraries() -> list[str]:
-    """Returns the installed libraries of `RETIRED`, except those that a user's library requires."""
-    installed = {
-        each.metadata["Name"].lower(): each.requires or []
-        for each in metadata.distributions(path=[sysconfig.get_path("purelib")])
-    }
-    unused = []
-    for name in RETIRED:
-        required = re.compile(rf"{name}(?![\w.-])(?!.*\bextra\b)", re.I)
-        if name in installed and not any(map(required.match, chain(*installed.values()))):
-            unused.append(name)
-            del installed[name]
-    return unused
 
 
 def for_uv(settings: Mapping[str, str]) -> tuple[list[str], dict[str, str]]:

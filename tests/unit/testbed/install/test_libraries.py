@@ -49,18 +49,6 @@ class Environment:
             archive.writestr(f"{about}/RECORD", f"{name}.py,,\n{about}/RECORD,,\n")
         return hashlib.sha256(path.read_bytes()).hexdigest()
 
-    def add_installed(self, name: str, *requires: str) -> None:
-        """Puts a library into the `.venv`, as an earlier setup or the user has done."""
-        about = self.libraries / f"{name}-1.dist-info"
-        about.mkdir()
-        (self.libraries / f"{name}.py").touch()
-        lines = ["Metadata-Version: 2.1", f"Name: {name}", "Version: 1"]
-        lines += [f"Requires-Dist: {each}" for each in requires]
-        (about / "METADATA").write_text("\n".join(lines) + "\n")
-        (about / "RECORD").write_text(
-            f"{name}.py,,\n{about.name}/METADATA,,\n{about.name}/RECORD,,\n"
-        )
-
     def lock(self, name: str, digest: str) -> None:
         uv = f"uv==0.0.1 \\\n    --hash=sha256:{'0' * 64}\n"
         text = f"{name}==1 \\\n    --hash=sha256:{digest}\n"
@@ -107,24 +95,6 @@ def test_uv_installs_from_where_pip_is_configured_to(environment: Environment) -
     assert done.returncode == 0, done.stderr
     assert environment.holds("tiny")
     assert "+ tiny==1" in done.stderr
-    assert not environment.is_unfinished()
-
-
-@pytest.mark.parametrize(
-    ("requirement", "stays"),
-    [("numba>=0.5", True), ('numba; extra == "fast"', False), ("numba-stats", False)],
-)
-def test_an_update_removes_numba_unless_a_library_of_the_user_requires_it(
-    environment: Environment, requirement: str, stays: bool
-) -> None:
-    environment.add_uv()
-    environment.add_installed("numba", "llvmlite")
-    environment.add_installed("llvmlite")
-    environment.add_installed("mine", requirement)
-    done = environment.install(PIP_FIND_LINKS=str(environment.wheels))
-    assert done.returncode == 0, done.stderr
-    assert environment.holds("numba") == environment.holds("llvmlite") == stays
-    assert environment.holds("mine")
     assert not environment.is_unfinished()
 
 
