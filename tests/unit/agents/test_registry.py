@@ -111,6 +111,13 @@ def test_a_file_that_is_not_there_is_refused() -> None:
         registry.load("./missing.py")
 
 
+def test_a_file_that_cannot_be_reached_is_refused_with_the_reason(tmp_path: Path) -> None:
+    """A loop of links stands for a folder without permissions, which root could read."""
+    (tmp_path / "loop").symlink_to("loop")
+    with pytest.raises(OptionError, match="Too many levels of symbolic links"):
+        registry.load(str(tmp_path / "loop" / "mine.py"))
+
+
 def test_messages_without_a_type_get_free_numbers_that_depend_on_names_only(tmp_path: Path) -> None:
     text = MINE.replace("TYPE = {type}", "pass")
     numbers = []
