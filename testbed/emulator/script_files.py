@@ -7,7 +7,8 @@ import inspect
 import re
 import sys
 import traceback
-from collections.abc import Iterator, Sequence
+from annotationlib import Format
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import wraps
 from importlib.machinery import ModuleSpec, PathFinder
@@ -89,7 +90,12 @@ def execute(path: Path, module: ModuleType, arguments: Sequence[str] = ()) -> di
 
 def is_build(found: Any) -> bool:
     """Returns whether an object is callable and has the parameters of a topology's `build`."""
-    return callable(found) and {*catalog.COMMON} <= inspect.signature(found).parameters.keys()
+    return callable(found) and {*catalog.COMMON} <= read_signature(found).parameters.keys()
+
+
+def read_signature(function: Callable[..., Any]) -> inspect.Signature:
+    """Returns the signature of a user's function, whose annotations may have undefined names."""
+    return inspect.signature(function, annotation_format=Format.FORWARDREF)
 
 
 @contextmanager

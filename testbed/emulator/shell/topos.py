@@ -46,11 +46,11 @@ def makers(found: Mapping[str, Any]) -> dict[str, Callable[..., Any]]:
 def get_signature(make: Any) -> inspect.Signature:
     """Returns the parameters of a Topo. Old ones have them in `__init__`, new ones in `build`."""
     call = partial(make.__init__, None) if inspect.isclass(make) else make
-    of_call = inspect.signature(call)
+    of_call = script_files.read_signature(call)
     named = any(each.kind is each.POSITIONAL_OR_KEYWORD for each in of_call.parameters.values())
     if named or not hasattr(make, "build"):
         return of_call
-    return inspect.signature(partial(make.build, None))
+    return script_files.read_signature(partial(make.build, None))
 
 
 def replace_values(

@@ -44,6 +44,19 @@ def test_a_topo_is_read_with_its_parameters() -> None:
         assert build(STAR, size=5).nodes == 5
 
 
+@pytest.mark.parametrize(
+    "text",
+    [
+        STAR.replace("size=2", "size: Count = 2"),
+        STAR + "    def __init__(self, size: Count = 2):\n        super().__init__(size)",
+        STAR + "def build(net: Network): pass",
+    ],
+    ids=["build", "constructor", "function"],
+)
+def test_an_annotation_may_name_what_only_a_type_checker_imports(text: str) -> None:
+    assert build(text, size=5).nodes == 5
+
+
 def test_a_file_with_the_decorator_is_read() -> None:
     assert build(Path(catalog.__file__).with_name("star.py").read_text(), hosts=12).nodes == 12
 
