@@ -19,7 +19,7 @@ from typing import Any
 
 from agents import opened_files
 from testbed.emulator import script_draws, script_files, without_lab
-from testbed.experiment.files import text
+from testbed.experiment.files import python_source, text
 from topologies import catalog
 from topologies.formats.limits import UNKNOWN_FORMAT
 from topologies.graph import Graph
@@ -76,7 +76,7 @@ def find_mininet_script(name: str) -> Path | None:
     if path.suffix != ".py" and not _IMPORT.search(source):
         raise GraphError(f"{path.name}: {UNKNOWN_FORMAT}")
     try:
-        tree = ast.parse(source)
+        tree = python_source.parse(source)
     except SyntaxError, ValueError:  # running it says where
         return path
     except RecursionError, MemoryError:

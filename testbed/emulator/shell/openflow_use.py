@@ -13,6 +13,8 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from testbed.experiment.files import python_source
+
 COMMANDS = ("ovs-ofctl", "ovs-vsctl", "ovs-appctl", "ovs-dpctl")
 
 QUERY = r"(-O [^ ]+ |-[^ ]+ )*(show|dump-[a-z-]+|list(-[a-z]+)?)\b"
@@ -39,7 +41,7 @@ def _scan_file(path: Path, folder: Path, seen: set[Path]) -> Iterator[str]:
     # Running the script reports these errors.
     with suppress(OSError, SyntaxError, ValueError, RecursionError, MemoryError):
         if is_python:
-            yield from _scan_python(ast.parse(path.read_bytes()), folder, seen)
+            yield from _scan_python(python_source.parse(path.read_bytes()), folder, seen)
         else:
             yield from _list_commands(path.read_text(encoding="utf-8"))
 

@@ -18,6 +18,8 @@ from pathlib import PurePath
 from types import ModuleType, SimpleNamespace
 from typing import Any
 
+from testbed.experiment.files import python_source
+
 
 def hash_set_variables(module: str, source: bytes) -> dict[str, str]:
     """Returns the SHA-256 of each variable that differs from the literal in the module's source, by
@@ -81,7 +83,7 @@ def _find_assignments(source: bytes) -> dict[str, ast.expr]:
     """Returns the last expression that the top level of a file assigns to each name."""
     expressions = {}
     with suppress(SyntaxError, ValueError, RecursionError, MemoryError):  # its import reports these
-        for statement in ast.parse(source).body:
+        for statement in python_source.parse(source).body:
             match statement:
                 case ast.Assign([ast.Tuple(targets)], ast.Tuple(values)):
                     expressions.update(dict(zip(map(ast.unparse, targets), values, strict=False)))

@@ -17,6 +17,7 @@ from weakref import WeakKeyDictionary
 
 from agents import opened_files, registry
 from testbed.errors import Notice
+from testbed.experiment.files import python_source
 from testbed.experiment.files.module_variables import (
     hash_all_variables,
     hash_set_variables,
@@ -275,7 +276,7 @@ def list_imported_names(path: Path, package: str) -> Iterator[str]:
     names: list[str] = []
     # Running the file reports these errors.
     with suppress(SyntaxError, ValueError, ImportError, RecursionError, MemoryError):
-        for node in ast.walk(ast.parse(_read_source(path))):
+        for node in ast.walk(python_source.parse(_read_source(path))):
             if isinstance(node, ast.Import):
                 names += (each.name for each in node.names)
             elif isinstance(node, ast.ImportFrom):

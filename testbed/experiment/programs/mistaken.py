@@ -16,6 +16,8 @@ import sys
 from functools import cache
 from pathlib import Path
 
+from testbed.experiment.files import python_source
+
 INTERPRETERS = {".py": "python3", ".js": "node", ".mjs": "node", ".pl": "perl", ".rb": "ruby"}
 _OF_PROTOCOLS = re.compile(rb"\b(from|import) +(agents|testbed)\b|__protocol__")
 _OF_PROGRAMS = re.compile(rb"\b(socket|socketserver|asyncio|argparse|argv|stdin|__main__)\b")
@@ -30,7 +32,7 @@ def is_program(name: str, *, surely: bool = True) -> bool:
         return False
     source = path.read_bytes()
     try:
-        nodes = [*ast.walk(ast.parse(source))]
+        nodes = [*ast.walk(python_source.parse(source))]
     except SyntaxError, ValueError, RecursionError:
         return path.suffix != ".py" and (path.suffix in INTERPRETERS or os.access(path, os.X_OK))
     if _OF_PROTOCOLS.search(source) or not _OF_PROGRAMS.search(source):

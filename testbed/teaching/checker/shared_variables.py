@@ -14,6 +14,7 @@ from random import Random
 from types import FunctionType, ModuleType
 
 from agents.registry import Plugin
+from testbed.experiment.files import python_source
 
 
 class SharedVariables:
@@ -91,4 +92,4 @@ def _find_definition_lines(plugin: Plugin) -> Iterator[tuple[str, int]]:
                         yield f"{prefix}{name}.{each.arg}", each.lineno
 
     with suppress(OSError, SyntaxError, ValueError):
-        yield from walk(ast.parse(plugin.path.read_bytes()).body, "")
+        yield from walk(python_source.parse(plugin.path.read_bytes()).body, "")
