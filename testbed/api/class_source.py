@@ -21,13 +21,14 @@ import sys
 import sysconfig
 from collections.abc import Iterator, Mapping
 from pathlib import Path
-from types import FunctionType, ModuleType
+from types import FunctionType, LazyImportType, ModuleType
 from typing import Any
 
 from agents import registry
 from agents.api import Protocol
 from agents.user_code import run_as_module
 from testbed.errors import UsageError
+from testbed.experiment.files import python_source
 from testbed.records import atomic_files
 
 FOLDER = ".sources"
@@ -87,6 +88,8 @@ class _Module:
         return "\n\n\n".join([*blocks, f"__protocol__ = {protocol}\n"])
 
     def _add_dependency(self, name: str, value: Any) -> None:
+        if isinstance(value, LazyImportType):
+            value = _resolve_import(name, value)
         if name in self.values:
             known = self.values[name]
             if known is not value and (_format_literal(value) or 0) != _format_literal(known):
@@ -121,6 +124,14 @@ class _Module:
                 else:
                     self._waiting.append((used, scope[used]))
         self._definitions.append(text)
+
+
+def _resolve_import(name: str, pending: LazyImportType) -> Any:
+    """Returns what a `lazy import` stands for. Raises `UsageError`."""
+    try:
+        return pending.resolve()
+    except ImportError as error:
+        raise UsageError(f"the import of {name} fails ({error}); correct it") from error
 
 
 def _is_ipythons_open(name: str, value: Any) -> bool:
@@ -175,9 +186,10 @@ def _format_literal(value: Any) -> str | None:
         return f'__import__("pathlib").Path({str(value)!r})'
     if kind is struct.Struct:
         return f'__import__("struct").Struct({value.format!r})'
-    if kind not in (tuple, list, set, frozenset, dict):
+    if kind not in (tuple, list, set, frozenset, dict, frozendict):
         return None
-    parts = [_format_literal(each) for each in (value.items() if kind is dict else value)]
+    items = value.items() if kind in (dict, frozendict) else value
+    parts = [_format_literal(each) for each in items]
     texts = [part for part in parts if part is not None]
     if len(texts) < len(parts):
         return None
@@ -245,7 +257,7 @@ def _find_definition(value: Any) -> str:
     """Returns the statement that defined a class or function, without indentation."""
     for text, line in _find_source_texts(value):
         try:
-            tree = ast.parse(text)
+            tree = python_source.parse(text)
         except SyntaxError:  # a cell that never ran
             continue
         definitions = [

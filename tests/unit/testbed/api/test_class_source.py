@@ -134,3 +134,23 @@ def test_a_class_in_ipython_opens_a_file_by_a_path_of_the_notebook(cell, tmp_pat
     written = ModuleType("written")
     run_as_module(written, class_source.make_source(cell(text).Reader).encode(), "written.py")
     assert written.Reader.read() == "3"
+
+
+@pytest.mark.parametrize(
+    ("definition", "expression"),
+    [
+        ("lazy import math", "math.ceil(2.5)"),
+        ("SIZES = frozendict(few=3)", "(SIZES | {}).get('few') * isinstance(SIZES, frozendict)"),
+    ],
+)
+def test_a_class_may_use_a_lazy_import_or_a_frozendict(cell, definition, expression):
+    text = f"{definition}\nclass Sized(Few):\n    def size():\n        return {expression}"
+    written = ModuleType("written")
+    run_as_module(written, class_source.make_source(cell(text).Sized), "written.py")
+    assert written.Sized.size() == 3
+
+
+def test_a_class_whose_lazy_import_fails_is_refused(cell):
+    text = "lazy import absent\nclass Sized(Few):\n    def size():\n        return absent.SIZE"
+    with pytest.raises(testbed.UsageError, match=r"the import of absent fails .*No module named"):
+        class_source.make_source(cell(text).Sized)
