@@ -14,8 +14,8 @@ import sys
 from testbed import machine
 
 GC_THRESHOLDS = (20_000, 3, 3)
-"""The thresholds of the garbage collector, see `gc.set_threshold`. With Python's defaults (700, 10,
-10), collections take a tenth of the time of imports and simulations. Larger numbers keep garbage
+"""The thresholds of the garbage collector, see `gc.set_threshold`. With Python's defaults,
+collections are frequent and slow down imports and simulations. Larger numbers keep garbage
 longer."""
 
 
