@@ -7,7 +7,7 @@ commands, one after the other. Mininet's own gives all but the first to the firs
 from __future__ import annotations
 
 import os
-import readline
+import re
 import select
 import shlex
 import warnings
@@ -37,6 +37,12 @@ class Commands(GossipCommands, CLI):  # type: ignore[misc]
 
     failed = False
     """Whether a command has raised an error."""
+
+    _begun = ""
+    """The unfinished last line of a pasted text. It is shown as part of the prompt, because libedit
+    cannot insert it into the next input."""
+    _is_begun_shown = False
+    prompt: str
 
     @classmethod
     def initReadline(cls) -> None:
@@ -70,8 +76,17 @@ class Commands(GossipCommands, CLI):  # type: ignore[misc]
             error(f"*** {line.split()[0]}: {why}\n")
             return False
 
+    def preloop(self) -> None:
+        """Forgets an unfinished line. The loop starts again after Ctrl-C."""
+        if self._is_begun_shown:
+            self.prompt = self.prompt.removesuffix(self._begun)
+        self._begun, self._is_begun_shown = "", False
+
     def precmd(self, line: str) -> str:
         """Returns the first of several lines that were pasted as one, and queues the others."""
+        if self._is_begun_shown and line != "EOF":
+            line = self._begun + line
+            self.preloop()
         first, *others = line.splitlines() or [""]
         self.cmdqueue[:0] = others
         command: str = super().precmd(first)
@@ -81,6 +96,8 @@ class Commands(GossipCommands, CLI):  # type: ignore[misc]
         """Echoes the next queued command, because the user does not type it."""
         if self.cmdqueue and not stop:
             output(f"{self.prompt}{self.cmdqueue[0]}\n")
+        elif self._begun:
+            self.prompt, self._is_begun_shown = self.prompt + self._begun, True
         return stop
 
     def getLocals(self) -> dict[str, Any]:
@@ -161,12 +178,6 @@ class Commands(GossipCommands, CLI):  # type: ignore[misc]
         pasted = b""
         while poller.poll(PASTE_MS) and (more := os.read(keyboard, 4096)):
             pasted += more
-        *lines, begun = pasted.decode(errors="replace").split("\n")
+        # libedit has the terminal swap carriage returns and newlines.
+        *lines, self._begun = re.split("[\r\n]+", self._begun + pasted.decode(errors="replace"))
         self.cmdqueue += lines
-
-        def insert_unfinished_line() -> None:
-            readline.insert_text(begun)
-            readline.set_startup_hook()
-
-        if begun:
-            readline.set_startup_hook(insert_unfinished_line)
