@@ -395,11 +395,11 @@ def test_a_build_that_fails_leaves_nothing(monkeypatch: pytest.MonkeyPatch) -> N
 
 
 def test_more_nodes_than_open_files_are_refused() -> None:
-    resource.setrlimit(resource.RLIMIT_NOFILE, (150, 150))
+    resource.setrlimit(resource.RLIMIT_NOFILE, (1000, 1000))  # above what this process has open
     with pytest.raises(
-        UsageError, match="33 nodes need 161 open files, but the limit is 150; raise"
+        UsageError, match=r"1,?003 nodes need 1,?131 open files, but the limit is 1,?000; raise"
     ):
-        Network(two_subnets.build(hosts=30)).build()
+        Network(two_subnets.build(hosts=1000)).build()
 
 
 def test_an_error_quotes_the_kernels_message() -> None:

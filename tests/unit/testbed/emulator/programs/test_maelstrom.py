@@ -27,12 +27,12 @@ class Player:
     """Plays a node: reads what the bridge tells it, and answers."""
 
     def __init__(self, cluster: Cluster, number: int) -> None:
-        self.read, stdin = os.pipe()
-        os.set_blocking(stdin, False)
+        self.read, self.stdin = os.pipe()
+        os.set_blocking(self.stdin, False)
         os.set_blocking(self.read, False)
         self.name = f"n{number}"
         self.runs, self.log, self.now_ns = Mock(), [], 0
-        self.bridge = Bridge(cluster, number, stdin, self.runs, self.log.append)
+        self.bridge = Bridge(cluster, number, self.stdin, self.runs, self.log.append)
         self.client = self.bridge.client
         self._rest = b""
 
@@ -60,6 +60,8 @@ def players(request):
     yield players
     for player in players:
         player.bridge.close()
+        os.close(player.read)
+        os.close(player.stdin)
 
 
 def carried(player: Player) -> list[dict]:
