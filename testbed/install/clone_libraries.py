@@ -13,9 +13,9 @@ from __future__ import annotations
 import os
 import shlex
 import sys
+from functools import lru_cache
 from importlib import import_module
 from importlib.machinery import PathFinder
-from traceback import walk_stack
 from types import TracebackType
 from typing import NoReturn
 
@@ -24,14 +24,17 @@ from testbed.install import commit
 _OLDEST_PYTHON = (3, 15)
 _VENV = commit.REPOSITORY / ".venv"
 _FOLDER = _VENV / "lib/python{}.{}/site-packages".format(*sys.version_info)
-_ALL_FOLDERS = [str(folder) for folder in _VENV.glob("lib/python*/site-packages")]
-"""Listed now, because `glob` imports modules, which would call the finder again."""
 _NUMERIC = ("matplotlib", "numpy", "pandas", "pyarrow", "scipy")
+
+
+@lru_cache(maxsize=1)  # Python 3.8 has no `cache`
+def _list_folders() -> list[str]:
+    return [str(folder) for folder in _VENV.glob("lib/python*/site-packages")]
 
 
 def _is_in_venv(name: str) -> bool:
     """Returns whether .venv has this top-level module, for any version of Python."""
-    return "." not in name and PathFinder.find_spec(name, _ALL_FOLDERS) is not None
+    return "." not in name and PathFinder.find_spec(name, _list_folders()) is not None
 
 
 class _Finder:
@@ -61,6 +64,7 @@ def install() -> None:
     if not _VENV.is_dir() or _is_python_of_venv():
         return
     if _FOLDER.is_dir():
+        _list_folders()  # first, because `glob` imports modules, which would call the finder again
         sys.meta_path.insert(0, _Finder)
     print_traceback = sys.excepthook
 
@@ -85,6 +89,8 @@ def _is_python_of_venv() -> bool:
 def _leave_old_python() -> NoReturn:
     """Starts a script again with the Python of .venv. Other programs, such as a notebook, would
     lose their state, so they get the command in an error."""
+    from traceback import walk_stack
+
     import_module("agents.sudo_caches")  # root has just cached these modules in the user's clone
     problem = "is older than Python {}.{}".format(*_OLDEST_PYTHON)
     command = _make_venv_command()
