@@ -397,7 +397,7 @@ def test_a_build_that_fails_leaves_nothing(monkeypatch: pytest.MonkeyPatch) -> N
 def test_more_nodes_than_open_files_are_refused() -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (1000, 1000))  # above what this process has open
     with pytest.raises(
-        UsageError, match=r"1,?003 nodes need 1,?131 open files, but the limit is 1,?000; raise"
+        UsageError, match="1003 nodes need 1131 open files, but the limit is 1000; raise"
     ):
         Network(two_subnets.build(hosts=1000)).build()
 
