@@ -247,20 +247,16 @@ def test_all_interfaces_pass_frames_when_start_returns() -> None:
 def test_start_waits_for_interfaces_that_pass_no_frames_yet(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    real, answers = rtnetlink.list_links, []
+    """Each router's interfaces are down in two answers, however fast the kernel is."""
+    real, asked = rtnetlink.list_links, []
 
     def late(channel: NetlinkSocket) -> list[rtnetlink.LinkInfo]:
-        found = real(channel)
-        answers.append(channel.where)
-        if len(answers) < 3:
-            return [replace(link, running=False) for link in found]
-        return found
+        asked.append(channel.where)
+        return [replace(link, running=asked.count(channel.where) > 2) for link in real(channel)]
 
     monkeypatch.setattr(rtnetlink, "list_links", late)
-    net = Network(two_subnets.build(hosts=2))
-    net.start()
-    assert answers[:5] == ["r0", "r0", "r0", "r1", "r2"]
-    net.stop()
+    with Network(two_subnets.build(hosts=2)):
+        assert asked == ["r0"] * 3 + ["r1"] * 3 + ["r2"] * 3
 
 
 def test_interfaces_that_never_pass_frames_are_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
