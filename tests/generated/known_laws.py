@@ -204,7 +204,8 @@ class Report:
     def lacks_only_rounds(self) -> bool:
         """Whether the only reason against the title is that the load's growth test needs more."""
         reasons = re.findall(r"not shown to be (.*?);", " ".join(self.screen.split()))
-        return bool(reasons) and all(each.startswith("growing more slowly") for each in reasons)
+        growth_test = r"growing more slowly|O\(\w\), because the load with"
+        return bool(reasons) and all(re.match(growth_test, each) for each in reasons)
 
 
 def draw(seed: int) -> Case:

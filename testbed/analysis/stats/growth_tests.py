@@ -92,7 +92,7 @@ def judge(means: Means, law: str) -> Decision:
     if law == LOG and max(means) < MIN_LOG_HOSTS:
         reason = f"O(log N) needs {MIN_LOG_HOSTS:,} hosts"
         return Decision(OPEN, reason=reason, hosts=MIN_LOG_HOSTS)
-    if _compute_p_rise(means, law) <= _ALPHA:
+    if rises_significantly(means, law):
         reason = "above the claimed growth rate, but not by enough to refute it"
         return Decision(OPEN, reason=reason)
     return Decision(OPEN, reason="faster growth is not ruled out")
@@ -107,10 +107,15 @@ def compute_p_support(means: Means, law: str) -> float:
     rates = {CONSTANT} if law == LOG and max(means) < MIN_LOG_HOSTS else {CONSTANT, law}
     p_value = 1.0
     for rate in rates:
-        if _compute_p_rise(means, rate) > _ALPHA:
+        if not rises_significantly(means, rate):
             first, *_, last = _list_weights(means, rate, _RATES[rate].power)
             p_value = min(p_value, len(rates) * _sum_means(means, last - first).p_below(0))
     return p_value
+
+
+def rises_significantly(means: Means, law: str) -> bool:
+    """Whether the coefficient b of `law` rises, so that the law cannot hold."""
+    return _compute_p_rise(means, law) <= _ALPHA
 
 
 def _compute_p_rise(means: Means, law: str) -> float:
@@ -178,7 +183,7 @@ def list_uncertain_sizes(means: Means, law: str) -> list[int]:
     """Returns the tested sizes whose further runs may decide an open claim. While b does not rise,
     a size is omitted if it adds less than half as much error to the test as another size."""
     sizes = growth_laws.choose_tested_sizes(means)
-    if _compute_p_rise(means, law) <= _ALPHA:
+    if rises_significantly(means, law):
         return sizes
     first, *_, last = _list_weights(means, law, _RATES[law].power)
     errors = np.abs(last - first) * [means[n].se for n in sizes]

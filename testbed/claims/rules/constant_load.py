@@ -81,11 +81,11 @@ def add_growth_test(finding: Finding, arm: Arm, law: str) -> Finding:
     if not growth_tests.estimate_run_factor(loads, law):
         doubts = (*finding.doubts, f"the load is not shown to be {law}: {decision.reason}")
         return replace(finding, doubts=doubts, remedy="add larger sizes", shown=shown)
-    return replace(
-        finding,
-        p_support=max(finding.p_support, growth_tests.compute_p_support(loads, law)),
-        further_test=f"growing more slowly than {growth_tests.describe_excluded_growth(law)}",
-    )
+    further_test = f"growing more slowly than {growth_tests.describe_excluded_growth(law)}"
+    if growth_tests.rises_significantly(loads, law):
+        further_test = f"{law}, because the load with {max(loads):,} hosts is significantly higher"
+    p_support = max(finding.p_support, growth_tests.compute_p_support(loads, law))
+    return replace(finding, p_support=p_support, further_test=further_test)
 
 
 def _skip_if_network_raises_load(

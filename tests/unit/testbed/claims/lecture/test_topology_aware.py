@@ -122,6 +122,17 @@ def test_the_load_of_a_replacement_must_pass_the_growth_test(load, verdict: str)
     assert [row.verdict for row in rows if row.part == "load: form"] == [verdict]
 
 
+@pytest.mark.long
+def test_a_small_but_significant_rise_is_named_as_the_reason() -> None:
+    """The printed interval excludes N^0.0144, so that cannot be the reason."""
+    chances = {"topology_aware": lambda n: 2 / n * (1.006 if n == 256 else 1)}
+    tables = [synthetic.core_load(rounds=20_000, chances=chances)]
+    rows = claims.judge(["C12"], tables, {"topology_aware": "topology_aware"})
+    [form] = (row for row in rows if row.part == "load: form")
+    assert form.verdict == "inconclusive" and form.high < 0.0144
+    assert "because the load with 256 hosts is significantly higher" in form.reasons[0]
+
+
 def test_the_reason_names_the_size_whose_load_is_off() -> None:
     chances = {"topology_aware": lambda n: 2 / n * (1.6 if n == 256 else 0.9)}
     found = judged(synthetic.core_load(rounds=600, chances=chances))
