@@ -101,10 +101,11 @@ def simulate(
     progress: bool = True,
     **keywords: Any,
 ) -> Result:
-    """Runs an experiment in the simulator, without a network. The arguments are those of `run`.
+    """Runs an experiment in the simulator, without a network.
 
-    The same seed gives the same result. The "event" engine runs the protocol's code; "rounds" and
-    "counts" are simpler models for large groups.
+    The arguments are those of `run`, except for `pcap`. The same seed gives the same result. The
+    "event" engine runs the protocol's code; "rounds" and "counts" are simpler models for large
+    groups.
     """
     machine.refuse_windows()
     from testbed.api.call_arguments import (

@@ -210,8 +210,9 @@ class Gossip:
         `multicast().wait()`, that is the load while all hosts gossip. Before the first multicast,
         it is the idle load of a failure detector.
 
-        While all hosts are gossiping, the load is measured in intervals of about 5 s. If the
-        machine falls behind during an interval, that interval is repeated up to three times.
+        Implementation: while all hosts are gossiping, the load is measured in intervals of about
+        5 s. If the machine falls behind during an interval, that interval is repeated up to three
+        times.
         """
         monitor, rounds = self._monitor, _check_positive("rounds", rounds)
         self._check_core()
@@ -286,12 +287,13 @@ class Gossip:
         the default is one rumor per 10 rounds, up to 10 rumors. Otherwise, the default is at least
         3 rumors. Each is then measured for at least 100 rounds and two full periods of the
         protocol's traffic, or for `rounds` if you specify fewer. Only the load of these rumors is
-        saved, and its confidence interval is based on their variance. Rumors are measured
-        concurrently if they cannot affect each other. If the machine falls behind, that part of the
-        measurement is repeated with half as many rumors.
+        saved, and its confidence interval is based on their variance.
 
         Raises `UsageError` if you omit `rounds` and a timer is too slow for the default length.
         The message names the `rounds` that are needed.
+
+        Implementation: rumors are measured concurrently if they cannot affect each other. If the
+        machine falls behind, that part of the measurement is repeated with half as many rumors.
         """
         whole_rounds = None if rounds is None else math.ceil(_check_positive("rounds", rounds))
         self._check_core()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import asdict
 from typing import Any
@@ -20,6 +21,11 @@ from topologies.graph import Impairment
 
 _SHORT_HELP_CHARACTERS = 80
 """A help text of up to one line is quicker to read again than to look up."""
+_PERCENTILES = {
+    "p": "That percentile of the latencies of all deliveries in all runs",
+    "seconds_to_p": "Time until that percentage of the correct nodes have a multicast in one run",
+}
+"""The meanings of the percentile metrics, by their names without the rank."""
 
 
 def make_pages() -> dict[str, str]:
@@ -201,10 +207,6 @@ def _link_repeated_help(
 
 
 def _make_metrics_page() -> str:
-    metrics = (
-        (f"`{each['name']}`", each["unit"], each["about"])
-        for each in plugin_index.list_entries("metrics")
-    )
     plots = {f"`{each['name']}`": each["about"] for each in plugin_index.list_entries("plots")}
     experiments = {f"`{each['name']}`" for each in plugin_index.list_entries("experiments")}
     others = (row for row in plots.items() if row[0] not in experiments)
@@ -212,7 +214,8 @@ def _make_metrics_page() -> str:
         "Metrics and plots", "testbed/analysis/metrics/ and testbed/reports/plots/"
     )
     return f"""{header}
-A metric has one value per run, except for the [percentiles](#percentiles).
+A metric has one value per run, except for the [percentiles](#percentiles), and for the loads of an
+external program, which have one per [batch](programs.md#batches-of-runs).
 The terminal shows the main metrics, and `--json` shows all that are available.
 A metric that cannot be computed for a run is reported as missing, never as 0.
 
@@ -221,7 +224,7 @@ reachable from the source at the end of the run. A *period* is the length of one
 *stream* is a run with `kind = "stream"`. *Data* messages carry a payload, and *control* messages do
 not. A *conviction* is one node's report that another has failed.
 
-{format_table(("Metric", "Unit", "Meaning"), metrics)}
+{format_table(("Metric", "Unit", "Meaning"), _list_metrics())}
 ## Plots
 
 Each command draws the plots that apply to its runs. Use `testbed plot` to redraw them from stored
@@ -231,6 +234,17 @@ These plots show the result of the [experiment](experiments.md) with the same na
 {", ".join(name for name in plots if name in experiments)}.
 
 {format_table(("Other plot", "Shows"), others)}"""
+
+
+def _list_metrics() -> list[tuple[str, str, str]]:
+    """Returns the name, unit and meaning of each metric. Percentiles that differ only in their rank
+    share a row."""
+    names: dict[tuple[str, str, str], list[str]] = {}
+    for each in plugin_index.list_entries("metrics"):
+        stem = re.sub(r"p[\d.]+$", "p", each["name"])
+        about = _PERCENTILES.get(stem, each["about"])
+        names.setdefault((stem, each["unit"], about), []).append(f"`{each['name']}`")
+    return [(", ".join(group), unit, about) for (_, unit, about), group in names.items()]
 
 
 def _tabulate_settings(kind: type) -> str:

@@ -30,7 +30,8 @@ PAGE = markdown.REFERENCE / "claims.md"
 HEAD = f"""{markdown.format_header("Claims", "testbed/claims/")}
 This page states each built-in claim and how it is tested. See [Verdicts](verdicts.md) for the
 results. Most claims come from the *lecture*, a set of slides on epidemic multicast from a
-university course on distributed systems.
+university course on distributed systems. The [last section](#the-lecture-sentence-by-sentence)
+gives their slides.
 
 [`testbed validate`](commands.md#testbed-validate) tests these claims. It skips `hierarchy` if you
 change the conditions with `--set` or `--replace`.
@@ -44,7 +45,8 @@ _RULES = f"""## Shared rules
 
 N or n is the number of nodes, b is the fan-out, and c sets how long nodes gossip (c ln n rounds).
 A node is *infected* once it has the multicast. A *growth exponent* is the slope of a quantity
-against N on log-log axes: 0 if the quantity is constant, and 1 if it is linear.
+against N on log-log axes: 0 if the quantity is constant, and 1 if it is linear. In a *saturated*
+run, every node spreads the multicast. A predicted load accounts for packets that are lost earlier.
 
 **Parts.** A claim consists of parts that are tested separately, such as its growth rate (`form`)
 and its constant factor (`constant`). A part *holds* if its confidence interval lies inside the
@@ -129,6 +131,35 @@ definitions, questions to the audience, and systems that the testbed does not mo
 WIDTH = 110
 _PARAPHRASE = re.compile(r'(?<="): [^;]+')
 """What a source says after the title of a slide. The table of the lecture's statements has it."""
+_RESTATED = {
+    "nodes gossip forever (retention = forever)",
+    "nodes gossip forever while latency is measured",
+    "there are no faults or queues, and the checks also need equal loss on all paths and no delay",
+    "no packets are lost, and no node stops before the measured round",
+    "each datagram is lost independently, with an end-to-end probability of 1/2",
+    "rounds are synchronous, all nodes answer, and no packets are lost",
+    "rounds are synchronous, each node makes one call per round, all nodes answer, and no packets "
+    "are lost",
+    "rounds are synchronous, age is measured in the origin's rounds, and retransmissions are "
+    "unlimited",
+    "timers are not synchronised, no packets are lost, and no node stops",
+    "one sender sends a separate copy to each receiver, and no packets are lost",
+    "the network has a core of one or more routers",
+    "the network has at least two subnets, and the load is measured at a core of one or more "
+    "routers",
+    "the load is measured per round, not per multicast",
+    "every node spreads the multicast (saturated rounds)",
+    "every node spreads the multicast while the constant load is measured (saturated rounds)",
+    "each message is one packet, and the prediction accounts for loss before the core",
+    "the prediction accounts for loss before the core",
+    "there are no faults, and the prediction accounts for loss before a link",
+}
+"""Assumptions that the page omits, because the claim's statement, its requirements or the shared
+rules say the same. A sentence that is reworded in its claim appears on the page again."""
+_LIMITS = """Each limit has three required parts, with names such as `burst loss: control`. The part
+`prediction` divides the measurement by its prediction. This table gives their accepted ranges, and
+[Verdicts](verdicts.md#where-the-claims-stop-holding) describes each measurement and control.
+"""
 
 
 def make_claims_page() -> str:
@@ -164,22 +195,35 @@ def _format_claim_section(claim: Claim) -> str:
         for part in claim.parts.values()
         for protocol, choice in part.choices.items()
     )
-    evidence = []
+    setup = [_capitalize(each) for each in claim.assumptions if each not in _RESTATED]
+    sources = _list_other_sources(claim)
+    items = []
+    if sources:
+        label = "Other sources" if lecture.list_slides(claim) else "Source"
+        items.append(_format_list_item(label, "; ".join(sources)))
+    if setup:
+        items.append(_format_list_item("Setup", ". ".join(setup)))
+    items += _list_requirements(claim)
+    if choices:
+        items.append(_format_list_item("Target check", choices))
     if len(claim.evidence) == 1:
-        evidence.append(_format_list_item("Evidence", f"{claim.evidence[0]} only"))
+        items.append(_format_list_item("Evidence", f"{claim.evidence[0]} only"))
     return "\n".join(
         [
             f"## {claim.id}: {claim.title}\n",
             "\n".join(wrap_lines(claim.statement, WIDTH)) + "\n",
-            _format_list_item("Source", _PARAPHRASE.sub("", claim.source)),
-            _format_list_item("Setup", ". ".join(map(_capitalize, claim.assumptions))),
-            *_list_requirements(claim),
-            *([_format_list_item("Target check", choices)] if choices else []),
-            *evidence,
+            *items,
             "",
-            _tabulate_parts(claim),
+            _tabulate_limits(claim) if claim.id == "limits" else _tabulate_parts(claim),
         ]
     )
+
+
+def _list_other_sources(claim: Claim) -> list[str]:
+    """Returns a claim's sources, except the slides under which the lecture's table lists it."""
+    slides = {f'"{each}"' for each in lecture.list_slides(claim)}
+    sources = _PARAPHRASE.sub("", claim.source).split("; ")
+    return [each for each in sources if each.removeprefix("lecture, ") not in slides]
 
 
 def _capitalize(text: str) -> str:
@@ -241,6 +285,19 @@ def _tabulate_parts(claim: Claim) -> str:
             names.setdefault((_describe_part(part), _format_margin(part.margin)), []).append(label)
     rows = ((", ".join(labels), *rule) for rule, labels in names.items())
     return markdown.format_table(("Part", "Measured value", "Accepted range"), rows)
+
+
+def _tabulate_limits(claim: Claim) -> str:
+    """Returns a table with a row for each limit, because all limits have the same parts."""
+    margins: dict[str, dict[str, str]] = {}
+    for name, part in claim.parts.items():
+        limit, kind = name.split(": ")
+        margins.setdefault(limit, {})[kind] = _format_margin(part.margin)
+    kinds = ("claim fails", "prediction", "control")
+    rows = []
+    for limit, by_kind in margins.items():
+        rows.append((limit, *(by_kind[kind] for kind in kinds)))
+    return f"{_LIMITS}\n{markdown.format_table(('Limit', *kinds), rows)}"
 
 
 def _describe_part(part: Part) -> str:

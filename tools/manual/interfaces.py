@@ -1,6 +1,7 @@
 """Pages about Python interfaces: signatures and docstrings of the names in a module's `__all__`.
 
 The source is parsed, because the docstring of a field or a constant does not exist at run time.
+A function's paragraph that starts with `Implementation:` is only for readers of the code.
 """
 
 from __future__ import annotations
@@ -78,7 +79,7 @@ def _document_class(kind: type, owners: dict[type, str]) -> Iterator[str]:
     declared = list_fields(kind)
     fields = ", ".join(f"`{name}: {annotation}`" for name, annotation, _, _ in declared)
     if link := _FIELDS_ELSEWHERE.get(kind.__name__):
-        yield f"{link} gives the default and meaning of each field: {fields}.\n"
+        yield f"{link} lists the fields.\n"
     elif declared and not any(default or about for _, _, default, about in declared):
         yield f"Fields: {fields}.\n"
     elif declared:
@@ -127,7 +128,9 @@ def _document_function(definition: ast.stmt, owner: str = "") -> Iterator[str]:
             listed = "\n    " + re.sub(r", (?=\*|/|\w+:)", ",\n    ", listed) + ",\n"
         signature = f"{name}({listed}){arrow}"
     yield f"```python\n{signature}\n```\n"
-    yield f"{ast.get_docstring(definition) or ''}\n"
+    for paragraph in (ast.get_docstring(definition) or "").split("\n\n"):
+        if not paragraph.startswith("Implementation:"):
+            yield f"{paragraph}\n"
 
 
 def _list_assignments(body: Sequence[ast.stmt]) -> Iterator[tuple[str, str, str, str]]:

@@ -25,6 +25,7 @@ PROPERTIES = "Properties"
 FAULTS = "Fault-tolerance"
 PULL = "Pull Gossip: Analysis"
 TOPOLOGY = "Topology-Aware Gossip"
+SYSTEMS = "Some implementations"
 SUMMARY = "Summary"
 
 SENTENCES = (
@@ -161,12 +162,19 @@ SENTENCES = (
 )
 
 
+def list_slides(claim: Claim) -> set[str]:
+    """Returns the titles of the slides under which the table lists a claim."""
+    if claim.system:
+        return {SYSTEMS}
+    return {each.slide for each in SENTENCES if claim.id in each.judged}
+
+
 def make_table(claims: Sequence[Claim]) -> str:
     """Returns a Markdown table with a row for each sentence of the lecture, and one for the systems
     that it names. A slide is named only in its first row."""
     judged: dict[str, tuple[str, ...]] = {each.id: () for each in claims if each.system}
     names = ", ".join(each.system for each in claims if each.system)
-    systems = Sentence("Some implementations", f"gossip spreads the data of {names}", judged)
+    systems = Sentence(SYSTEMS, f"gossip spreads the data of {names}", judged)
     before = [each for each in SENTENCES if each.slide != SUMMARY]
     rows, above = [], ""
     for each in (*before, systems, *SENTENCES[len(before) :]):

@@ -40,8 +40,15 @@ _STATUSES = {
     143: "terminated by SIGTERM",
 }
 _EXPERIMENT = "EXPERIMENT is the name of a built-in experiment or the path of a TOML file."
-_SAID_ONCE = (_EXPERIMENT, "With --expect or [expect], the command exits", "The exit status is")
-"""The starts of the help paragraphs that the page's introduction and its exit statuses replace."""
+_SAID_ONCE = (
+    _EXPERIMENT,
+    "With --expect or [expect], the command exits",
+    "The exit status is",
+    "Repeat the command to resume an interrupted sweep",
+    "With three or more sizes, `testbed plot",
+)
+"""The starts of the help paragraphs that the manual replaces: with this page's introduction, exit
+statuses and options, and with the guide to plots."""
 
 
 def render_pages() -> dict[str, str]:

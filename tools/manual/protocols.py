@@ -21,6 +21,8 @@ from tools.manual import markdown
 PAGE = markdown.REFERENCE / "protocols.md"
 ITEMS = ("Reference", "Timers", "Order")
 _USUAL_ORDER = "the order of arrival."
+_INTERNAL_MODULE = re.compile(r"\s\(`testbed\.[\w.]+`\)")
+"""A pointer for readers of the code. The reference omits it, because its names are public."""
 PROMISES = {
     "FIFO": "each origin's multicasts are delivered in the order in which they were sent",
     "RELIABLE": "once packet loss ends, every multicast is delivered, provided that its origin and "
@@ -74,7 +76,7 @@ def parse_items(docstring: str) -> dict[str, str]:
 
 def _format_protocol_section(plugin: Plugin, plugins: Sequence[Plugin]) -> str:
     docstring = inspect.getdoc(inspect.getmodule(plugin.protocol)) or ""
-    paragraphs = docstring.split("\n\n")[:-1]
+    paragraphs = _INTERNAL_MODULE.sub("", docstring).split("\n\n")[:-1]
     items = parse_items(docstring)
     order = items.get("Order", "")
     lines = [

@@ -81,8 +81,8 @@ def validate(
     which compares emulation with simulation.
 
     With --quick, emulated hosts run in virtual time, which skips idle periods. By default, counts
-    are measured in virtual time and latencies in real time. --set clock=real runs everything in
-    real time.
+    and the latency of `hierarchy` are measured in virtual time, and other latencies in real time.
+    --set clock=real runs everything in real time.
 
     With --simulate, or if emulation is unavailable, the claims are tested in simulation where
     possible.

@@ -31,6 +31,11 @@ def test_the_page_has_every_claim_with_every_part() -> None:
         labels = ", ".join(re.findall(r"^\| (.*?) \|", section, re.MULTILINE)).replace("*", "")
         only = re.findall(r"Evidence:\*\* (\w+) only", section)
         assert {*claim.evidence} == {*(only or ["emulated", "simulated"])}
+        if claim.id == "limits":
+            limits = re.findall(r"^\| ([a-z ]+) \|", section, re.MULTILINE)
+            kinds = re.findall(r"^\| Limit \| (.*) \|$", section, re.MULTILINE)[0].split(" | ")
+            assert {f"{limit}: {kind}" for limit in limits for kind in kinds} == {*claim.parts}
+            continue
         for label, part in claim.parts.items():
             assert part.choices or f", {label}," in f"{labels},".replace(" (check)", "")
             for protocol, choice in part.choices.items():
