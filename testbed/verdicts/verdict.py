@@ -126,6 +126,8 @@ class Finding:
     needed_runs: int = 0
     """The estimated total of `repeats` that decides a user's claim, if it is open only for lack of
     runs and its test stays valid while runs are added. Otherwise 0."""
+    needed_nodes: float = math.inf
+    """The largest size that needs further runs if the part is open."""
 
 
 @dataclass(frozen=True)

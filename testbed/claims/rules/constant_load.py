@@ -84,8 +84,11 @@ def add_growth_test(finding: Finding, arm: Arm, law: str) -> Finding:
     further_test = f"growing more slowly than {growth_tests.describe_excluded_growth(law)}"
     if growth_tests.rises_significantly(loads, law):
         further_test = f"{law}, because the load with {max(loads):,} hosts is significantly higher"
-    p_support = max(finding.p_support, growth_tests.compute_p_support(loads, law))
-    return replace(finding, p_support=p_support, further_test=further_test)
+    p_support = growth_tests.compute_p_support(loads, law)
+    if p_support > finding.p_support:
+        needed_nodes = max(growth_tests.list_uncertain_sizes(loads, law))
+        finding = replace(finding, p_support=p_support, needed_nodes=needed_nodes)
+    return replace(finding, further_test=further_test)
 
 
 def _skip_if_network_raises_load(

@@ -487,7 +487,7 @@ class PlanExecutor:
         for look, level in enumerate(self.plan.levels(family.name)[1:], 1):
             if not (family.rerun or family.resample):
                 return
-            more = self.plan.steps_of(family.rerun, look)
+            more = self.plan.steps_of(family.rerun, look, max_nodes=family.rerun)
             hosts = [step for step in self.left(more) if not step.simulated]
             self.progress.expect(sum(step.expected_s for step in hosts))
             steps += more

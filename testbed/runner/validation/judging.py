@@ -53,8 +53,9 @@ class Family:
     """The error rate of the last look."""
     rows: dict[str, Verdict] = field(default_factory=dict)
     """The verdict on each part under each set of conditions."""
-    rerun: set[str] = field(default_factory=set)
-    """The experiments whose further runs may decide an open part."""
+    rerun: dict[str, float] = field(default_factory=dict)
+    """The experiments whose further runs may decide an open part, each with the largest size that
+    needs them."""
     samples: list[dict[str, Any]] = field(default_factory=list)
     """The samples of the engines behind the verdicts, for the manifest."""
     sampled: dict[str, Sampled] = field(default_factory=dict)
@@ -94,7 +95,7 @@ class Family:
         )
         verdicts = claim_registry.decide_claims(all_findings, {self.name: level}, plan.families)
         latest = dict(zip(_make_row_keys(verdicts), verdicts, strict=True))
-        self.level, self.rerun, self.resample = level, set(), set()
+        self.level, self.rerun, self.resample = level, {}, set()
         self.rows = latest | self._select_final_rows(latest)
         self.looks += 1
         standings = registry.standings([*self.rows.values()])
@@ -112,7 +113,8 @@ class Family:
             if self.looks > 1 and not plan.divided and (is_stuck or id(row) not in deciding):
                 continue
             if place < len(of_runs) and (plan.divided or row.voided or not is_stuck):
-                self.rerun.update(claim_registry.load(row.claim).CLAIM.experiments_of(row.part))
+                for name in claim_registry.load(row.claim).CLAIM.experiments_of(row.part):
+                    self.rerun[name] = max(self.rerun.get(name, 0), finding.needed_nodes)
             elif place >= len(of_runs) and not finding.blocks:
                 self.resample.add(row.claim)
         return [

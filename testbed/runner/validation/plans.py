@@ -10,6 +10,7 @@ once if the user chose the number of runs.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -180,9 +181,12 @@ class Plan:
             checks |= {step.experiment.name for step in self.steps if step.extends}
         return {*experiments, *checks, *(step.baseline for step in steps if step.baseline)}
 
-    def steps_of(self, experiments: Collection[str], look: int) -> list[Step]:
+    def steps_of(
+        self, experiments: Collection[str], look: int, max_nodes: Mapping[str, float] = frozendict()
+    ) -> list[Step]:
         """Returns the steps that the interim analysis number `look` adds to these experiments and
-        to their baselines."""
+        to their baselines. `max_nodes` has the largest size that gets runs beyond the plan, by
+        experiment."""
         experiments = self.with_baselines(experiments)
         if look:
             experiments -= {real_time.EXPERIMENT}
@@ -190,10 +194,13 @@ class Plan:
         steps = [step for step in steps if step.extends or not step.thin]
         if self.divided:
             return [step for step in steps if step.look == look]
-        return [
-            replace(step, experiment=_repeat_step(step, self._count_copies(step, look)), look=look)
-            for step in steps
-        ]
+        more = []
+        for step in steps:
+            repeated = _repeat_step(step, self._count_copies(step, look))
+            largest = max_nodes.get(repeated.name, math.inf)
+            cells = tuple(cell for cell in repeated.cells if cell.nodes <= largest)
+            more.append(replace(step, experiment=replace(repeated, cells=cells), look=look))
+        return more
 
     def _count_copies(self, step: Step, look: int) -> int:
         """Returns how many times its planned runs a look adds to a step."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import math
 from itertools import accumulate
 
 import pytest
@@ -23,7 +24,7 @@ def test_later_looks_do_not_change_a_decided_verdict() -> None:
     few = synthetic.core_load(rounds=100)
     few = dataclasses.replace(few, batches=few.batches[::10])  # ten rounds of each size
     assert family.look([few], plan, first) == []
-    assert family.rerun == {"core_load"}
+    assert family.rerun == {"core_load": math.inf}
     assert family.look([few, more], plan, second) == [
         "C11 holds: uniform choice puts O(N) load on the core router (16 to 256 hosts)"
     ]
@@ -50,7 +51,7 @@ def test_an_open_part_of_a_model_gets_a_larger_sample() -> None:
     vague = claim.finding("rounds: IPv4", p_support=0.5, runs=60)
     family = Family(claim.family, ["C4"], sampled={"C4": ([vague], [])})
     family.look([], plan, first)
-    assert (family.rerun, family.resample) == (set(), {"C4"})
+    assert (family.rerun, family.resample) == ({}, {"C4"})
     family.look([], plan, second)
     assert [(row.runs, row.verdict) for row in family.rows.values()] == [(240, "verified (model)")]
 
@@ -100,7 +101,7 @@ def test_only_a_part_that_chance_may_keep_open_gets_all_looks(
 
 def test_a_check_gets_a_second_look_if_it_is_open_but_not_if_it_failed() -> None:
     plan, claim = plans.make(["C1"], "quick", (), {}), claims.load("C1").CLAIM
-    for p_refute, wanted in ((1.0, {"latency"}), (0.0, set())):
+    for p_refute, wanted in ((1.0, {"latency": math.inf}), (0.0, {})):
         family = Family(claim.family, ["C1"])
         family.decide([claim.finding("check: time", p_refute=p_refute)] * 2, plan, 0.04)
         assert (family.rerun, len(family.rows)) == (wanted, 2)
@@ -111,7 +112,24 @@ def test_only_the_experiments_of_an_open_part_run_again() -> None:
     family = Family(claim.family, ["C7"])
     found = [claim.finding("loss alone", p_support=0.0), claim.finding("crashes: hosts")]
     family.decide(found, plan, 0.04)
-    assert family.rerun == {"early_death"}
+    assert family.rerun == {"early_death": math.inf}
+
+
+@pytest.mark.parametrize(
+    ("claim", "protocol", "rounds", "sizes"),
+    [("C11", "push", 1000, {16, 32}), ("C12", "topology_aware", 3000, {16, 32, 64, 128, 256})],
+)
+def test_a_users_load_gets_no_runs_at_large_sizes_that_are_precise_enough(
+    claim: str, protocol: str, rounds: int, sizes: set[int]
+) -> None:
+    """A load of O(N) is least precise in small networks, which also cost least."""
+    plan = plans.make([claim], "quick", (), {}, hosts=False)
+    tables = [synthetic.core_load(rounds=rounds)]
+    found = claims.on_runs(claim, tables, {protocol: protocol})
+    family = Family("scaling", [claim])
+    family.decide([each for each in found if each.part.endswith("form")], plan, 1e-4)
+    [step] = plan.steps_of(["core_load"], 1, max_nodes=family.rerun)
+    assert {cell.nodes for cell in step.experiment.cells} == sizes
 
 
 @pytest.mark.parametrize("looks", [("fails", "passes"), ("passes", "fails")], ids=", then ".join)
