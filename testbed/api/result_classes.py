@@ -369,7 +369,8 @@ class Result(_Judged):
 
     @property
     def deliveries(self) -> pd.DataFrame:
-        """A row for the first receipt of each multicast at each host."""
+        """A row for the first receipt of each multicast at each host. A missed host has no row,
+        although percentiles such as `p99` count it."""
         return self.tables.deliveries
 
     @property
