@@ -34,7 +34,7 @@ MS_REC = 0x4000
 MS_SLAVE = 0x80000
 
 _MNT_DETACH = 2
-_PR_SET_PDEATHSIG = 1
+_PR_SET_PDEATHSIG, _PR_SET_DUMPABLE = 1, 4
 _CLONE_PARENT = 0x00008000
 _SIGCHLD = 17  # of Linux on every machine but MIPS, SPARC and Alpha
 # x86-64 has its own table of call numbers; ARM64 and RISC-V share the generic one.
@@ -107,6 +107,15 @@ def replace_root(root: Path) -> None:
     os.chdir(root)
     _check_result(_libc.pivot_root(b".", b"."), "pivot_root")
     _check_result(_libc.umount2(b".", _MNT_DETACH), "umount")
+
+
+def switch_user(uid: int, gid: int) -> None:
+    """Gives up root for good. The process still owns its files in /proc, which the kernel would
+    otherwise give to root; see PR_SET_DUMPABLE in prctl(2)."""
+    os.setgroups([])
+    os.setresgid(gid, gid, gid)
+    os.setresuid(uid, uid, uid)
+    _check_result(_libc.prctl(_PR_SET_DUMPABLE, 1, 0, 0, 0), "prctl")
 
 
 def pidfd_open(pid: int) -> int:

@@ -1,24 +1,26 @@
 """Runs a module that loads a student's solution, without the teacher's files and variables.
 
-The process gets user, mount, PID, network and IPC namespaces from unshare(1). Its root directory is
-an empty tmpfs, into which programs, libraries and the solution are mounted read-only. It then
-enters another user namespace, in which it cannot change these mounts; see mount_namespaces(7).
+The process gets mount, PID, network and IPC namespaces from unshare(1). Its root directory is an
+empty tmpfs, into which programs, libraries and the solution are mounted read-only. It then enters
+a new user namespace, in which it cannot change these mounts; see mount_namespaces(7).
 """
 
 from __future__ import annotations
 
 import os
 import runpy
+import signal
 import subprocess
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from importlib import import_module
 from itertools import product
 from pathlib import Path
 
 from testbed.emulator.kernel import namespaces as ns
 
-_UNSHARE = "unshare --map-root-user --mount-proc --pid --net --ipc --kill-child"
+_UNSHARE = "unshare --mount-proc --pid --net --ipc --kill-child"
 _VARIABLES = ("PATH", "LD_LIBRARY_PATH")
 """The only variables that a solution inherits. Some builds of Python need the second to start."""
 _INSTALLED = ("bin", "sbin", "lib", "lib64", "pyvenv.cfg")
@@ -41,7 +43,10 @@ def run_module(
     path is the solution. A second one is a writable folder for the results of an emulation. The
     package's folder `hidden` appears empty. Raises `subprocess.TimeoutExpired`."""
     python = [sys.executable, "-B", "-P", "-m"]
-    command = [*_UNSHARE.split(), *python, __name__, str(hidden)] if isolated else python
+    unshare = _UNSHARE.split()
+    if isolated and os.geteuid():  # root would lose its access to other users' directories
+        unshare.append("--map-root-user")
+    command = [*unshare, *python, __name__, str(hidden)] if isolated else python
     environment = {name: os.environ[name] for name in _VARIABLES if name in os.environ}
     environment["OPENBLAS_NUM_THREADS"] = "1"  # each thread counts against the memory limit
     environment["PYTHONPATH"] = os.pathsep.join([*sys.path, str(Path(__file__).parents[3])])
@@ -72,6 +77,8 @@ def _isolate(hidden: str, solution: str, results: str = "") -> None:
     readable = [*_list_software(), solution]
     writable = [results, "/proc", "/sys"] if results else []  # a lab needs the last two
     sources = {path: os.open(path, os.O_PATH) for path in readable + writable}
+    owner = os.stat(solution)  # under sudo, the teacher
+    umask = os.umask(0)  # the owner must be able to use the new directories
     ns.mount("tmpfs", str(_ROOT), "tmpfs", data="size=256m")
     for name in ("run", "tmp"):
         (_ROOT / name).mkdir()
@@ -80,10 +87,16 @@ def _isolate(hidden: str, solution: str, results: str = "") -> None:
         os.close(source)
     ns.mount("tmpfs", f"{_ROOT}{hidden}", "tmpfs", ns.MS_RDONLY)
     ns.replace_root(_ROOT)
+    os.umask(umask)
+    if owner.st_uid != os.geteuid():
+        with suppress(PermissionError):  # an unprivileged user, on a drive without owners
+            ns.switch_user(owner.st_uid, owner.st_gid)
+        ns.die_with_parent(signal.SIGKILL)  # the switch has cancelled --kill-child
+    maps = {"setgroups": "deny", "uid_map": f"0 {os.geteuid()} 1", "gid_map": f"0 {os.getegid()} 1"}
     ns.unshare(ns.CLONE_NEWUSER)
     if results:  # only a mapped user can create a lab
-        for name in ("uid_map", "gid_map"):
-            Path("/proc/self", name).write_text("0 0 1")
+        for name, text in maps.items():
+            Path("/proc/self", name).write_text(text)
 
 
 if __name__ == "__main__":

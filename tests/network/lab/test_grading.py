@@ -56,3 +56,17 @@ def test_without_namespaces_grading_needs_a_flag(course: Path) -> None:
     assert not (course / "grades").exists()
     (graded,) = json.loads(grade(course, "--no-isolation", prefix=prefix).stdout)["grades"]
     assert "ValueError: 5" in graded["feedback"][0]  # all but the variable
+
+
+def test_under_sudo_the_teachers_private_files_are_in_reach_but_hidden(course: Path) -> None:
+    """Ubuntu keeps other users out of a home directory, and needs sudo for namespaces."""
+    course.chmod(0o700)
+    if subprocess.run(["chown", "-R", "1000:1000", course], capture_output=True).returncode:
+        pytest.skip("only root can give files to another user")
+    sudo = ("sh", "-c", 'umask 077 && SUDO_UID=1000 SUDO_GID=1000 exec "$@"', "sh")
+    done = grade(course, "--hosts", "1", prefix=sudo)
+    assert done.stdout, done.stderr
+    (graded,) = json.loads(done.stdout)["grades"]
+    assert graded["kinds"] == ["impure"]
+    assert graded["on_hosts"].startswith("on 32 hosts, ")
+    assert {path.lstat().st_uid for path in course.rglob("*")} == {1000}
