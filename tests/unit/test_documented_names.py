@@ -1,4 +1,4 @@
-"""A program that follows the manual of 1.0.0 finds its names, and its calls keep their meaning.
+"""A program that follows a released manual finds its names, and its calls keep their meaning.
 
 `tests/recorded/names.txt` lists the names that the manual shows, or that a file imports which users
 copy: `module:Name` or `module:Name.member`, and the same with `(parameter)`. `signatures.txt` has
