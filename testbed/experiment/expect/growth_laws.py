@@ -132,11 +132,14 @@ def complete_sizes(
     found = {*sizes}
     while law == LOG and max(found) < MIN_LOG_HOSTS:
         found.add(max(found) * (4 if 2 * max(found) < MIN_LOG_HOSTS else 2))
+    least = max(8, subnets, fan_out + 1)
     while lacks_sizes(found):
         gaps = [2 * n for n in found if 4 * n <= min((m for m in found if m > n), default=0)]
-        if gaps and len(drop_close_sizes(found)) < MIN_SIZES:
+        if min(found) // 4 >= max(least, max(found) / _BEST_SPAN):  # a wide span needs fewer runs
+            found.add(min(found) // 4)
+        elif gaps and len(drop_close_sizes(found)) < MIN_SIZES:
             found.add(min(gaps))
-        elif min(found) // 2 >= max(8, subnets, fan_out + 1):
+        elif min(found) // 2 >= least:
             found.add(min(found) // 2)
         else:
             found.add(2 * max(found))
