@@ -194,7 +194,7 @@ def suggest_median(bound: Bound, cell: Arm, tables: RunTables) -> tuple[str, ...
     if len(list_limits(bound)) > 1 or not bound.keeps(median):
         return ()
     claim = format_expect_argument(replace(bound, mean=False))
-    return (f'the claim "median {claim}" needs fewer runs',)
+    return (f'the claim "median {claim}" may need fewer runs',)
 
 
 def _name_rare_run(bound: Bound) -> str:
