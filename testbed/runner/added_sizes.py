@@ -31,29 +31,47 @@ def load_with_needed_sizes(
     """
     usual = load(())
     usual = replace(usual, budget_s=usual.budget_s / trials)
-    given = sizes = sorted({cell.nodes for cell in usual.cells})
+    given = sorted({cell.nodes for cell in usual.cells})
     has_programs = any(programs.find(cell.protocol_source) for cell in usual.cells)
     if has_programs or not usual.has_default_sizes:
         return usual
-    laws = {bound.grows for bound in usual.expect if bound.grows}
-    for law in sorted(laws, key=lambda law: law != growth_laws.LOG):  # it needs the most hosts
-        sizes = growth_laws.complete_sizes(sizes, law)
+    sizes = _complete_sizes(usual, given)
     if sizes == given:
         return usual
-    added = join_words([f"{nodes:,}" for nodes in sizes if nodes not in given])
+
+    def load_sizes() -> Experiment:
+        return load([f"grid.nodes={','.join(map(str, sizes))}"])
+
+    def name_added() -> str:
+        return join_words([f"{nodes:,}" for nodes in sizes if nodes not in given])
+
     try:
         with warnings.catch_warnings(action="ignore"):  # those of `usual` were given already
-            larger = load([f"grid.nodes={','.join(map(str, sizes))}"])
+            try:
+                larger = load_sizes()
+            except UsageError:  # the subnets, the fan-out or a fault may need more hosts
+                sizes = _complete_sizes(usual, given, least=given[0])
+                larger = load_sizes()
             new_cells = [cell for cell in larger.cells if cell.nodes not in given]
             sizes_s = _estimate_s(new_cells, engine)
             if sizes_s > BUDGET_S / trials:
                 raise UsageError("they would exceed the budget of about two minutes")
             check_no_flooding(usual)
     except TestbedError as error:
-        warnings.warn(f"runs with {added} hosts are not added: {error}", Notice, stacklevel=1)
+        notice = f"runs with {name_added()} hosts are not added: {error}"
+        warnings.warn(notice, Notice, stacklevel=1)
         return usual
-    warnings.warn(f"runs with {added} hosts are added to test growth rates", Notice, stacklevel=1)
+    notice = f"runs with {name_added()} hosts are added to test growth rates"
+    warnings.warn(notice, Notice, stacklevel=1)
     return replace(larger, budget_s=max(0.0, usual.budget_s - sizes_s))
+
+
+def _complete_sizes(experiment: Experiment, sizes: list[int], least: int = 0) -> list[int]:
+    """Returns the sizes that all claimed growth rates need. None is added below `least`."""
+    laws = {bound.grows for bound in experiment.expect if bound.grows}
+    for law in sorted(laws, key=lambda law: law != growth_laws.LOG):  # it needs the most hosts
+        sizes = growth_laws.complete_sizes(sizes, law, least)
+    return sizes
 
 
 def _estimate_s(cells: Sequence[Cell], engine: str) -> float:

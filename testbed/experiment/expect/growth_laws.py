@@ -5,7 +5,8 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Collection
-from itertools import combinations
+from itertools import combinations, pairwise
+from operator import itemgetter
 
 from testbed.errors import UsageError
 
@@ -134,11 +135,12 @@ def complete_sizes(
         found.add(max(found) * (4 if 2 * max(found) < MIN_LOG_HOSTS else 2))
     least = max(8, subnets, fan_out + 1)
     while lacks_sizes(found):
-        gaps = [2 * n for n in found if 4 * n <= min((m for m in found if m > n), default=0)]
+        gaps = [(larger // n, n) for n, larger in pairwise(sorted(found)) if larger >= 4 * n]
         if min(found) // 4 >= max(least, max(found) / _BEST_SPAN):  # a wide span needs fewer runs
             found.add(min(found) // 4)
         elif gaps and len(drop_close_sizes(found)) < MIN_SIZES:
-            found.add(min(gaps))
+            factor, lower = max(gaps, key=itemgetter(0))  # of equal ones, the cheapest
+            found.add(lower * 2 ** int(math.log2(factor) / 2))  # near the middle of the widest gap
         elif min(found) // 2 >= least:
             found.add(min(found) // 2)
         else:

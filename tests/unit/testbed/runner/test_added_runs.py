@@ -225,6 +225,25 @@ def test_no_sizes_are_added_beyond_the_budget_or_to_a_network_of_fixed_size():
     assert load_sizes("hosts_per_subnet=4") == [8]
 
 
+@pytest.mark.parametrize(
+    ("more", "sizes"),
+    [
+        ("", [16, 64, 256, 1024]),
+        ('topology = "star"\n[topology]\nsubnets = 20', [64, 128, 256, 1024]),
+        ("[protocol.default]\nfan_out = 16\nreplacement = false", [64, 128, 256, 1024]),
+    ],
+)
+def test_the_default_size_gets_a_smaller_one_only_if_the_settings_allow_it(more, sizes):
+    Path("own.toml").write_text(f'[grid]\nprotocol = "push"\n{more}')
+
+    def load_own(settings):
+        return load("./own.toml", expect=["rounds_to_all = O(log N)"], settings=settings)
+
+    with pytest.warns(Notice, match="hosts are added"):
+        loaded = load_with_needed_sizes(load_own, "event")
+    assert sorted(cell.nodes for cell in loaded.cells) == sizes
+
+
 def test_no_sizes_are_added_for_a_flood():
     Path("flood.py").write_text(FLOOD)
     Path("own.toml").write_text('[experiment]\nname = "own"\n[grid]\nprotocol = ["./flood.py"]')

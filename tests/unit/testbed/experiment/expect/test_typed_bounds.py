@@ -50,7 +50,7 @@ def test_the_advised_sizes_are_enough(sizes):
 def test_the_default_size_is_completed_to_the_widest_span():
     """From 64 to 1,024 hosts, O(log N) of push needs thousands of runs."""
     assert growth_laws.complete_sizes([64], "O(log N)") == [16, 64, 256, 1024]
-    assert growth_laws.complete_sizes([64], "O(log N)", subnets=20) == [64, 128, 256, 1024]
+    assert growth_laws.complete_sizes([64, 1024], "O(log N)") == [16, 64, 256, 1024]
 
 
 def test_too_few_sizes_are_refused_before_any_run(tmp_path):
