@@ -34,7 +34,8 @@ MS_REC = 0x4000
 MS_SLAVE = 0x80000
 
 _MNT_DETACH = 2
-_PR_SET_PDEATHSIG, _PR_SET_DUMPABLE = 1, 4
+_PR_SET_PDEATHSIG, _PR_SET_DUMPABLE, _PR_SET_SECUREBITS = 1, 4, 28
+_SECBIT_NO_SETUID_FIXUP = 0x4
 _CLONE_PARENT = 0x00008000
 _SIGCHLD = 17  # of Linux on every machine but MIPS, SPARC and Alpha
 # x86-64 has its own table of call numbers; ARM64 and RISC-V share the generic one.
@@ -110,9 +111,11 @@ def replace_root(root: Path) -> None:
 
 
 def switch_user(uid: int, gid: int) -> None:
-    """Gives up root for good. The process still owns its files in /proc, which the kernel would
-    otherwise give to root; see PR_SET_DUMPABLE in prctl(2)."""
+    """Becomes another user, in preparation for a new user namespace. The process keeps its
+    capabilities until it enters one, because Ubuntu restricts that step without them. It also keeps
+    its files in /proc, which the kernel would otherwise give to root; see prctl(2)."""
     os.setgroups([])
+    _check_result(_libc.prctl(_PR_SET_SECUREBITS, _SECBIT_NO_SETUID_FIXUP, 0, 0, 0), "prctl")
     os.setresgid(gid, gid, gid)
     os.setresuid(uid, uid, uid)
     _check_result(_libc.prctl(_PR_SET_DUMPABLE, 1, 0, 0, 0), "prctl")
