@@ -84,9 +84,9 @@ def assert_is_loaded_completely(result):
         pd.testing.assert_frame_equal(getattr(result.tables, path.stem)[written.columns], written)
 
 
-def test_all_releases_up_to_1_0_0_have_an_archive():
+def test_all_releases_have_an_archive():
     assert sum(version.startswith("0.1.0-") for version in VERSIONS) == 7
-    assert {f"0.{minor}.0" for minor in range(2, 10)} | {"1.0.0", *SHORT} <= {*VERSIONS}
+    assert {f"0.{minor}.0" for minor in range(2, 10)} | {"1.0.0", "2.0.0", *SHORT} <= {*VERSIONS}
 
 
 @pytest.mark.parametrize(
