@@ -225,7 +225,8 @@ def test_no_option_of_the_command_is_left_in_a_message_of_the_layers_below() -> 
         found = (node for node in nodes if isinstance(node, ast.Constant) and node not in exempt)
         texts += [f"{node.value} " for node in found if re.search(r"--\w", str(node.value))]
     left = [text for text in map(reword_for_python, texts) if "--" in text]
-    assert sorted(text.split()[0] for text in left) == ["--version", "unshare"]  # other programs
+    of_other_programs = ["--map-root-user", "--version", "unshare"]
+    assert sorted(text.split()[0] for text in left) == of_other_programs
 
 
 @pytest.mark.parametrize(

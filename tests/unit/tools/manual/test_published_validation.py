@@ -140,9 +140,8 @@ def test_the_pages_quote_the_published_validation() -> None:
     assert len(rows) == 8
     means, margins = re.subn(r" ± [\d.]+ with", " with", readme)
     assert margins == 16
-    for number, label, first, last, claim in rows:
-        largest = "1,024" if number else "256"
-        assert f"| {label} | {first} with 16 hosts, {last} with {largest} | {claim}" in means
+    for _, label, first, last, claim in rows:
+        assert f"| {label} | {first} with 16 hosts, {last} with 1,024 | {claim}" in means
     table = pd.read_csv(PUBLISHED / "verdicts.csv")
     assert re.findall(r"^\| (C\d+): ", verdicts, re.M) == [f"C{n}" for n in range(1, 24)]
     factors = table.query("part == 'same reliability' and evidence == 'emulated'")["measured"]
