@@ -19,6 +19,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.terminals import reads
+
 pytestmark = [pytest.mark.long, pytest.mark.network]
 
 ROOT = Path(__file__).parents[3]
@@ -306,7 +308,8 @@ def test_ctrl_c_at_a_prompt_leaves_the_terminal_to_the_shell_of_the_lab() -> Non
         os.write(terminal, b"\x03")
         assert reads(terminal, "> ").count("interrupted") == 1
         os.write(terminal, b"sec\x01\x0bthird\n")  # readline: to the start, and kill the line
-        assert "got third" in reads(terminal, "> ")
+        reads(terminal, "\n")  # the echo, in which readline may draw the prompt again
+        assert reads(terminal, "> ") == "got third\n> "
         os.write(terminal, b"\x04")
         reads(terminal, "")
         _, status = os.waitpid(pid, 0)
@@ -361,16 +364,3 @@ sys.exit(lab.run(main, shell=True))
 
 def child(pid: int) -> int:
     return int(Path(f"/proc/{pid}/task/{pid}/children").read_text())
-
-
-def reads(terminal: int, end: str) -> str:
-    """What the terminal shows up to `end`; to the end of the program if that is empty."""
-    text = ""
-    while not end or not text.endswith(end):
-        ready, _, _ = select.select([terminal], [], [], DEADLINE_S)
-        assert ready, text
-        try:
-            text += os.read(terminal, 1024).decode()
-        except OSError:  # EIO: no process has the terminal open any more
-            return text
-    return text

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import pty
 import re
-import select
 import subprocess
 import sys
 import time
@@ -16,6 +15,7 @@ from subprocess import PIPE, STDOUT
 import pytest
 
 from tests.lateness import assert_in_time
+from tests.terminals import reads
 
 pytestmark = [pytest.mark.long, pytest.mark.network]
 
@@ -241,19 +241,3 @@ def test_switches_in_a_loop_do_not_flood_the_machine(write: Callable[[str], str]
     said = piped("left echo up\n", write(topo))
     assert "mine.py: switches form a loop" in said.stdout
     assert "up" in said.stdout
-
-
-def reads(terminal: int, end: str) -> str:
-    """What the terminal shows up to `end`; to the end of the program if that is empty."""
-    text = ""
-    while not end or not text.endswith(end):
-        ready, _, _ = select.select([terminal], [], [], 60)
-        assert ready, text
-        try:
-            more = os.read(terminal, 4096).decode()
-        except OSError:  # the program has ended
-            more = ""
-        if not more:
-            break
-        text += re.sub(r"\r|\x1b\[[?\d;]*[a-zA-Z]", "", more)
-    return text
