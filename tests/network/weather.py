@@ -140,7 +140,7 @@ def traverse(
     than `late_ms` late at p99 is doubted.
     """
     graph, source = placed(what, place)
-    with Network(graph) as net:
+    with Network(graph, shaped=False) as net:
         applied = shaping.apply(net, graph, backend, seed)
         sender, receiver = (stamping_socket(net, name) for name in (source, "h1"))
         came: list[tuple[int, int, int]] = []
