@@ -7,6 +7,7 @@ import re
 import select
 
 SILENCE_S = 60
+"""Long enough for a network to start on a busy machine."""
 
 
 def reads(terminal: int, end: str) -> str:
