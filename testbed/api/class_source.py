@@ -24,7 +24,7 @@ from pathlib import Path
 from types import FunctionType, LazyImportType, ModuleType
 from typing import Any
 
-from agents import registry
+from agents import registry, type_numbers
 from agents.api import Protocol
 from agents.user_code import run_as_module
 from testbed.errors import UsageError
@@ -353,7 +353,7 @@ def _describe_attributes(name: str, value: Any) -> Iterator[tuple[str, str]]:
     for field in dataclasses.fields(value) if dataclasses.is_dataclass(value) else ():
         yield f"the default of {name}.{field.name}", str(_format_literal(field.default))
     for key, member in vars(value).items():
-        if key.startswith("__") or key == "_abc_impl":
+        if key.startswith("__") or key == "_abc_impl" or type_numbers.is_assigned(value, key):
             continue
         if not isinstance(member, type) or member.__qualname__ == f"{value.__qualname__}.{key}":
             yield from _describe_attributes(f"{name}.{key}", member)

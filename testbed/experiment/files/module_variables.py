@@ -18,6 +18,7 @@ from pathlib import PurePath
 from types import ModuleType, SimpleNamespace
 from typing import Any
 
+from agents import type_numbers
 from testbed.experiment.files import python_source
 
 
@@ -42,7 +43,11 @@ def hash_all_variables(module: ModuleType, by_identity: bool = True) -> dict[str
 
     def to_serializable(value: Any) -> object:
         if _has_own_class(value, module) or isinstance(value, SimpleNamespace):
-            return {name: each for name, each in vars(value).items() if not name.startswith("__")}
+            return {
+                name: each
+                for name, each in vars(value).items()
+                if not (name.startswith("__") or type_numbers.is_assigned(value, name))
+            }
         return [*value] if isinstance(value, set) else _hash_object(value, by_identity)
 
     digests = {}

@@ -8,6 +8,7 @@ from functools import cache
 from types import ModuleType
 from typing import Any, NamedTuple
 
+from agents import type_numbers
 from agents.api import Action, Broadcast, Deliver, Note, Protocol, Send
 from agents.parts.membership_notes import FAILED, JOINED
 from agents.seeds import derive
@@ -45,7 +46,9 @@ class Replayer:
     def _load_protocol_class(self) -> type[Protocol]:
         module = run_as_module(ModuleType(name := f"replay:{self.file}"), self._code, self.file)
         classes = [each for each in vars(module).values() if isinstance(each, type)]
-        return [c for c in classes if issubclass(c, Protocol) and c.__module__ == name][-1]
+        protocol = [c for c in classes if issubclass(c, Protocol) and c.__module__ == name][-1]
+        type_numbers.assign(protocol.MESSAGES)
+        return protocol
 
     def replay(self, history: History) -> Iterator[list[ActionSummary]]:
         """Yields the actions that each step causes. Raises whatever the protocol raises."""

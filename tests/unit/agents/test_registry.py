@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from agents import registry
+from agents import registry, type_numbers
 from agents.api import Message, Protocol
 from agents.options import OptionError, suggest_names
 from agents.protocols.push import Push
@@ -126,17 +126,7 @@ def test_messages_without_a_type_get_free_numbers_that_depend_on_names_only(tmp_
         numbers.append([*registry.load(write(tmp_path / folder / "mine.py", text)).messages])
     (other,) = registry.load(write(tmp_path / "other.py", text)).messages
     assert numbers[0] == numbers[1] != [other]
-    assert numbers[0][0] in registry.OWN
-
-
-def test_a_number_next_to_those_that_a_protocol_names_is_found(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr(registry, "OWN", range(0x80, 0x83))
-    one, two, three = (type(name, (Message,), {}) for name in ("One", "Two", "Three"))
-    two.TYPE = 0x81
-    registry._assign_message_types([one, two, three], "mine")
-    assert {one.TYPE, two.TYPE, three.TYPE} == {0x80, 0x81, 0x82}
+    assert numbers[0][0] in type_numbers.OWN
 
 
 def test_a_type_conflict_between_other_protocols_does_not_refuse_the_users() -> None:

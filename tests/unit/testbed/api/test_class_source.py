@@ -7,6 +7,7 @@ from types import ModuleType
 import pytest
 
 import testbed
+from agents import type_numbers
 from agents.api import Deliver, Send
 from agents.protocols.push import Push
 from agents.user_code import run_as_module
@@ -76,6 +77,15 @@ def test_a_class_of_a_cell_runs_with_the_present_constants_and_is_kept(cell, tmp
     assert sends == 2
     assert first.tables.manifest["code"] != second.tables.manifest["code"]
     assert "COPIES = 5" in (first.run_dir / "sources" / "Few.py").read_text()
+
+
+def test_a_type_that_an_earlier_run_assigned_is_no_change_to_the_class(cell):
+    notebook = cell("")
+    type_numbers.assign([notebook.Copy])
+    assert "class Copy" in class_source.make_source(notebook.Few)
+    notebook.Copy.TYPE ^= 1
+    with pytest.raises(testbed.UsageError, match=r"Copy\.TYPE is \d+, but its source"):
+        class_source.make_source(notebook.Few)
 
 
 def test_the_plot_of_times_has_a_users_protocol(cell, tmp_path):

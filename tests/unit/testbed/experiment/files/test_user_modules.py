@@ -262,6 +262,24 @@ def test_variables_that_imports_and_runs_change_do_not_prevent_emulation():
     fresh_imports.check_variables(os.path.abspath("mine.py"))
 
 
+NOTES = """
+from agents.api import Message
+class Note(Message): ...
+class OfAnotherProtocol(Message): ...
+"""
+
+
+def test_the_types_that_messages_are_assigned_do_not_prevent_emulation():
+    Path("shapes.py").write_text(NOTES)
+    for file, message in {"other.py": "OfAnotherProtocol", "mine.py": "Note"}.items():
+        Path(file).write_text(f"{PROTOCOL}    MESSAGES = (*Push.MESSAGES, shapes.{message})")
+        experiment.load("latency", protocols=[f"./{file}"], settings=["nodes=4"])
+    fresh_imports.check_variables(os.path.abspath("mine.py"))
+    sys.modules["shapes"].Note.TYPE ^= 1
+    with pytest.raises(UsageError, match=r"^shapes.Note: changed"):
+        fresh_imports.check_variables(os.path.abspath("mine.py"))
+
+
 def test_a_file_that_the_script_reads_through_a_module_is_no_input():
     load()
     sys.modules["knobs"].read("late.txt")
