@@ -15,6 +15,7 @@ import socket
 import struct
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from functools import cache
 from typing import NamedTuple
 
 from testbed.emulator.kernel.netlink import (
@@ -435,18 +436,19 @@ def parse(message: bytes) -> Packet | None:
     return Packet(id, hook, int.from_bytes(device, "big"), data, came_ns, _NFQA_UID in fields)
 
 
-def pack_verdict(
-    number: int, id: bytes, accept: bool, payload: bytes | None = None, ticket: int = 0
-) -> bytes:
-    """Returns the message that accepts or drops the packet `id` in the queue `number`. A `payload`
-    replaces the packet's bytes.
+def pack_verdict(number: int, id: bytes, accept: bool, ticket: int = 0) -> bytes:
+    """Returns the message that accepts or drops the packet `id` in the queue `number`.
 
     The kernel returns `ticket` in an error if it no longer has the packet.
     """
-    body = attribute(_NFQA_VERDICT_HDR, struct.pack(">I", _NF_ACCEPT if accept else _NF_DROP) + id)
-    if payload is not None:
-        body += attribute(_NFQA_PAYLOAD, payload)
-    return _pack_queue_message(_NFQNL_MSG_VERDICT, 0, ticket, number, body)
+    return _pack_verdict_head(number, accept, ticket) + id
+
+
+@cache
+def _pack_verdict_head(number: int, accept: bool, ticket: int) -> bytes:
+    """Returns a verdict without the packet's id, which is its last field."""
+    body = attribute(_NFQA_VERDICT_HDR, struct.pack(">I4x", _NF_ACCEPT if accept else _NF_DROP))
+    return _pack_queue_message(_NFQNL_MSG_VERDICT, 0, ticket, number, body)[:-4]
 
 
 type Held = tuple[HeaderQueue, bytes, bytes]
@@ -461,8 +463,7 @@ class HeaderQueue:
         queue.setblocking(False)
         queue.setsockopt(socket.SOL_SOCKET, _SO_TIMESTAMPNS, 1)  # makes the kernel stamp packets
         self._socket, self._number = queue, number
-        self._accept = pack_verdict(number, bytes(4), True)[:-4]
-        """A verdict without the packet's id, which is its last field."""
+        self._accept = _pack_verdict_head(number, True, 0)
         self._stamp_at = 0
         """Where the latest parsed message had its attribute NFQA_TIMESTAMP."""
 
