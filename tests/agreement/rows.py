@@ -20,6 +20,7 @@ from tests.agreement.figures import (
     CLOCK,
     CORRELATION,
     DELAY,
+    DELAYED,
     FLIPPED,
     GAPS,
     JITTER,
@@ -243,12 +244,19 @@ _FAULTS = {
     "weather": replace(
         _fault(
             "50 ms on the core's links, for 4 rounds",
-            {ARRIVALS: 120, DELAY: 32 * 100 / 120},
+            {ARRIVALS: 120, DELAYED: 32},
             _at("weather", 2.25, profile="weather.csv"),
         ),
         weather="time_s,link,delay_ms\n0,core,50\n0.9,core,0\n",
     ),
 }
+_WEATHER_DELAY = replace(
+    _FAULTS["weather"],
+    words="the same between two hosts",
+    by_hand={ARRIVALS: 20, DELAY: 8 * 100 / 20},
+    settings={**_FAULTS["weather"].settings, "nodes": 2},
+)
+"""Among four hosts, the mean delay would include 2 ms of the guest's work on other datagrams."""
 _GOSSIP = {
     "push_bursts": _gossip(
         "8 hosts, 30% loss in bursts of 10",
@@ -294,7 +302,7 @@ SECTIONS = {
     },
     "Impairments together": _TOGETHER,
     "Kinds of LAN": {name: row for lan in get_args(Lan) for name, row in _lan_rows(lan).items()},
-    "Faults": {kind: _FAULTS[kind] for kind in KINDS},
+    "Faults": {kind: _FAULTS[kind] for kind in KINDS} | {"weather_delay": _WEATHER_DELAY},
     "Gossip": _GOSSIP,
 }
 ROWS = {name: row for section in SECTIONS.values() for name, row in section.items()}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -28,6 +29,16 @@ def test_a_wrong_impairment_disagrees(name: str, wrong: str, tmp_path: Path) -> 
     loaded = ROWS[name].load(tmp_path, links=f"h1 {wrong}")
     path = simulate(loaded, seed=2, folder=tmp_path, progress=Progress())
     assert comparison.against_simulator(name, run_directory.load(path), "local")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("name", "right", "wrong"), [("weather", "0.9,", "1.1,"), ("weather_delay", ",50", ",53")]
+)
+def test_wrong_weather_disagrees(name, right, wrong, tmp_path):
+    loaded = replace(ROWS[name], weather=ROWS[name].weather.replace(right, wrong)).load(tmp_path)
+    path = simulate(loaded, seed=2, folder=tmp_path, progress=Progress())
+    assert comparison.against_simulator(name, run_directory.load(path), "stock")
 
 
 @pytest.mark.long
