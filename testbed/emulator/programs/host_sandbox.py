@@ -231,7 +231,10 @@ def _keep_only_descriptors(descriptors: Sequence[int]) -> None:
     above = [fcntl.fcntl(descriptor, fcntl.F_DUPFD, last) for descriptor in descriptors]
     for place, copy in enumerate(above):
         os.dup2(copy, place)
-    os.closerange(last, os.sysconf("SC_OPEN_MAX"))
+    # Builds of Python for old versions of libc close each number in turn, and the limit on open
+    # files may be a billion. FDSize is the size of the descriptor table; see proc_pid_status(5).
+    status = Path("/proc/self/status").read_bytes()
+    os.closerange(last, int(status.partition(b"\nFDSize:")[2].split()[0]))
 
 
 def _mount_host_files(place: HostSandbox) -> None:
