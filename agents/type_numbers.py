@@ -28,8 +28,10 @@ def assign(messages: Sequence[type[Message]]) -> None:
             setattr(message, _ASSIGNED, number)
         elif number != message.TYPE:
             raise OptionError(
-                f"{message.__module__}.{message.__qualname__}: one protocol assigns it TYPE "
-                f"{message.TYPE:#04x}, and another {number:#04x}; set TYPE in its definition"
+                f"{message.__module__}.{message.__qualname__}: its automatic TYPE collides with "
+                f"that of another message, so it is {message.TYPE:#04x} in a protocol that was "
+                f"loaded earlier, but {number:#04x} in this one; set TYPE in its definition to an "
+                "unused number in 0x80..0xff"
             )
 
 

@@ -60,7 +60,7 @@ def test_a_class_of_the_protocols_file_gives_way_to_a_shared_one():
 def test_a_shared_class_that_needs_two_numbers_is_rejected():
     one, two = load(), load()
     type_numbers.assign([one.Data, two.Data])
-    with pytest.raises(OptionError, match=r"^kit\.Data: one .*; set TYPE in its definition"):
+    with pytest.raises(OptionError, match=r"^kit\.Data: .* collides .*; set TYPE .* 0x80\.\.0xff"):
         type_numbers.assign([two.Data])
 
 
