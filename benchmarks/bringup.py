@@ -114,6 +114,7 @@ def bare_shells(hosts: int) -> Times:
             stdout=slave,
             stderr=slave,
             env=environment,
+            close_fds=False,
             start_new_session=True,
         )
         _wait_for_prompt(master)

@@ -71,7 +71,11 @@ def _run_tc(netns: int, commands: Sequence[str]) -> str:
     with namespaces.in_netns(netns):
         try:
             done = subprocess.run(
-                [program, "-batch", "-"], input="\n".join(commands), capture_output=True, text=True
+                [program, "-batch", "-"],
+                input="\n".join(commands),
+                capture_output=True,
+                text=True,
+                close_fds=False,  # it ends at once, and closing takes longer in a larger network
             )
         except FileNotFoundError as error:
             raise ShapingError("tc: not found; install the package iproute2") from error
