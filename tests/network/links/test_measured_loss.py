@@ -16,6 +16,7 @@ from testbed.emulator.routing import neighbour_tables
 from testbed.emulator.shaping import Backend
 from testbed.emulator.shaping.frame_relay import Relay
 from testbed.emulator.shaping.nftables import Nftables
+from testbed.live import pace
 from tests.network import tc_losses
 from tests.network.dead_links import Star, make_prompt
 from tests.network.traffic import plausible
@@ -207,7 +208,17 @@ def test_a_link_between_two_hosts_has_a_row_for_each_direction() -> None:
 
 
 @pytest.mark.in_lab
-def test_saved_runs_count_each_drop_once_at_its_own_loss(tmp_path: Path) -> None:
+@pytest.mark.parametrize("late_attempts", [0, 2])
+def test_saved_runs_count_each_drop_once_at_its_own_loss(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, late_attempts: int
+) -> None:
+    """The links also count the packets of late rumors, which are repeated instead of saved."""
+    select = pace.select_runs_to_repeat
+
+    def select_late(runs, attempt):
+        return {run.order.run for run in runs} if attempt < late_attempts else select(runs, attempt)
+
+    monkeypatch.setattr(pace, "select_runs_to_repeat", select_late)
     with testbed.Network("two_subnets", nodes=8) as net:
         gossip = net.start_gossip("push", round_s=0.05, retention="forever")
         totals = {}
@@ -218,10 +229,12 @@ def test_saved_runs_count_each_drop_once_at_its_own_loss(tmp_path: Path) -> None
                 result = gossip.save("lossy", results=tmp_path, plots=False)
             totals[ratio] = net.link_losses()[["dropped", "offered"]].sum().tolist()
     lines = [note for note in result.notes if "loss on the" in note or "no count" in note]
+    events = result.tables.events.merge(result.tables.runs[["run", "loss_ratio"]])
+    sends = events[events["event"] == "send"].groupby("loss_ratio").size()
     for line, (ratio, total) in zip(lines, totals.items(), strict=True):
         assert line.startswith(f"loss on the receivers' links: configured {ratio:.0%}, measured ")
         dropped, offered = map(int, re.findall(r"(\d+) of (\d+)", line.replace(",", ""))[0])
-        assert 0.5 * total[1] < offered <= total[1] and dropped <= total[0]
+        assert sends[ratio] <= offered <= total[1] and dropped <= total[0]
         assert plausible(dropped, offered, ratio)
 
 
