@@ -11,12 +11,16 @@ from matplotlib.image import imread
 
 import testbed
 from testbed.emulator import abilities
-from testbed.verdicts.verdict import REFUTED, SUPPORTED
+from testbed.runner.validation.judging import Family
+from testbed.verdicts.verdict import INCONCLUSIVE, REFUTED, SUPPORTED
+from tests.tiers import further
 
 pytestmark = pytest.mark.network
 
 SIZES = [8, 16, 32, 64, 128]
 NETWORK = {"topology": "hierarchy", "loss_ratio": 0.2, "nodes": SIZES}
+MAY_STAY_OPEN = {("C12", "time: form"), ("C12", "time: constant")}
+"""So few runs sometimes leave these two parts open."""
 
 
 def validate(claims: list[str], folder: Path, **settings):
@@ -39,12 +43,25 @@ def assert_claims_hold(verdicts) -> None:
     rows = {(row.claim, row.part): row for row in verdicts if row.evidence == "emulated"}
     assert {("C1", "form"), ("C1", "check: time"), ("C1", "check: sends")} <= {*rows}
     assert {("C11", "form"), ("C11", "constant"), ("C12", "load: constant")} <= {*rows}
-    # So few runs sometimes leave these two parts open.
-    for part in ("time: form", "time: constant"):
-        row = rows.pop(("C12", part))
+    for row in map(rows.pop, MAY_STAY_OPEN):
         assert row.verdict != REFUTED
         assert row.measured == pytest.approx(row.predicted, abs=1.5 * (row.high - row.low))
     assert {key: row.reasons for key, row in rows.items() if row.verdict != SUPPORTED} == {}
+
+
+def double_only_once_for_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Parts that may stay open get twice the planned runs instead of up to eight times. Any other
+    open part still gets all of them."""
+    decide = Family.decide
+
+    def decide_and_stop(family: Family, *arguments):
+        sentences = decide(family, *arguments)
+        rows = [row for row in family.rows.values() if row.verdict == INCONCLUSIVE]
+        if family.looks > 1 and {(row.claim, row.part) for row in rows} <= MAY_STAY_OPEN:
+            family.rerun.clear()
+        return sentences
+
+    monkeypatch.setattr(Family, "decide", decide_and_stop)
 
 
 def assert_core_loads(cells) -> None:
@@ -69,8 +86,14 @@ def test_latency_and_load_hold_on_a_lossy_hierarchy_in_virtual_time(tmp_path: Pa
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("clock", ["real", pytest.param("skip", marks=pytest.mark.seeds)])
-def test_latency_and_load_hold_on_a_hierarchy_with_loss(tmp_path: Path, clock: str) -> None:
+@pytest.mark.parametrize(
+    ("clock", "is_brief"), [("real", True), further("real", False), further("skip", False)]
+)
+def test_latency_and_load_hold_on_a_hierarchy_with_loss(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, clock: str, is_brief: bool
+) -> None:
+    if is_brief:
+        double_only_once_for_time(monkeypatch)
     validation = validate(["C1", "C11", "C12"], tmp_path, clock=clock, **NETWORK)
     assert ("Real time agrees" in " ".join(validation.notes)) == (clock == "skip")
     assert_claims_hold(validation.verdicts)
