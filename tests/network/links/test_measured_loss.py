@@ -229,6 +229,7 @@ def test_saved_runs_count_each_drop_once_at_its_own_loss(
                 result = gossip.save("lossy", results=tmp_path, plots=False)
             totals[ratio] = net.link_losses()[["dropped", "offered"]].sum().tolist()
     lines = [note for note in result.notes if "loss on the" in note or "no count" in note]
+    assert result.tables.health.get("repeated_runs", 0) >= 12 * late_attempts
     events = result.tables.events.merge(result.tables.runs[["run", "loss_ratio"]])
     sends = events[events["event"] == "send"].groupby("loss_ratio").size()
     for line, (ratio, total) in zip(lines, totals.items(), strict=True):

@@ -589,7 +589,7 @@ def test_rumors_begin_at_the_first_or_at_random_live_hosts(start_network) -> Non
     gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=ROUND_S, seed=1)
     gossip.kill("h1")
     assert {each.source for each in gossip.measure_spread(3)} == {"h2"}
-    assert {each.source for each in gossip.measure_spread(20, "random")} == {"h2", "h3", "h4"}
+    assert {each.source for each in gossip.measure_spread(40, "random")} == {"h2", "h3", "h4"}
 
 
 @pytest.mark.long
