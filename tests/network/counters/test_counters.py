@@ -167,8 +167,9 @@ def test_a_set_that_is_gone_is_an_error() -> None:
         counted = routers.install(net, graph)
         nft = Nft(net.get("r0").netns)
         nft.change(f"delete table ip {routers.TABLE}")
-        with pytest.raises(routers.CountersError, match="r0: "):
-            counted.read("r0")
+        for read in (counted.read, counted.totals):
+            with pytest.raises(routers.CountersError, match="r0: the packet counters have"):
+                read("r0")
         nft.close()
 
 
