@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import gc
 import multiprocessing
 import os
 import subprocess
@@ -16,7 +17,7 @@ import pytest
 from mininet.topo import SingleSwitchTopo
 
 from testbed.emulator.kernel import namespaces
-from testbed.emulator.network import Host, Network, nodes
+from testbed.emulator.network import Host, Network, nodes, shell_start
 from testbed.errors import TestbedError
 from tests.network.mininets import single
 from topologies import two_subnets
@@ -50,6 +51,39 @@ def test_a_shell_leads_its_own_session_and_inherits_no_descriptor(has_threads: b
         assert os.getsid(host.pid) == host.pid
         assert "pipe:" not in host.cmd("ls -l /proc/$$/fd")
         assert host.cmd("ls /sys/class/net").split() == ["h1-eth0", "lo"]
+
+
+def test_the_caller_keeps_its_inheritable_descriptors() -> None:
+    with single() as net:
+        _, writer = os.pipe()
+        os.set_inheritable(writer, True)
+        net["h1"].cmd("true")
+        assert os.get_inheritable(writer)
+
+
+@pytest.mark.filterwarnings("ignore::ResourceWarning")
+def test_a_file_that_becomes_garbage_while_a_shell_starts_is_closed(monkeypatch) -> None:
+    reader, writer = os.pipe2(os.O_NONBLOCK)
+
+    def make_garbage() -> None:
+        cycle = [open(writer, "wb")]
+        cycle.append(cycle)
+        del cycle
+        _ = [[] for _ in range(10 * gc.get_threshold()[0])]  # enough to start a collection
+
+    with single() as net:
+        monkeypatch.setattr(shell_start, "mount_sys", make_garbage)
+        net["h1"].cmd("true")
+        assert gc.isenabled()
+        gc.collect()
+        assert os.read(reader, 1) == b""
+
+
+def test_a_shell_inherits_no_descriptor_on_a_kernel_without_close_range(monkeypatch) -> None:
+    monkeypatch.setattr(namespaces, "_SYS_CLOSE_RANGE", -1)
+    with single() as net:
+        os.set_inheritable(os.pipe()[1], True)
+        assert "pipe:" not in net["h1"].cmd("ls -l /proc/$$/fd")
 
 
 @STARTS
