@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import cast
 
 from agents.api import NodeId
 from topologies.links.link_model import LinkModel
-from topologies.links.ticket_draws import HashedLink, advance_ticket, make_first_ticket
+from topologies.links.ticket_draws import HashedLink, generate_tickets
 
 
 class Tickets:
@@ -16,17 +17,14 @@ class Tickets:
         self.current = 0
         """Of the datagram that is being sent."""
         self._seed = seed
-        self._latest: dict[tuple[NodeId, int], int] = {}
+        self._sequences: dict[tuple[NodeId, int], Iterator[int]] = {}
 
     def issue(self, sender: NodeId, restarts: int) -> None:
         """Makes the sender's next ticket the current one."""
-        latest = self._latest.get((sender, restarts))
-        ticket = (
-            make_first_ticket(self._seed, sender, restarts)
-            if latest is None
-            else advance_ticket(latest)
-        )
-        self.current = self._latest[sender, restarts] = ticket
+        key = sender, restarts
+        if key not in self._sequences:
+            self._sequences[key] = generate_tickets(self._seed, sender, restarts)
+        self.current = next(self._sequences[key])
 
     def link(self, link: HashedLink) -> LinkModel:
         """Returns a stand-in for a plain `LinkModel`, which draws from the current ticket."""

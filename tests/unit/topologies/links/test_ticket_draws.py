@@ -1,5 +1,7 @@
 """Links that hash tickets have the wanted loss and delay, and draw independently."""
 
+from itertools import islice
+
 import numpy as np
 import pytest
 
@@ -11,10 +13,7 @@ COUNT = 20_000
 
 
 def tickets(sender: int) -> list[int]:
-    made = [ticket_draws.make_first_ticket(1, sender, 0)]
-    while len(made) < COUNT:
-        made.append(ticket_draws.advance_ticket(made[-1]))
-    return made
+    return list(islice(ticket_draws.generate_tickets(1, sender, 0), COUNT))
 
 
 def losses(port: str, sender: int, ratio: float) -> np.ndarray:
