@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from agents.parts.median_counter import limit, max_rounds
 
-UNHEARD, SILENT, COOLING = 0, -1, 1 << 20
+UNHEARD, SILENT, COOLING = 0, -1, 1 << 14
 
 
 @dataclass(frozen=True)
@@ -37,35 +37,33 @@ def spread(nodes: int, runs: int, seed: int, *, most: int = 0) -> MedianOutcome:
 
 
 def _simulate_run(nodes: int, rng: np.random.Generator, most: int) -> tuple[int, int, int]:
-    state = np.zeros(nodes, dtype=np.int64)  # a counter in state B
-    cooled = np.zeros(nodes, dtype=np.int64)
+    # Small integers keep the arrays in the processor's cache.
+    state = np.zeros(nodes, dtype=np.int16)  # a counter in state B
+    cooled, spread_for = np.zeros_like(state), np.zeros_like(state)
     state[0] = 1
     me = np.arange(nodes)
-    spread_for = np.zeros(nodes, dtype=np.int64)
     sent = rounds = 0
-    while (state > 0).any():
+    while (active := state > 0).any():
         rounds += 1
         called = rng.integers(0, nodes - 1, nodes)
         called += called >= me
         theirs = state.take(called)
-        active, answers = state > 0, theirs > 0
+        answers, cold = theirs > 0, state == COOLING
         sent += int(np.count_nonzero(active) + np.count_nonzero(answers))
-        partners = 1 + np.bincount(called, minlength=nodes)
-        higher = np.bincount(called.compress(active & (state >= theirs)), minlength=nodes)
-        higher += answers & (theirs >= state)
+        # A partner votes +1 if its counter is at least the node's, and -1 otherwise.
+        votes = np.bincount(called, weights=2.0 * (state >= theirs) - 1, minlength=nodes)
+        votes += 2.0 * (theirs >= state) - 1
         cooling = theirs == COOLING
-        cooling[called.compress(state == COOLING)] = True
+        cooling[called.compress(cold)] = True
         heard = answers
         heard[called.compress(active)] = True
-        new = (state == UNHEARD) & heard
-        cold = state == COOLING
+        new = np.flatnonzero((state == UNHEARD) & heard)
         warm = active & ~cold
-        rises = warm & (2 * higher > partners)
-        state += rises
-        state[warm & (cooling | (state > most))] = COOLING
+        state += warm & (votes > 0)
         cooled += cold
         spread_for += active
-        state[cold & (cooled >= most)] = SILENT
-        state[active & (spread_for >= max_rounds(nodes))] = SILENT
+        state[np.flatnonzero(warm & (cooling | (state > most)))] = COOLING
+        stops = (cold & (cooled >= most)) | (active & (spread_for >= max_rounds(nodes)))
+        state[np.flatnonzero(stops)] = SILENT
         state[new] = np.where(cooling[new], COOLING, 1)
     return sent, int((state == UNHEARD).sum()), rounds

@@ -44,16 +44,20 @@ def decode_count_end(cost_until: str) -> str:
 def is_total(runs: pd.DataFrame) -> pd.Series[bool]:
     """Returns, for each row of `runs`, whether the protocol had stopped sending, so that its costs
     are totals."""
-    return runs.reindex(columns=["quiet_ns"])["quiet_ns"] >= 0
+    return _get_numbers(runs, "quiet_ns") >= 0
 
 
 def is_cut_short(runs: pd.DataFrame) -> pd.Series[bool]:
     """Returns, for each row of `metrics.per_run`, whether the horizon ended the counting, so that
     the costs are lower bounds. A stream's horizon is a deadline, unless its protocol stops."""
-    flags = runs.reindex(columns=["until_quiet", "censored"]).astype(float) > 0
-    return (flags["until_quiet"] | (flags["censored"] & (runs["kind"] != "stream"))) & ~is_total(
-        runs
-    )
+    awaits_quiet = _get_numbers(runs, "until_quiet") > 0
+    is_censored = (_get_numbers(runs, "censored") > 0) & (runs["kind"] != "stream")
+    return (awaits_quiet | is_censored) & ~is_total(runs)
+
+
+def _get_numbers(runs: pd.DataFrame, column: str) -> pd.Series[float]:
+    """Returns a column as floats; NaN if it is missing."""
+    return runs[column].astype(float) if column in runs else pd.Series(float("nan"), runs.index)
 
 
 def describe_count_end(tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> str:
