@@ -19,7 +19,7 @@ NETWORKS = 4
 MAX_OTHERS = 8
 """The most workers for other tests. Each collects all tests, and keeps them in its memory."""
 FOLDER = "tests/network/"
-LONG = ("tests/vm/test_stock_netem.py", "tests/unit/test_types.py", "tests/unit/test_lecture.py")
+LONG = ("tests/vm/test_stock_netem.py", "tests/unit/test_types.py")
 """Files with few and long tests. xdist would start them last, and the other workers would wait."""
 
 

@@ -19,6 +19,7 @@ def answer(seed: int, folder: Path) -> tuple[str, list[recount.Cell]]:
     return output.headline, recount.read(output.run_dir, output.graphs)
 
 
+@pytest.mark.thorough
 def test_no_clear_difference_is_left_out(tmp_path: Path) -> None:
     counts = [completeness.check(*answer(seed, tmp_path / str(seed))) for seed in range(8)]
     assert sum(counts) >= len(counts)

@@ -28,7 +28,7 @@ READER = ("recount", "screen", "tables", "figures", "comparisons", "headline", "
 READER += ("completeness", "answer_table", "table_file")
 
 
-@pytest.mark.parametrize("seed", first_seeds(8, of=len(SEEDS), short=2))
+@pytest.mark.parametrize("seed", first_seeds(2, of=len(SEEDS)))
 def test_the_checker_finds_no_error_in_the_output_of_a_generated_experiment(
     seed: int, tmp_path: Path
 ) -> None:
@@ -37,6 +37,7 @@ def test_the_checker_finds_no_error_in_the_output_of_a_generated_experiment(
     assert not report.findings, "\n".join([case.text, report.screen, *report.findings])
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("file", FOUND, ids=lambda file: file.stem)
 def test_recorded_failing_cases_now_pass_the_checker(file: Path, tmp_path: Path) -> None:
     text = file.read_text()
@@ -45,6 +46,7 @@ def test_recorded_failing_cases_now_pass_the_checker(file: Path, tmp_path: Path)
     assert not report.findings, "\n".join([report.screen, *report.findings])
 
 
+@pytest.mark.thorough
 def test_the_generator_covers_all_protocols_topologies_faults_and_fields() -> None:
     words = {word for seed in range(2000) for word in re.findall(r"\w+", generator.draw(seed).text)}
     assert {*registry.names(), *catalog.names(), *KINDS, *FIELDS} <= words

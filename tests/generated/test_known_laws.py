@@ -21,6 +21,7 @@ and C12, and test_topology_aware.py has a load that grows while the multicast sp
 PROTOCOLS = Path(__file__).parents[1] / "data/claims"
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_title_holds_if_and_only_if_it_is_true(seed: int, tmp_path: Path) -> None:
     case = known_laws.draw(seed)
@@ -30,7 +31,7 @@ def test_a_title_holds_if_and_only_if_it_is_true(seed: int, tmp_path: Path) -> N
     assert not case.may_hold or report.holds or report.lacks_only_rounds, shown
 
 
-@pytest.mark.seeds
+@pytest.mark.thorough
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
 def test_a_latency_of_50_plus_ln_n_is_not_constant(tmp_path: Path) -> None:
     result = testbed.simulate(
@@ -48,7 +49,7 @@ def test_a_latency_of_50_plus_ln_n_is_not_constant(tmp_path: Path) -> None:
     assert verdict.verdict in ("inconclusive", "refuted") and not verdict.blocked
 
 
-@pytest.mark.seeds
+@pytest.mark.thorough
 def test_a_replacement_whose_core_load_creeps_up_does_not_satisfy_c12(tmp_path: Path) -> None:
     validation = testbed.validate(
         "C12",

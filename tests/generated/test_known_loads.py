@@ -9,6 +9,7 @@ from tests.generated.known_loads import check, draw
 pytestmark = pytest.mark.long
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("kind", "cases"), [("saturated", 8), ("stream", 2), ("detector", 2)])
 def test_loads_have_their_value_by_hand_and_keep_no_broken_bound(
     kind: str, cases: int, tmp_path: Path

@@ -132,10 +132,11 @@ def in_overview(run_dir: Path, cells: Sequence[Cell]) -> Iterator[Printed]:
                     yield name, f"{point.row[metric]['mean']:.4f}", [cell]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("kind", "topology"),
     [
-        pytest.param(kind, TOPOLOGIES[at], marks=[pytest.mark.seeds] if index and not at else [])
+        pytest.param(kind, TOPOLOGIES[at], marks=[pytest.mark.thorough] if index and not at else [])
         for index, kind in enumerate(KINDS)
         for at in (0, 1 + index % 3)
     ],

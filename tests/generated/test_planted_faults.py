@@ -222,6 +222,7 @@ def check_once(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], chec
     return cache(lambda experiment: check(experiment, tmp_path_factory.mktemp("right")))
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("name", FAULTS)
 def test_the_checker_notices_each_planted_fault(
     name: str,

@@ -28,7 +28,7 @@ detect. To list every mutant and the checks that detect it, run:
 
 ## Bugs in the testbed
 
-`make test-long` injects each bug in `tests/mutants/catalog.py`, and fails if one goes undetected.
+`make test-all` injects each bug in `tests/mutants/catalog.py`, and fails if one goes undetected.
 A bug is detected by a changed verdict, by the health check of the runs, or by a test. All of these
 checks pass on the correct code.
 

@@ -14,7 +14,7 @@ import pytest
 from testbed import claims
 from testbed.verdicts.verdict import REFUTED, Verdict
 from tests.mutants import trials
-from tests.tiers import short_if
+from tests.tiers import further
 
 pytestmark = pytest.mark.long
 
@@ -187,7 +187,7 @@ def judge(case: Case, mistake: str, folder: Path) -> list[Verdict]:
 
 @pytest.mark.parametrize(
     "case",
-    [short_if(not {"C1", "C11", "C12"}.isdisjoint(case.refuted), case) for case in CASES],
+    [case if {"C1", "C11", "C12"} & {*case.refuted} else further(case) for case in CASES],
     ids=lambda case: " ".join(case.refuted),
 )
 def test_a_mutant_is_refuted_and_the_right_protocol_is_not(case: Case, tmp_path: Path) -> None:

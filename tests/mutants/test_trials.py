@@ -34,6 +34,7 @@ def test_the_page_has_a_reason_for_each_mutant_that_is_not_noticed() -> None:
     assert unexplained == []
 
 
+@pytest.mark.thorough
 def test_the_recorded_verdict_on_a_mutant_is_reproducible(tmp_path: Path) -> None:
     right, wrong, *_ = trials.mutants("centralized")
     assert trials.judged(right, tmp_path) == {"C13": []}

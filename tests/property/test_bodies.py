@@ -127,6 +127,7 @@ def _joined(lists: tuple[list[Any], ...]) -> list[Any]:
     return [each for found in lists for each in found]
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("name", CODECS)
 @given(data=st.data())
 def test_a_body_comes_back_the_same(name: str, data: st.DataObject) -> None:

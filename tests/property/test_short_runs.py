@@ -37,7 +37,8 @@ def simulate_complete_and_short(rng: Random, **more: Any) -> tuple[testbed.Resul
     return complete, claims.simulate(**settings, horizon_rounds=horizon)
 
 
-@pytest.mark.parametrize("seed", first_seeds(2, of=40, short=1))
+@pytest.mark.thorough
+@pytest.mark.parametrize("seed", first_seeds(2, of=40))
 def test_compare_finds_no_difference_between_runs_and_their_beginnings(seed):
     complete, short = simulate_complete_and_short(Random(seed), repeats=16)
     shared = {*claims.list_metrics(complete)} & {*claims.list_metrics(short)}
@@ -48,6 +49,7 @@ def test_compare_finds_no_difference_between_runs_and_their_beginnings(seed):
         assert [*rows["metric"][rows["verdict"].isin(["higher", "lower"])]] == []
 
 
+@pytest.mark.thorough
 def test_compare_tests_no_figure_that_could_still_have_grown():
     settings = {"protocols": "push", "nodes": 16, "loss_ratio": 0.5, "repeats": 8, "seed": 1}
     complete, short = (claims.simulate(**settings, horizon_rounds=limit) for limit in (40, 2))
@@ -67,7 +69,8 @@ def tabulate_points(result: testbed.Result, names: list[str]) -> pd.DataFrame:
     return table.assign(left_out=[bound.left_out if bound else 0 for bound in bounds])
 
 
-@pytest.mark.parametrize("seed", first_seeds(2, of=40, short=1))
+@pytest.mark.thorough
+@pytest.mark.parametrize("seed", first_seeds(2, of=40))
 def test_a_subnet_has_its_complete_time_or_a_lower_bound_over_all_runs(seed):
     rng = Random(seed)
     network = {"topology": "star", "nodes": 12, "hosts_per_subnet": [[2, 5, 5]]}

@@ -52,7 +52,7 @@ def judge(tables):
 # 1. A verdict covers only what ran.
 
 
-@pytest.mark.parametrize("seed", first_seeds(1, of=12, short=1))
+@pytest.mark.parametrize("seed", first_seeds(1, of=12))
 def test_a_claim_on_a_configuration_without_runs_does_not_hold(seed):
     rng = Random(seed)
     key, ran, lacking = rng.choice(
@@ -77,6 +77,7 @@ def test_a_claim_on_a_configuration_without_runs_does_not_hold(seed):
     assert {*read_verdicts(judge(script)).values()} == {"open"}
 
 
+@pytest.mark.ci_cases(1)
 @each_engine
 def test_a_claim_on_a_size_without_runs_does_not_hold(engine):
     settings = {"protocols": "pull", "nodes": 8, "repeats": 8, "seed": 1}
@@ -105,6 +106,7 @@ def test_the_second_half_of_a_stopped_run_is_not_as_long_as_the_run():
     assert column.cells[0].startswith("not yet")
 
 
+@pytest.mark.thorough
 def test_a_percentile_of_a_stopped_stream_may_be_too_high():
     settings = {"protocols": "push", "nodes": 12, "fan_out": 1, "repeats": 8, "seed": 1}
     settings |= {"kind": "stream", "messages": 3, "interval_s": 1}
@@ -137,7 +139,8 @@ def is_of_completed_spread(metric, result):
     return traits(metric).kind in ("time", "cost") and metric not in (*OF_THE_RUN, *RATES)
 
 
-@pytest.mark.parametrize("seed", first_seeds(2, of=60, short=1))
+@pytest.mark.thorough
+@pytest.mark.parametrize("seed", first_seeds(2, of=60))
 @each_engine
 def test_a_short_run_has_the_complete_value_or_a_lower_bound_of_it(seed, engine):
     complete, short = simulate_complete_and_short(Random(seed), engine)
@@ -154,6 +157,7 @@ def test_a_short_run_has_the_complete_value_or_a_lower_bound_of_it(seed, engine)
             assert np.allclose(rows[metric][is_final], final[metric][is_final]), metric
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("seed", first_seeds(1, of=40))
 @each_engine
 def test_a_shorter_time_limit_reverses_only_a_verdict_that_names_it(seed, engine):
@@ -195,6 +199,7 @@ def test_no_verdict_uses_a_mean_without_the_unfinished_runs(seed):
     assert {*read_verdicts(result.expect(texts).verdicts).values()} == {"open"}
 
 
+@pytest.mark.thorough
 def test_no_verdict_or_ratio_ignores_a_run_that_a_script_did_not_wait_for():
     texts = [
         "mean rounds_to_all <= 20",
@@ -213,6 +218,7 @@ def test_no_verdict_or_ratio_ignores_a_run_that_a_script_did_not_wait_for():
 # 3. The route does not matter.
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("seed", first_seeds(1, of=30))
 @each_engine
 def test_each_route_gives_the_same_verdicts_on_the_same_runs(seed, engine):
@@ -228,6 +234,7 @@ def test_each_route_gives_the_same_verdicts_on_the_same_runs(seed, engine):
         assert read_verdicts(extended.verdicts) == direct
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", first_seeds(1, of=12))
 def test_no_route_decides_a_claim_that_depends_on_a_round_that_the_machine_chose(seed):
     rng = Random(seed)
@@ -255,6 +262,7 @@ ADDITIONS = (
 )
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("seed", first_seeds(2, of=30))
 def test_an_extension_changes_only_what_it_names(seed):
     """Both `hierarchy` and most protocols have a setting `fan_out`."""
@@ -274,6 +282,7 @@ def test_an_extension_changes_only_what_it_names(seed):
             assert cell.options["fan_out"] != 3
 
 
+@pytest.mark.thorough
 def test_a_suggested_command_does_not_drop_the_values_of_an_earlier_step(capfd):
     settings = {"protocols": "push", "nodes": 16, "horizon_rounds": 1, "repeats": 5, "seed": 1}
     simulate(**settings, loss_ratio=0.5)
@@ -287,6 +296,7 @@ def test_a_suggested_command_does_not_drop_the_values_of_an_earlier_step(capfd):
 # 4. The views agree.
 
 
+@pytest.mark.thorough
 def test_a_mean_with_missed_hosts_is_not_printed_as_100_percent(capfd):
     options = "--protocol tree --set k=64 --set repair=none --set loss_ratio=0.004 --seed 1"
     claim = ["--set", "nodes=32", "--expect", "mean coverage >= 1%", "--no-plots"]
@@ -294,6 +304,7 @@ def test_a_mean_with_missed_hosts_is_not_printed_as_100_percent(capfd):
     assert re.search(r"holds +99\.\d+% \[9\d\.\d+, 100\.0+\]", capfd.readouterr().out)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("seed", first_seeds(1, of=40))
 @each_engine
 def test_the_views_of_a_result_give_the_same_value_or_withhold_it(seed, engine):
@@ -321,6 +332,7 @@ def test_the_views_of_a_result_give_the_same_value_or_withhold_it(seed, engine):
             assert (final[name][unfinished] * figure.factor >= float(shown[1])).all(), name
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", first_seeds(1, of=8))
 def test_a_ratio_needs_the_same_percentage_of_hosts_on_both_sides(seed):
     rng = Random(seed)
@@ -343,7 +355,7 @@ def test_a_ratio_needs_the_same_percentage_of_hosts_on_both_sides(seed):
 
 
 @pytest.mark.parametrize("name", known_means.CASES)
-@pytest.mark.seeds
+@pytest.mark.thorough
 def test_few_false_claims_on_a_mean_hold(name, tmp_path):
     """If 5% of the verdicts are wrong, 40 trials have over 7 wrong ones once in 1,400 times."""
     case = known_means.CASES[name]
@@ -353,7 +365,8 @@ def test_few_false_claims_on_a_mean_hold(name, tmp_path):
     assert counts["loose"]["holds"] >= 30
 
 
-@pytest.mark.parametrize("seed", first_seeds(2, of=30, short=1))
+@pytest.mark.thorough
+@pytest.mark.parametrize("seed", first_seeds(2, of=30))
 def test_a_verdict_allows_for_a_source_whose_only_copy_is_lost(seed):
     """The source stops after its first copy in 1 of k runs."""
     rng = Random(seed)
@@ -366,6 +379,7 @@ def test_a_verdict_allows_for_a_source_whose_only_copy_is_lost(seed):
     assert "holds" not in read_verdicts(result.verdicts).values()
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", first_seeds(2, of=30))
 @each_engine
 def test_equal_runs_of_a_random_protocol_do_not_prove_their_value(seed, engine):
@@ -376,6 +390,7 @@ def test_equal_runs_of_a_random_protocol_do_not_prove_their_value(seed, engine):
             assert entry["low"] is None or entry["low"] < entry["mean"] < entry["high"]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("settings", "false"),
     [
@@ -399,6 +414,7 @@ def test_runs_that_lost_no_packet_do_not_confirm_their_mean(settings, false):
     assert [*read_verdicts(result.verdicts).values()] == ["open"]
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("claim", "settings"),
     [

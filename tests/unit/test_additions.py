@@ -99,6 +99,7 @@ LEFT_OUT = [
 ]
 
 
+@pytest.mark.thorough
 def test_a_topology_a_column_and_a_kind_of_fault_are_added_where_the_page_says(tmp_path):
     for package in ("agents", "testbed", "topologies"):
         shutil.copytree(ROOT / package, tmp_path / package)

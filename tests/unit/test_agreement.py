@@ -31,6 +31,7 @@ def pair(tmp_path_factory: pytest.TempPathFactory) -> tuple[RunTables, RunTables
     return simulated(folder / "one", 1), simulated(folder / "other", 2)
 
 
+@pytest.mark.thorough
 def test_runs_of_one_experiment_agree_each_variant_with_its_own(
     pair: tuple[RunTables, RunTables],
 ) -> None:

@@ -14,6 +14,7 @@ from tests.agreement import comparison
 from tests.agreement.rows import ROWS
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("name", "wrong"),
@@ -41,7 +42,7 @@ def test_wrong_weather_disagrees(name, right, wrong, tmp_path):
     assert comparison.against_simulator(name, run_directory.load(path), "stock")
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_nfqueue_has_all_rows_and_netem_all_but_four() -> None:
     assert all("nfqueue" in comparison.backends(name) for name in ROWS)
     without = {name for name in ROWS if "netem" not in comparison.backends(name)}

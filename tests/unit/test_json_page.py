@@ -123,6 +123,7 @@ def unlike(documents, sections):
     return unknown, missing | unread
 
 
+@pytest.mark.thorough
 def test_the_page_names_the_fields_that_are_printed(tmp_path, capfd, monkeypatch):
     # The doctor would try the kernel in a lab; what it prints has the same form without one.
     monkeypatch.setattr(lab, "problem", lambda: "no lab in this test; run the doctor itself")

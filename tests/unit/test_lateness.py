@@ -106,6 +106,7 @@ def test_a_test_that_is_late_on_purpose_has_a_result(session: pytest.Pytester) -
     assert session.runpytest_inprocess().parseoutcomes() == {"passed": 2}
 
 
+@pytest.mark.thorough
 def test_late_tests_of_a_parallel_session_run_again_with_the_quiet_ones(
     session: pytest.Pytester,
 ) -> None:
@@ -125,6 +126,7 @@ def test_late_tests_of_a_parallel_session_run_again_with_the_quiet_ones(
     assert session.runpytest_inprocess("-m", "quiet").parseoutcomes()["deselected"] == 3
 
 
+@pytest.mark.thorough
 def test_a_session_fails_if_it_cannot_store_its_late_tests(session: pytest.Pytester) -> None:
     (session.path / ".pytest_cache").touch()  # even root cannot write below a file
     session.makepyfile(f"""

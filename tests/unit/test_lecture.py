@@ -49,6 +49,7 @@ def alike(shown: str, printed: str) -> bool:
     )
 
 
+@pytest.mark.thorough
 @pytest.mark.timeout(3600)  # on a busy machine it waits until all tests on networks have ended
 def test_the_lecture_can_be_followed_word_by_word(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]

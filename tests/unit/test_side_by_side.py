@@ -104,7 +104,7 @@ def test_the_number_of_workers_is_limited(monkeypatch, processors: int, others: 
     assert conftest.pytest_xdist_auto_num_workers() == NETWORKS + others
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_worker_that_is_interrupted_after_its_session_exits_quietly(tmp_path, request) -> None:
     (tmp_path / "interrupt.py").write_text(
         "import signal\ndef pytest_unconfigure(config):\n"

@@ -29,6 +29,10 @@ def test_vm(): pass
 @pytest.mark.long
 @pytest.mark.parametrize("seed", first_seeds(1, of=2))
 def test_seed(seed): pass
+@pytest.mark.short
+@pytest.mark.browser
+@pytest.mark.thorough
+def test_page(): pass
 """
 
 
@@ -37,9 +41,10 @@ def test_seed(seed): pass
     [
         ("--tier=short", "plain long[0]", "", "package"),
         ("--tier=long", "long[1] quiet browser seed[0]", "", ""),
+        ("--tier=thorough", "seed[1] page", "", ""),
         ("-mvm", "vm", "", ""),
-        ("-mseeds", "seed[1]", "", ""),
-        ("-q", "plain package long[0] long[1] quiet seed[0]", "browser vm seed[1]", ""),
+        ("-mthorough", "seed[1]", "page", ""),
+        ("-q", "plain package long[0] long[1] quiet seed[0]", "browser vm seed[1] page", ""),
     ],
 )
 def test_markers_decide_the_tier(pytester, monkeypatch, argument, passed, skipped, failed) -> None:
@@ -49,6 +54,19 @@ def test_markers_decide_the_tier(pytester, monkeypatch, argument, passed, skippe
     outcomes = pytester.inline_run("-p", "tests.tiers", "-Wignore", argument).listoutcomes()
     names = [" ".join(each.nodeid.partition("::test_")[2] for each in kind) for kind in outcomes]
     assert names == [passed, skipped, failed]
+
+
+@pytest.mark.parametrize(
+    ("argument", "passed"),
+    [("--tier=short", "a b"), ("--tier=thorough", "c"), ("-mthorough", "c"), ("-kb or c]", "b")],
+)
+def test_only_the_first_cases_of_a_function_run_in_ci(pytester, monkeypatch, argument, passed):
+    monkeypatch.setattr(packages, "allowed", packages.allowed)
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    marks = "@pytest.mark.ci_cases(2)\n@pytest.mark.parametrize('case', 'a b c'.split())"
+    pytester.makepyfile(test_it=f"import pytest\n{marks}\ndef test_it(case): pass")
+    reports = pytester.inline_run("-p", "tests.tiers", "-Wignore", argument).listoutcomes()[0]
+    assert " ".join(each.nodeid[-2] for each in reports) == passed
 
 
 def test_the_short_tier_imports_only_long_files_with_a_short_test(pytester, monkeypatch) -> None:

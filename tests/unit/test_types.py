@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.long
+
 
 @pytest.mark.timeout(3600)  # without its cache, on a busy machine
 def test_the_type_checker_finds_nothing() -> None:

@@ -65,7 +65,7 @@ def test_the_netem_backend_passes_the_shaping_and_conformance_tests(tmp_path: Pa
     pytest_ = [sys.executable, "-m", "pytest", "-q", "--color=no", "-p", "no:cacheprovider"]
     files = ["tests/network/links/test_shaping.py", "tests/network/links/test_conformance.py"]
     # Some tests replace netem by another backend, which this kernel lacks.
-    selection = ["-k", "netem and not nfqueue and not nftables", "-m", "not seeds"]
+    selection = ["-k", "netem and not nfqueue and not nftables", "-m", "not thorough"]
     said = in_uml([*pytest_, *files, *selection], tmp_path)
     print(said)
     assert "exit status 0" in said, said

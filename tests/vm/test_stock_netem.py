@@ -1,4 +1,4 @@
-"""Real netem in every `make test-long`: the table's single impairments on the stock kernel."""
+"""Real netem on the stock kernel: the table's single impairments, and changes of links."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from tests.agreement import bare_probes, comparison, levels
 from tests.agreement.figures import ROUNDS
 from tests.agreement.rows import ROWS, SECTIONS
 from tests.network import dead_links, tc_losses
+from tests.tiers import further
 from tests.vm import stock_kernel
 from topologies import catalog
 
@@ -27,6 +28,7 @@ NAMES = [
     *(name for name in SECTIONS["Impairments"] if name not in NOT_BY_NETEM),
     *("core", "switched_unicast_delay"),
 ]
+IN_CI = ("loss_ratio", "delay_ms", "rate_mbit")
 LEVELS = "levels"
 HIERARCHY = levels.generate(0)
 
@@ -62,7 +64,7 @@ def traces(stock_kernel_here: None, request: pytest.FixtureRequest) -> dict[str,
         return measured
 
 
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("name", [name if name in IN_CI else further(name) for name in NAMES])
 def test_netem_agrees_with_the_simulator(name: str, traces: dict[str, bare_probes.Trace]) -> None:
     events = pd.DataFrame(traces[name].events, columns=bare_probes.COLUMNS).assign(value=0)
     runs = events[["run"]].drop_duplicates()
@@ -82,6 +84,7 @@ def test_each_level_loses_its_own_share(name: str, traces: dict[str, bare_probes
     assert levels.implausible(HIERARCHY, datagrams, traces[name].forwarded | received) == []
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     "name", ["change_from_python", "change_at_prompt_with_delay", "change_cables"]
 )
@@ -104,6 +107,7 @@ SET_WITH_TC = {
 }
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("name", SET_WITH_TC)
 def test_loss_that_is_set_with_tc_is_shown(name: str, traces: dict[str, tc_losses.Shown]) -> None:
     rows, text = traces[name]
@@ -113,11 +117,13 @@ def test_loss_that_is_set_with_tc_is_shown(name: str, traces: dict[str, tc_losse
     assert "no count" in text and "nan" not in text
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("name", tc_losses.OVERFLOWS)
 def test_overflows_are_shown_apart_from_loss(name: str, traces: dict[str, tc_losses.Shown]) -> None:
     tc_losses.check_overflows(name, traces[name].text)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("name", ["lose_without_overflow"])
 def test_random_loss_is_no_overflow(name: str, traces: dict[str, tc_losses.Shown]) -> None:
     text = traces[name].text
@@ -125,6 +131,7 @@ def test_random_loss_is_no_overflow(name: str, traces: dict[str, tc_losses.Shown
     assert "queue overflows, in packets" not in text
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("name", ["remove_a_queue"])
 def test_a_removed_queue_is_named_until_loss_restores_it(
     name: str, traces: dict[str, tc_losses.Shown]

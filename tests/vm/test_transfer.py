@@ -67,6 +67,7 @@ def facts(path: Path) -> tuple[bytes, float, bool]:
     return path.read_bytes(), path.stat().st_mtime, bool(path.stat().st_mode & 0o100)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("locale", ["C", "C.UTF-8"])
 def test_files_arrive_as_they_are_both_ways(pair: Pair, locale: str, monkeypatch) -> None:
     monkeypatch.setenv("LC_ALL", locale)
@@ -143,6 +144,7 @@ def test_links_are_kept_or_followed_and_the_rest_is_named(pair: Pair, tmp_path: 
     assert (pair.there / "out/a").read_text() == "followed"
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("system", ["", WINDOWS], ids=["links", "copies"])
 def test_latest_is_the_newest_run_with_its_newest_plots(pair: Pair, system: str) -> None:
     latest = pair.here / "results/latency/latest"

@@ -22,7 +22,7 @@ from tests.network.traffic import Sockets, two_subnets
 from topologies.graph import Graph
 from topologies.links.impairments import Impairment
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 EVERY_PAIR = [(a, b) for a in range(4) for b in range(4)]  # to itself as well
 LOSSY = two_subnets(
@@ -65,7 +65,6 @@ def sabotage(net: Any, node: str, hook: str, match: str) -> None:
     nft.close()
 
 
-@pytest.mark.long
 def test_every_datagram_of_a_lossy_network_is_accounted_for() -> None:
     with Network(LOSSY) as net:
         bench = Bench(net, LOSSY)
@@ -78,7 +77,6 @@ def test_every_datagram_of_a_lossy_network_is_accounted_for() -> None:
         assert found.routers["r0"].ports["d-r2"].lost.packets > 0
 
 
-@pytest.mark.long
 def test_copies_damage_and_full_queues_are_accounted_for_on_every_link() -> None:
     weather = Impairment(
         loss_ratio=0.05, delay_ms=3, jitter_ms=2, duplicate_ratio=0.1, corrupt_ratio=0.05
@@ -135,7 +133,7 @@ SABOTAGES = [
 ]
 
 
-@pytest.mark.long
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(("node", "hook", "match", "place"), SABOTAGES)
 def test_datagrams_that_vanish_are_noticed_where_they_do(
     node: str, hook: str, match: str, place: str

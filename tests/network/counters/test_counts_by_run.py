@@ -81,7 +81,7 @@ for_s = 1
 """
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.late
 @pytest.mark.parametrize(
     ("kind", "more"), [("stream", "messages = 6\ninterval_s = 0.5"), ("dissemination", "")]

@@ -80,6 +80,7 @@ def run(folder: Path) -> RunTables:
     )
 
 
+@pytest.mark.thorough
 def test_counts_of_agents_and_core_are_those_of_the_definition(tmp_path: Path) -> None:
     tables = run(tmp_path)
     assert tables.health["unexplained"] == []

@@ -74,6 +74,7 @@ def test_counters_balance_on_a_faultless_network(tmp_path: Path) -> None:
     assert run(nothing, tmp_path) == ""
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("wrong", "words"),

@@ -26,7 +26,7 @@ from topologies.graph import Graph
 from topologies.links.impairments import Impairment
 from topologies.model.elements import link_device
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 PUSH = 0x10
 
@@ -53,7 +53,6 @@ def run_until(session: Session, run: int, is_done: Callable[[], bool]) -> None:
     session.stop([run])
 
 
-@pytest.mark.long
 def test_core_counts_equal_an_independent_capture_to_the_packet(tmp_path: Path) -> None:
     graph = two_subnets.build(hosts=16, loss_ratio=0.2)
     with Session(graph, ["push"], tmp_path) as session:
@@ -72,6 +71,7 @@ def test_core_counts_equal_an_independent_capture_to_the_packet(tmp_path: Path) 
     assert counted == Counter(seen)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.skipif(os.getuid() != 0, reason="tcpdump cannot change its user in a user's lab")
 @pytest.mark.parametrize(
     ("graph", "least"),
@@ -97,7 +97,6 @@ def test_core_counts_equal_tcpdump_to_the_packet(tmp_path: Path, graph: Graph, l
     assert seen == Counter({PUSH: sum(count.packets for count in counts)})
 
 
-@pytest.mark.long
 def test_agents_that_keep_sending_cause_a_complaint_and_no_crash(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -112,7 +111,6 @@ def test_agents_that_keep_sending_cause_a_complaint_and_no_crash(
     assert "agents were still sending" in complaint
 
 
-@pytest.mark.long
 def test_counters_balance_under_loss(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=8, loss_ratio=0.5), ["push"], tmp_path) as session:
         assert session.net["h1"].cmd("ip -6 addr") == "", "IPv6 would add packets of its own"
@@ -125,7 +123,6 @@ def test_counters_balance_under_loss(tmp_path: Path) -> None:
     assert 0 < lost["dropped"] < lost["offered"]
 
 
-@pytest.mark.long
 def test_a_loss_ratio_other_than_the_requested_one_causes_a_complaint(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=8, loss_ratio=0.5), ["push"], tmp_path) as session:
         spread(session, 0.8)
@@ -138,7 +135,6 @@ def test_a_loss_ratio_other_than_the_requested_one_causes_a_complaint(tmp_path: 
     assert complaint.startswith("configured loss 0.2, measured 0.")
 
 
-@pytest.mark.long
 def test_counters_balance_when_every_link_has_a_delay(tmp_path: Path) -> None:
     graph = two_subnets.build(hosts=6, access_delay_ms=40, core_delay_ms=60, access="jitter_ms=9")
     with Session(graph, ["push"], tmp_path, seed=3) as session:
@@ -150,7 +146,6 @@ def test_counters_balance_when_every_link_has_a_delay(tmp_path: Path) -> None:
     assert report.facts["datagrams"] > 20
 
 
-@pytest.mark.long
 def test_datagrams_refused_by_a_router_are_reported_as_unplanned_loss(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         spread(session, 0.3)
@@ -179,7 +174,6 @@ def refused(session: Session) -> int:
     return session._accounting.read_kernel_counts().routers["r1"].refused
 
 
-@pytest.mark.long
 def test_losses_before_a_trial_count_and_losses_during_it_do_not(
     tmp_path: Path,
 ) -> None:
@@ -193,7 +187,6 @@ def test_losses_before_a_trial_count_and_losses_during_it_do_not(
     assert complaint.startswith(f"s1 to r1: {before} datagrams were lost")
 
 
-@pytest.mark.long
 def test_losses_count_again_once_a_downed_link_is_back_up(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         session.reckoning.unplugged.add("r1")
@@ -208,7 +201,6 @@ def test_losses_count_again_once_a_downed_link_is_back_up(tmp_path: Path) -> Non
     assert complaint.startswith(f"s1 to r1: {after - before} datagrams were lost")
 
 
-@pytest.mark.long
 def test_a_queue_process_that_dies_voids_the_run(tmp_path: Path) -> None:
     graph = two_subnets.build(hosts=4, access_delay_ms=5)
     if kernel_features.has_backend("netem"):
@@ -229,7 +221,6 @@ def test_a_queue_process_that_dies_voids_the_run(tmp_path: Path) -> None:
     assert any("queue process" in each for each in complaints)
 
 
-@pytest.mark.long
 def test_each_core_gets_the_requested_agent_processes_in_separate_sessions(
     tmp_path: Path,
 ) -> None:
@@ -242,7 +233,6 @@ def test_each_core_gets_the_requested_agent_processes_in_separate_sessions(
         assert session.finish().complaints == []
 
 
-@pytest.mark.long
 def test_an_agent_that_is_killed_is_reported_and_replaced(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         session.start([order(1)])
@@ -263,7 +253,6 @@ def test_an_agent_that_is_killed_is_reported_and_replaced(tmp_path: Path) -> Non
         assert session.finish().complaints == []
 
 
-@pytest.mark.long
 def test_counters_detect_datagrams_of_another_program(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
         h1, h2 = session.net.get("h1", "h2")
@@ -272,7 +261,7 @@ def test_counters_detect_datagrams_of_another_program(tmp_path: Path) -> None:
     assert "another program" in "\n".join(complaints), complaints
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_runs_of_an_agent_that_somebody_stopped_are_void_and_the_others_go_on(
     tmp_path: Path,
 ) -> None:
@@ -305,7 +294,6 @@ def test_runs_of_an_agent_that_somebody_stopped_are_void_and_the_others_go_on(
     assert report.spoilt[2] == deaths[0]
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("agents", ["crew", "process"])
 def test_a_crew_that_dies_while_its_queue_is_full_is_reported_and_replaced(
     tmp_path: Path, agents: str
@@ -329,7 +317,6 @@ def test_a_crew_that_dies_while_its_queue_is_full_is_reported_and_replaced(
         assert session.ready == {0, 1, 2, 3}
 
 
-@pytest.mark.long
 def test_an_error_that_is_read_late_voids_its_own_run_and_not_the_next(tmp_path: Path) -> None:
     file = tmp_path / "broken.py"
     source = re.sub(r" +TYPE = .*\n", "", registry.load("push").path.read_text())

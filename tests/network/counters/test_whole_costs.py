@@ -16,6 +16,7 @@ STREAM = ("kind=stream", "messages=3", "interval_s=0.1", "concurrent=2")
 SLOW_LINKS = ("payload_bytes=20000", "access=rate_mbit=2", "concurrent=1")
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("settings", "sends"),

@@ -28,6 +28,7 @@ def test_an_extended_result_has_the_events_of_a_longer_experiment(tmp_path):
     assert sizes[0] == sizes[1]
 
 
+@pytest.mark.thorough
 def test_a_new_protocol_and_a_new_loss_rate_complete_the_grid(tmp_path):
     quiet = {"results": tmp_path, "plots": False, "progress": False}
     push = Path(testbed.__file__).parents[1] / "agents/protocols/push.py"
@@ -42,6 +43,7 @@ def test_a_new_protocol_and_a_new_loss_rate_complete_the_grid(tmp_path):
     assert of_mine != of_push
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(("name", "length"), [("latency", "repeats"), ("core_load", "rounds")])
 def test_new_runs_take_the_round_that_auto_chose_for_their_cell(
     name, length, tmp_path, monkeypatch
@@ -59,6 +61,7 @@ def test_new_runs_take_the_round_that_auto_chose_for_their_cell(
         assert {*whole.runs["start_ns"].value_counts()} == {2}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("settings", [{"clock": "skip"}, {"agents": "process", "round_s": 0.1}])
 def test_a_file_that_only_the_agents_open_is_kept(settings, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

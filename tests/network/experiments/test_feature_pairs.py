@@ -215,30 +215,21 @@ def run_both_ways(case: Case, seed: int) -> tuple[testbed.Result, list[dict[str,
 
 LONG_CASES = [*cover_pairs(FEATURES, SHORT_CASES), *((name,) for name in COSTLY)]
 EACH_VALUE = [*cover_values(LONG_CASES, SHORT_CASES)]
-OTHER_PAIRS = [case for case in LONG_CASES if case not in EACH_VALUE]
 LIVE_PAIRS = [*cover_pairs(LIVE_FEATURES)]
 EACH_LIVE_VALUE = [*cover_values(LIVE_PAIRS)]
 
 
 @pytest.mark.long
 @pytest.mark.network
-@pytest.mark.parametrize("case", OTHER_PAIRS, ids="-".join)
-def test_each_pair_has_a_table_in_the_simulator(case: Case) -> None:
-    """The next test also emulates these cases, but only on request."""
+@pytest.mark.parametrize("case", EACH_VALUE, ids="-".join)
+def test_each_feature_has_a_table_in_the_simulator(case: Case) -> None:
+    """The next test also emulates these cases, but not in CI."""
     simulate_case(case, seed=1)
 
 
 @pytest.mark.long
 @pytest.mark.network
-@pytest.mark.parametrize(
-    "case",
-    [
-        *SHORT_CASES,
-        *(pytest.param(case, marks=pytest.mark.long) for case in EACH_VALUE),
-        *map(further, OTHER_PAIRS),
-    ],
-    ids="-".join,
-)
+@pytest.mark.parametrize("case", [*SHORT_CASES, *map(further, LONG_CASES)], ids="-".join)
 def test_each_way_of_use_gives_the_same_table(case: Case) -> None:
     file = write_experiment(case)
     (trial,) = prepare(file, [ONE_POINT], settings=["clock=skip"], repeats=2).trials
@@ -260,7 +251,7 @@ def test_each_way_of_use_gives_the_same_table(case: Case) -> None:
         assert "<img" in stored._repr_html_()
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.network
 @pytest.mark.in_lab
 @pytest.mark.parametrize(

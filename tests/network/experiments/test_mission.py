@@ -11,9 +11,7 @@ from matplotlib.image import imread
 
 import testbed
 from testbed.emulator import abilities
-from testbed.runner.validation.judging import Family
-from testbed.verdicts.verdict import INCONCLUSIVE, REFUTED, SUPPORTED
-from tests.tiers import further
+from testbed.verdicts.verdict import REFUTED, SUPPORTED
 
 pytestmark = pytest.mark.network
 
@@ -49,21 +47,6 @@ def assert_claims_hold(verdicts) -> None:
     assert {key: row.reasons for key, row in rows.items() if row.verdict != SUPPORTED} == {}
 
 
-def double_only_once_for_time(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Parts that may stay open get twice the planned runs instead of up to eight times. Any other
-    open part still gets all of them."""
-    decide = Family.decide
-
-    def decide_and_stop(family: Family, *arguments):
-        sentences = decide(family, *arguments)
-        rows = [row for row in family.rows.values() if row.verdict == INCONCLUSIVE]
-        if family.looks > 1 and {(row.claim, row.part) for row in rows} <= MAY_STAY_OPEN:
-            family.rerun.clear()
-        return sentences
-
-    monkeypatch.setattr(Family, "decide", decide_and_stop)
-
-
 def assert_core_loads(cells) -> None:
     # By hand: N hosts send 2 packets per round. A uniform target is in the other half with a chance
     # of N/2 in N - 1, and a topology-aware one with 1 in N/2. Packets are lost behind the core.
@@ -85,15 +68,9 @@ def test_latency_and_load_hold_on_a_lossy_hierarchy_in_virtual_time(tmp_path: Pa
     assert_core_loads(load.summary)
 
 
-@pytest.mark.long
-@pytest.mark.parametrize(
-    ("clock", "is_brief"), [("real", True), further("real", False), further("skip", False)]
-)
-def test_latency_and_load_hold_on_a_hierarchy_with_loss(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, clock: str, is_brief: bool
-) -> None:
-    if is_brief:
-        double_only_once_for_time(monkeypatch)
+@pytest.mark.thorough
+@pytest.mark.parametrize("clock", ["real", "skip"])
+def test_latency_and_load_hold_on_a_hierarchy_with_loss(tmp_path: Path, clock: str) -> None:
     validation = validate(["C1", "C11", "C12"], tmp_path, clock=clock, **NETWORK)
     assert ("Real time agrees" in " ".join(validation.notes)) == (clock == "skip")
     assert_claims_hold(validation.verdicts)
@@ -106,7 +83,7 @@ def test_latency_and_load_hold_on_a_hierarchy_with_loss(
         assert points["low"].count() >= len(cells)
 
 
-@pytest.mark.seeds  # the test above has C12 on hosts, and test_default_validation.py this network
+@pytest.mark.thorough
 def test_all_parts_of_c12_hold_on_the_lectures_two_subnets(tmp_path: Path) -> None:
     verdicts = {row.part: row.verdict for row in validate(["C12"], tmp_path).verdicts}
     assert {"load: constant", "time: form", "time: constant"} <= {*verdicts}

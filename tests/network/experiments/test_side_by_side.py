@@ -70,6 +70,7 @@ def deliveries_by_seed(tables: RunTables) -> list[list[int]]:
     return sorted(map(list, rows[["seed", "host", "time_ns"]].itertuples(index=False)))
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("settings", "faults"),
     [
@@ -86,6 +87,7 @@ def test_the_tables_equal_those_of_a_serial_run(tmp_path, settings, faults):
     assert serial.manifest == both.manifest | {"command": serial.manifest["command"]}
 
 
+@pytest.mark.thorough
 def test_a_repeated_cell_takes_no_numbers_of_another_network(tmp_path, monkeypatch):
     loaded = load(tmp_path)
     serial, run_whole_cell = emulate(loaded, tmp_path, 1), Workloads.run_whole_cell
@@ -101,6 +103,7 @@ def test_a_repeated_cell_takes_no_numbers_of_another_network(tmp_path, monkeypat
     assert deliveries_by_seed(both) == deliveries_by_seed(serial)
 
 
+@pytest.mark.thorough
 def test_a_failed_final_check_voids_the_runs_of_its_network_only(tmp_path, monkeypatch):
     finish = Session.finish
 
@@ -133,6 +136,7 @@ def test_cells_of_unfinished_networks_are_kept_and_resumed(tmp_path, monkeypatch
     assert deliveries_by_seed(emulate(loaded, tmp_path, resume=True)) == deliveries_by_seed(serial)
 
 
+@pytest.mark.thorough
 def test_an_error_of_the_disk_ends_all_networks(tmp_path, monkeypatch):
     def fail(*_, **__):
         raise errors.TestbedError("the disk is full")

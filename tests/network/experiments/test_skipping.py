@@ -49,6 +49,7 @@ def mutant(folder: Path, line: str) -> Path:
     return path
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     "settings",
     [
@@ -91,6 +92,7 @@ def test_the_kernel_counts_each_period_of_the_agents_clock(tmp_path):
     assert rates.tolist() == [8 * 4] * 40
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(("name", "size"), [("latency", "repeats=4"), ("core_load", "rounds=8")])
 def test_datagrams_that_the_kernel_holds_back_void_their_cell(tmp_path, monkeypatch, name, size):
     monkeypatch.setattr(hashed_loss, "apply", shaper.apply)  # so the kernel really delays them
@@ -99,6 +101,7 @@ def test_datagrams_that_the_kernel_holds_back_void_their_cell(tmp_path, monkeypa
     assert "had already been counted as lost" in tables.health["reasons"][0]
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(("name", "size"), [("latency", "repeats=3"), ("core_load", "rounds=8")])
 def test_agents_that_answer_forever_meet_a_limit(tmp_path, name, size):
     echo = mutant(tmp_path, "actions.append(Send(sender, message))")
@@ -118,6 +121,7 @@ def test_a_slow_agent_changes_nothing(tmp_path):
     assert hosts.health["ok"] and hosts.deliveries.equals(model.deliveries)
 
 
+@pytest.mark.ci_cases(2)
 @pytest.mark.late
 @pytest.mark.parametrize(
     ("line", "words"),
@@ -136,6 +140,7 @@ def test_a_hung_or_dead_agent_voids_its_runs(tmp_path, monkeypatch, line, words)
     assert "clock=skip" not in tables.health["reasons"][0]
 
 
+@pytest.mark.thorough
 @pytest.mark.late
 def test_late_runs_in_real_time_are_offered_skipping(tmp_path):
     protocol = f"protocol={mutant(tmp_path, 'time.sleep(0.02)')}"
@@ -158,6 +163,7 @@ def test_a_wrong_loss_is_noticed(tmp_path, monkeypatch):
         run(tmp_path, "latency", "loss_ratio=0.5")
 
 
+@pytest.mark.thorough
 def test_a_wrong_choice_of_targets_is_noticed(tmp_path):
     path = mutant(tmp_path, "self.rng.seed(self.view.me)")
     outcome = validate(
@@ -174,6 +180,7 @@ def test_a_wrong_choice_of_targets_is_noticed(tmp_path):
     assert check.p_refute < 0.001
 
 
+@pytest.mark.thorough
 def test_a_validation_stays_open_if_the_clocks_disagree(tmp_path):
     """The mutant sends its messages once more, but only in real time."""
     is_real = "'skipping_process' not in __import__('sys').argv[0]"

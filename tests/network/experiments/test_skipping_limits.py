@@ -52,6 +52,7 @@ def run(engine, folder, name, *settings):
     return run_directory.load(engine(loaded, seed=1, folder=folder, progress=Progress()))
 
 
+@pytest.mark.thorough
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
 def test_a_script_with_tclinks_and_a_failing_core_link_repeats(tmp_path):
     (tmp_path / "campus.py").write_text(SCRIPT)
@@ -75,6 +76,7 @@ def test_the_bound_covers_the_time_that_rates_add_in_the_simulator(tmp_path):
     assert backlog.compute_host_backlogs(hosts).empty
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("limit", "words"),
     [("rate_mbit=0.02", "% of a link's rate"), ("queue_packets=3", "may not fit into a queue")],

@@ -59,6 +59,7 @@ def answers(document: dict[str, Any]) -> list[dict[str, Any]]:
     return [{k: v for k, v in row.items() if k != "run_dir"} for row in document["rows"]]
 
 
+@pytest.mark.thorough
 def test_a_repeatedly_killed_sweep_gives_the_results_of_an_undisturbed_one(tmp_path: Path) -> None:
     more = ("--simulate", "--workers", "2", "--repeats", "4", "--over", "loss_ratio=0,0.2")
     undisturbed = sweep(tmp_path / "undisturbed", *more)
@@ -130,6 +131,7 @@ def test_emulated_trials_at_once_have_networks_of_their_own(tmp_path: Path) -> N
     assert [health["unexplained"] for health in unexplained] == [[], [], []]
 
 
+@pytest.mark.thorough
 def test_an_interrupted_sweep_keeps_finished_trials_and_no_partial_ones(tmp_path: Path) -> None:
     process = subprocess.Popen(
         command(tmp_path, "--workers", "2", "--repeats", "500"),

@@ -120,6 +120,7 @@ def test_an_unexplained_datagram_voids_all_cells_of_its_network(tmp_path, monkey
     assert tables.runs["voided"].all() and tables.batches["voided"].all()
 
 
+@pytest.mark.thorough
 def test_a_killed_command_suggests_freeing_memory_and_resuming(tmp_path: Path) -> None:
     """As it does if the machine lacks memory."""
     process = begun(

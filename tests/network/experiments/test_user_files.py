@@ -17,6 +17,8 @@ from typing import Any
 import pytest
 
 import testbed
+from testbed.cli import main
+from testbed.emulator.kernel.child_process import ChildProcess
 from tests import packages
 
 DATA = Path(__file__).parents[2] / "data"
@@ -25,19 +27,31 @@ CASES = tomllib.loads((DATA / "user_files/expected.toml").read_text())
 pytestmark = pytest.mark.long
 
 
-def run_command(command: str, folder: Path) -> subprocess.CompletedProcess[str]:
+def run_command(command: str, folder: Path) -> int:
+    """Returns the exit status. Only scripts need a new interpreter."""
     words = command.split()
     if words[0] in ("simulate", "run"):
-        words += ["--seed=1", "--no-plots"]
+        return call_forked([*words, "--seed=1", "--no-plots"], folder)
     start = [] if words[0].endswith(".py") else ["-m", "testbed"]
-    return subprocess.run(
-        [sys.executable, *start, *words],
-        cwd=folder,
-        env={**os.environ, "PYTHONPATH": str(folder)},
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        text=True,
-    )
+    environment = {**os.environ, "PYTHONPATH": str(folder)}
+    line = [sys.executable, *start, *words]
+    return subprocess.call(line, cwd=folder, env=environment, stdin=subprocess.DEVNULL)
+
+
+def call_forked(words: list[str], folder: Path) -> int:
+    """The fork keeps the user's modules out of this process."""
+
+    def call() -> int:
+        os.chdir(folder)
+        os.environ["PYTHONPATH"] = str(folder)
+        sys.path.insert(0, str(folder))
+        return main(words)
+
+    child = ChildProcess(call)
+    try:
+        return child.answer()
+    finally:
+        child.end()
 
 
 def read_figures(folder: Path) -> dict[str, Any]:
@@ -56,6 +70,7 @@ def mark_case(name: str) -> Any:
     return pytest.param(name, marks=[pytest.mark.network] * has_hosts)
 
 
+@pytest.mark.ci_cases(12)
 @pytest.mark.parametrize("name", [*map(mark_case, CASES)])
 def test_a_users_file_keeps_its_result(name: str, tmp_path: Path) -> None:
     case = CASES[name]
@@ -66,7 +81,6 @@ def test_a_users_file_keeps_its_result(name: str, tmp_path: Path) -> None:
     if "gcc" in case.get("needs", {}):
         subprocess.run(["gcc", "-o", tmp_path / "unflushed", DATA / "programs/flood.c"], check=True)
     expected = case["result"] | case.get("corrected", {})
-    done = run_command(case["command"], tmp_path)
-    assert done.returncode == expected.pop("status"), done.stdout + done.stderr
+    assert run_command(case["command"], tmp_path) == expected.pop("status")
     figures = read_figures(tmp_path)
     assert {key: figures[key] for key in expected} == pytest.approx(expected, abs=1e-4)

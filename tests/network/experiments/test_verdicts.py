@@ -75,6 +75,7 @@ def verdict_of(tables: RunTables, claim: str, part: str) -> Verdict:
     return row
 
 
+@pytest.mark.thorough
 def test_a_topology_aware_that_picks_uniformly_refutes_c12(tmp_path: Path) -> None:
     wrong = tmp_path / "topology_aware.py"
     wrong.write_text(UNIFORM)
@@ -85,6 +86,7 @@ def test_a_topology_aware_that_picks_uniformly_refutes_c12(tmp_path: Path) -> No
     assert row.measured > 10 * row.predicted
 
 
+@pytest.mark.thorough
 def test_the_parts_of_a_long_cell_are_independent_runs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -97,7 +99,7 @@ def test_the_parts_of_a_long_cell_are_independent_runs(
     assert tables.runs["seed"].is_unique
 
 
-@pytest.mark.seeds
+@pytest.mark.thorough
 def test_a_push_that_stops_after_one_round_refutes_c1(tmp_path: Path) -> None:
     """tests/mutants refutes C1 by missed hosts in simulation."""
     wrong = tmp_path / "push.py"
@@ -122,6 +124,7 @@ def busy_loops(count: int) -> Iterator[None]:
             loop.wait()
 
 
+@pytest.mark.thorough
 @pytest.mark.late
 def test_starved_agents_make_the_claim_inconclusive(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -151,6 +154,7 @@ def test_starved_agents_make_the_claim_inconclusive(
     assert "voided" in " ".join(row.reasons)
 
 
+@pytest.mark.thorough
 @pytest.mark.quiet
 def test_busy_loops_at_equal_priority_leave_the_runs_judged(tmp_path: Path) -> None:
     """The testbed sets the pace, as for a user who gives no round."""
@@ -168,6 +172,7 @@ def rounds_to_all(folder: Path, concurrent: int, repeats: int) -> Sequence[float
     return list(times.loc[~times["voided"], "rounds_to_all"])
 
 
+@pytest.mark.thorough
 @pytest.mark.quiet
 def test_multicasts_at_once_have_the_times_of_multicasts_alone(tmp_path: Path) -> None:
     """60 against 300 runs: a shift of half a standard deviation is found with probability 0.8."""
@@ -188,6 +193,7 @@ class Counted(Progress):
         self.done += seconds
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("name", ["latency", "core_load"])
 def test_the_progress_bar_ends_with_the_work_at_a_slow_pace(name: str, tmp_path: Path) -> None:
     pace, counted = LoadController(), Counted()

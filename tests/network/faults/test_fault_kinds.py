@@ -19,6 +19,7 @@ from tests.network.faulty import FILE, busy, fault, heard, run, signalled, span,
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 
+@pytest.mark.thorough
 def test_restart_resume_link_up_and_heal_end_earlier_faults(tmp_path: Path) -> None:
     """Rounds of 0.4 s: all that begins at 0.4 s ends at 2 s, the partition at 2.8 s."""
     begin = [
@@ -52,6 +53,7 @@ def test_restart_resume_link_up_and_heal_end_earlier_faults(tmp_path: Path) -> N
     assert (tables.runs["survivors"] == 8).all()
 
 
+@pytest.mark.thorough
 def test_faults_that_come_and_go_do_not_undo_those_that_last(tmp_path: Path) -> None:
     """Hosts 1 to 3 are hit for good at 1.2 s, in the midst of turns."""
     turns = {"at_s": 0, "share": 0.5, "period_s": 0.4}
@@ -77,6 +79,7 @@ def test_faults_that_come_and_go_do_not_undo_those_that_last(tmp_path: Path) -> 
     assert hearing["came_ns"].max() > 2.5e9
 
 
+@pytest.mark.thorough
 @pytest.mark.quiet
 def test_faults_follow_the_infected_share_the_rate_per_round_and_the_subnet(tmp_path: Path) -> None:
     """The source once half have the multicast, and two of the other subnet, one after the other."""
@@ -100,6 +103,7 @@ def test_faults_follow_the_infected_share_the_rate_per_round_and_the_subnet(tmp_
             assert 0 <= pause["at_ns"] - each_ns < 0.4e9, "within a round"
 
 
+@pytest.mark.thorough
 def test_faults_of_routers_mean_the_same_on_hosts_and_in_the_simulator(tmp_path: Path) -> None:
     """Four routers in a line, a subnet each: r0 loses all, the link from r2 to r1 is down."""
     path = tmp_path / "mine.toml"
@@ -161,6 +165,7 @@ class Caster(Protocol):
 '''
 
 
+@pytest.mark.thorough
 def test_a_router_loses_multicasts_alike_on_hosts_and_in_the_simulator(tmp_path: Path) -> None:
     """The core loses half: each copy that it makes, for all of a subnet or for none."""
     protocol = tmp_path / "caster.py"

@@ -224,6 +224,7 @@ SHELL = ["-m", "testbed", "shell", "two_subnets", "--nodes", "4"]
 SCRIPT = [str(ROOT / "topologies" / "two_subnets.py"), "--hosts", "4"]
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("user", [None, 65534], ids=["caller", "plain user"])
 @pytest.mark.parametrize("words", [SHELL, SCRIPT], ids=["shell", "script"])
 def test_hosts_and_routers_of_a_command_line_are_found(words: list[str], user: int | None) -> None:

@@ -96,6 +96,7 @@ def test_a_full_disk_ends_a_sweep_in_one_line_and_more_room_lets_it_go_on(tmp_pa
     assert (later, trials) == (0, 3)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("kind", ["run", "simulate", "sweep"])
 def test_a_disk_that_is_read_only_is_an_error_of_usage_in_one_line(
     tmp_path: Path, kind: str
@@ -181,6 +182,7 @@ def emulated(folder: Path) -> Path:
     return emulation.emulate(small, seed=1, folder=folder, progress=Progress())
 
 
+@pytest.mark.ci_cases(2)
 @pytest.mark.parametrize(
     ("room", "words"),
     [

@@ -63,6 +63,7 @@ def test_four_runs_at_once_do_not_see_each_other(tmp_path: Path) -> None:
     assert sorted(os.listdir("/sys/class/net")) == before
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "above",
     [
@@ -80,6 +81,7 @@ def test_a_run_inside_another_world(above: tuple[str, ...], tmp_path: Path) -> N
     explained(json.loads(done.stdout))
 
 
+@pytest.mark.thorough
 @pytest.mark.skipif(os.geteuid() != 0, reason="bwrap hides parts of /proc only for root")
 def test_a_container_that_hides_parts_of_proc_gets_a_one_line_error(tmp_path: Path) -> None:
     """As Docker does by default: the kernel allows no other /proc below one with holes."""

@@ -34,6 +34,7 @@ def gossip(session: Session) -> list[str]:
     return session.finish().complaints
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     "links",
     [
@@ -102,6 +103,7 @@ def test_a_lan_whose_arp_netem_would_delay_is_rejected(
         pass
 
 
+@pytest.mark.thorough
 def test_with_bursts_each_run_has_the_links_to_itself(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

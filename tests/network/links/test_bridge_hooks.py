@@ -43,6 +43,7 @@ def test_an_unknown_family_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
         bridge_hooks.detect_family()
 
 
+@pytest.mark.thorough
 @each_family
 def test_every_port_counts_and_loses(family: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """With more ports at a router than one chain of the family netdev takes."""
@@ -56,6 +57,7 @@ def test_every_port_counts_and_loses(family: str, monkeypatch: pytest.MonkeyPatc
         assert sockets.received[:260] == [2] * 259 + [0]
 
 
+@pytest.mark.ci_cases(1)
 @each_family
 def test_a_delayed_packet_is_counted_once(family: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """A queue process sends it through the host's port again."""

@@ -24,6 +24,7 @@ def reaches(net: Any, one: str, other: str, wait_s: float) -> bool:
     return "1 received" in net[one].cmd("ping -c1 -W", wait_s, net[other].IP())
 
 
+@pytest.mark.ci_cases(2)
 @pytest.mark.parametrize("name", dead_links.CASES)
 def test_no_datagram_crosses_a_dead_link(name: str) -> None:
     outcome = dead_links.CASES[name]()

@@ -23,6 +23,7 @@ def test_the_core_load_is_limited_by_the_rate_of_its_link(tmp_path: Path) -> Non
     assert line.startswith("congestion: the link r1 -> r0 was offered")
 
 
+@pytest.mark.thorough
 def test_the_core_load_omits_each_runs_backlog_at_the_senders(tmp_path: Path) -> None:
     """Each informed host offers twice what its link carries."""
     settings = {"protocols": "push", "nodes": 8, "fan_out": 6, "round_s": 0.5, "repeats": 2}

@@ -17,6 +17,7 @@ DATAGRAMS = 100
 """Of each pair of hosts."""
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("seed", first_seeds(2, of=10))
 def test_packet_counts_match_the_cumulative_loss_of_the_levels(seed: int) -> None:
     hierarchy = levels.generate(seed)

@@ -144,6 +144,7 @@ def test_counters_sums_host_links_by_subnet() -> None:
         assert "s1 hosts" not in run_counters("r2")
 
 
+@pytest.mark.thorough
 @pytest.mark.in_lab
 def test_only_a_terminal_gets_the_levels_in_place_of_routers_and_links() -> None:
     def run_counters(line: str, *, terminal: bool) -> str:
@@ -207,6 +208,7 @@ def test_a_link_between_two_hosts_has_a_row_for_each_direction() -> None:
     assert ends == [["h1", "h2"], ["h2", "h1"]]
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.in_lab
 @pytest.mark.parametrize("late_attempts", [0, 2])
 def test_saved_runs_count_each_drop_once_at_its_own_loss(

@@ -279,6 +279,7 @@ def test_a_queue_process_that_is_held_up_for_400_packets_loses_none(backend: str
     assert 400 - achieved[0] <= sockets.received[0] <= 400 - achieved[0] + REPORTS
 
 
+@pytest.mark.ci_cases(1)
 @only("nfqueue")
 @pytest.mark.parametrize("place", ["receive", "router", "send"])
 def test_damaged_datagrams_arrive_and_fail_their_checksum(backend: str, place: Place) -> None:

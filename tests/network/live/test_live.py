@@ -86,6 +86,7 @@ def test_missing_routes_are_named_when_gossip_starts(start_network) -> None:
         assert net.start_gossip("push", fan_out=1).multicast("h1").wait().reached == 2
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.quiet
 @pytest.mark.parametrize(("topology", "size"), [("two_subnets", {"nodes": 16}), (Campus, {})])
 def test_the_core_has_the_load_of_theory(start_network, topology, size) -> None:
@@ -126,6 +127,7 @@ def test_wait_names_the_missing_hosts_and_can_go_on(start_network) -> None:
     assert not [*Path("/run").glob("testbed-*")]
 
 
+@pytest.mark.thorough
 def test_switches_count_each_multicast_apart(start_network) -> None:
     net = start_network(TreeTopo(2, 2))
     for switch in net.switches:  # it forgets at once which hosts it has heard from
@@ -140,6 +142,7 @@ def test_switches_count_each_multicast_apart(start_network) -> None:
     assert "from several rumors" in str(gossip.multicast())
 
 
+@pytest.mark.thorough
 def test_a_count_is_for_the_time_of_one_rumor_or_says_otherwise(start_network) -> None:
     net = start_network("two_subnets", nodes=4, lan="switched")
     gossip = net.start_gossip("push", round_s=ROUND_S)
@@ -179,6 +182,7 @@ class Broken(Push):
         raise KeyError("mine")
 
 
+@pytest.mark.thorough
 def test_late_and_failed_agents_are_reported(start_network) -> None:
     net = start_network("two_subnets", nodes=4, loss_ratio=1)
     gossip = net.start_gossip("push", round_s=ROUND_S)
@@ -277,6 +281,7 @@ def test_the_prompt_of_a_mininet_script_gossips(tmp_path: Path, monkeypatch) -> 
     assert "h2-eth0: does not support loss" in output
 
 
+@pytest.mark.thorough
 @pytest.mark.late  # with such short rounds they may be
 def test_the_examples_run_under_the_python_of_the_system(testbed_lab, tmp_path: Path) -> None:
     """As one script, with smaller sizes and shorter rounds."""

@@ -63,7 +63,7 @@ class Line(Topo):
                 self.addLink(self.addHost(f"h{number}"), f"s{side}")
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("node", "hook", "match", "place"),
     [
@@ -86,7 +86,7 @@ def test_each_sabotage_of_experiments_voids_a_script_too(start_network, node, ho
     assert not tables.health["ok"] and "are unaccounted for" in tables.health["unexplained"][0]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.usefixtures("quick_alarm")
 def test_only_the_runs_that_lost_packets_are_void(start_network) -> None:
     for drops in False, True:
@@ -121,7 +121,7 @@ def test_vanished_datagrams_are_located_in_a_topo_with_other_traffic(start_netwo
     )
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_datagrams_of_another_program_void_the_runs(start_network) -> None:
     net = start_network("two_subnets", nodes=4)
     gossip = start(net)
@@ -131,6 +131,7 @@ def test_datagrams_of_another_program_void_the_runs(start_network) -> None:
     assert "1 datagrams have no known sender" in save(gossip).runs["reasons"][0]
 
 
+@pytest.mark.ci_cases(2)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("topology", "parameters", "payload_bytes"),
@@ -166,7 +167,7 @@ def test_declared_losses_faults_and_other_traffic_are_no_alarm(
     assert save(gossip).tables.health["unexplained"] == []
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize("has_rule", [False, True])
 def test_ip_multicast_is_not_checked_and_must_meet_no_firewall(start_network, has_rule, capsys):
     net = start_network("two_subnets", nodes=4)
@@ -183,7 +184,7 @@ def test_ip_multicast_is_not_checked_and_must_meet_no_firewall(start_network, ha
     ) == has_rule
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_losses_at_a_link_that_is_down_are_not_checked(start_network) -> None:
     net = start_network("two_subnets", nodes=4)
     gossip = start(net)
@@ -207,7 +208,7 @@ def test_the_prompt_shows_a_rumor_that_loses_packets_and_says_where() -> None:
     assert "h4, arriving" in said.stdout
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.usefixtures("quick_alarm")
 @pytest.mark.parametrize(
     ("lost_in", "void"),
@@ -231,7 +232,7 @@ def test_a_repeated_count_forgets_only_its_own_losses(start_network, monkeypatch
     assert [*save(gossip).runs["reasons"].str.contains("are unaccounted for")] == void
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.usefixtures("quick_alarm")
 def test_what_links_lost_during_an_alarm_excuses_no_later_loss(start_network, monkeypatch) -> None:
     monkeypatch.setattr(packet_balance, "_PAUSE_S", 30 * ROUND_S)  # the links lose about 120 in it
@@ -261,7 +262,7 @@ def test_copies_from_before_a_repeated_count_are_no_alarm(start_network, monkeyp
     assert gossip._balance._checks[-1].complaint == ""
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_links_that_lose_another_share_than_asked_void_the_runs(start_network, monkeypatch) -> None:
     counted = Shaper.by_ratio
     gossip = start(start_network("two_subnets", nodes=4, loss_ratio=0.2))
@@ -292,7 +293,7 @@ def test_a_delivery_that_nobody_sent_voids_the_run_of_a_script(start_network) ->
     assert "which nobody sent" in save(gossip).runs["reasons"][0]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_report_does_not_vouch_for_packets_that_were_not_checked(start_network) -> None:
     gossip = start_network("two_subnets", nodes=4).start_gossip("pbcast", round_s=ROUND_S)
     gossip.multicast().wait(30)

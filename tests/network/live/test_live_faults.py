@@ -53,7 +53,7 @@ def test_hosts_keep_the_order_of_their_names(start_network) -> None:
     assert (spread.source, [*spread.arrivals()["host"]]) == ("h1", ["h1", "h2", "h3", "h4"])
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("topology", "size", "side", "numbers"),
     [
@@ -77,6 +77,7 @@ def test_a_partition_holds_until_it_heals(start_network, topology, size, side, n
     assert not net.start_gossip("push", round_s=ROUND_S).multicast().wait(30).missing
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(("protocol", "forgets"), [("push", True), ("bayou", False)])
 def test_a_restarted_host_gets_the_rumor(start_network, protocol, forgets) -> None:
@@ -100,7 +101,7 @@ def test_a_restarted_host_gets_the_rumor(start_network, protocol, forgets) -> No
             call()
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.quiet
 def test_a_detector_has_an_idle_load_and_convicts(start_network, tmp_path: Path) -> None:
     gossip = start_network("two_subnets", nodes=4).start_gossip("swim", round_s=0.2)

@@ -27,6 +27,7 @@ def judge(gossip: testbed.Gossip, metric: str) -> dict[int, float]:
     return {each["cell"]: row.measured for row, each in details if each.get("metric") == metric}
 
 
+@pytest.mark.thorough
 def test_a_spread_and_a_saturated_load_are_not_pooled(start_network) -> None:
     net = start_network("hierarchy", branches="2x2", nodes=16)
     gossip = net.start_gossip("push", round_s=0.3)

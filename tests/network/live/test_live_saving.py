@@ -36,6 +36,7 @@ from tests.tiers import further
 from tests.unit.testbed.experiment.probes import test_recurring_timers
 
 pytestmark = [
+    pytest.mark.long,
     pytest.mark.network,
     pytest.mark.late,  # with such short rounds they may be; no test here needs a verdict
     pytest.mark.filterwarnings(
@@ -80,7 +81,6 @@ class MySender(Centralized):
     pass
 
 
-@pytest.mark.long
 def test_saves_join_and_have_the_live_counts(start_network) -> None:
     net = start_network("two_subnets", nodes=6)
     gossip = net.start_gossip("push", round_s=ROUND_S)
@@ -109,7 +109,6 @@ def test_saves_join_and_have_the_live_counts(start_network) -> None:
     assert batches["core_packets"][5] / batches["rounds"][5] == pytest.approx(load)
 
 
-@pytest.mark.long
 def test_a_protocol_with_a_password_in_a_url_does_not_start(start_network, tmp_path) -> None:
     code = "from agents.protocols import push\nclass Mine(push.Push): DB = 'db://a:made-up@h'"
     (tmp_path / "mine.py").write_text(code)
@@ -140,7 +139,7 @@ def test_changes_during_a_run_are_its_faults(start_network) -> None:
     assert result.report().exists()
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_rumor_that_died_out_keeps_the_conditions_that_it_had(start_network) -> None:
     net = start_network("two_subnets", nodes=4, loss_ratio=1)
     gossip = net.start_gossip("centralized", mode="fire_and_forget", round_s=ROUND_S)
@@ -151,7 +150,7 @@ def test_a_rumor_that_died_out_keeps_the_conditions_that_it_had(start_network) -
     assert runs.to_numpy().tolist() == [[1, "", 1], [0, "", 4]]
 
 
-@pytest.mark.long
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("topology", "size", "command", "words"),
     [
@@ -175,7 +174,7 @@ def test_other_changes_void_the_runs(start_network, topology, size, command, wor
     assert [*runs["causes"].str.contains("undescribed")] == [False, True]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("topology", "command", "undo", "words"),
     [
@@ -210,7 +209,7 @@ def test_a_change_before_the_gossip_voids_the_runs_until_it_is_undone(
     assert words in runs["reasons"][0]
 
 
-@pytest.mark.long
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("topology", "size", "below"),
     [
@@ -249,7 +248,7 @@ class TwoSwitches(Topo):
             self.addLink(self.addHost(f"h{number}"), switch)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("topology", "size", "core"), [("two_subnets", {"nodes": 6}, "r1"), (TwoSwitches, {}, "s1")]
 )
@@ -264,7 +263,7 @@ def test_a_named_core_counts_only_packets_between_subnets(
     assert result.tables.batches["core_packets"].sum() == (subnets != subnets["h1"]).sum()
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_late_or_unfinished_run_is_void(start_network) -> None:
     net = start_network("two_subnets", nodes=4, loss_ratio=1)
     gossip = net.start_gossip("push", round_s=0.1)
@@ -275,7 +274,6 @@ def test_a_late_or_unfinished_run_is_void(start_network) -> None:
     assert save(gossip).runs["causes"][0] == "cut_short late"
 
 
-@pytest.mark.long
 def test_only_link_lateness_during_a_rumor_counts_against_it(start_network, monkeypatch) -> None:
     """Links are late while their processes start, which is before the first rumor."""
     topo = Topo()
@@ -313,7 +311,6 @@ def stall(gossip: testbed.Gossip, monkeypatch, method: str, times: int) -> None:
     monkeypatch.setattr(gossip._monitor, method, stalled)
 
 
-@pytest.mark.long
 def test_late_rumors_and_counts_are_repeated(start_network, monkeypatch) -> None:
     gossip = start_network("two_subnets", nodes=6).start_gossip("push", round_s=0.3)
     stall(gossip, monkeypatch, "start", 1)
@@ -328,7 +325,7 @@ def test_late_rumors_and_counts_are_repeated(start_network, monkeypatch) -> None
     assert result.tables.health["repeated_runs"] >= 4
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_count_that_is_always_late_is_saved_as_void(start_network, monkeypatch) -> None:
     gossip = start_network("two_subnets", nodes=6).start_gossip("push", round_s=ROUND_S)
     stall(gossip, monkeypatch, "sample_rounds", 9)
@@ -340,7 +337,6 @@ def test_a_count_that_is_always_late_is_saved_as_void(start_network, monkeypatch
     assert counts["core_packets"] / counts["rounds"] == pytest.approx(load)
 
 
-@pytest.mark.long
 def test_a_full_set_of_counters_gives_no_figure(start_network, monkeypatch) -> None:
     monkeypatch.setattr(session, "RunCounters", partial(session.RunCounters, size=1))
     gossip = start_network("two_subnets", nodes=8).start_gossip("push", round_s=ROUND_S)
@@ -353,7 +349,7 @@ def test_a_full_set_of_counters_gives_no_figure(start_network, monkeypatch) -> N
     assert "counters is full" in result.runs["reasons"][0] and result.tables.batches.empty
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_runs_that_depend_on_each_other_are_named(start_network) -> None:
     net = start_network("two_subnets", nodes=4)
     net["h1"].intf().config(bw=1)
@@ -368,7 +364,7 @@ def test_runs_that_depend_on_each_other_are_named(start_network) -> None:
         save(gossip)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize(("payload_bytes", "void"), [(64, False), (4000, True)])
 def test_simultaneous_rumors_are_void_if_they_are_large(start_network, payload_bytes, void) -> None:
     net = start_network("two_subnets", nodes=4)
@@ -379,7 +375,7 @@ def test_simultaneous_rumors_are_void_if_they_are_large(start_network, payload_b
     assert [*save(gossip).runs["causes"].str.contains("shared")] == [void, void, False, False]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_loop_over_the_loss_of_a_topo_has_that_loss_as_its_axis(start_network) -> None:
     for loss in 10, 20:
         net = start_network(Line(loss, uplink_loss=5))
@@ -399,7 +395,6 @@ def test_a_loop_over_the_loss_of_a_topo_has_that_loss_as_its_axis(start_network)
     assert (result.run_dir / "sources/Mine.py").exists()
 
 
-@pytest.mark.long
 def test_a_failed_or_interrupted_save_loses_nothing(start_network, monkeypatch) -> None:
     gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=ROUND_S)
     with pytest.raises(testbed.UsageError, match="nothing to save"):
@@ -425,7 +420,7 @@ def test_a_failed_or_interrupted_save_loses_nothing(start_network, monkeypatch) 
         assert (folders(), len(testbed.load("mine").runs)) == ([name, "latest"], runs)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_the_size_is_no_parameter_under_either_of_its_names(start_network) -> None:
     for size in {"hosts": 4}, {"nodes": 4}, {"hosts": 6}:
         net = start_network("two_subnets", **size)
@@ -436,7 +431,7 @@ def test_the_size_is_no_parameter_under_either_of_its_names(start_network) -> No
     assert [*runs["cell"]] == [0, 0, 1] and runs["parameters"].nunique() == 1
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize(("words", "lan"), [((), "routed"), (("--set", "lan=switched"), None)])
 def test_the_prompt_saves_no_default_that_its_network_lacks(words, lan) -> None:
     piped("gossip push round_s=0.05\nrumor h1 &\nsave mine", "two_subnets", "--nodes", "4", *words)
@@ -444,7 +439,7 @@ def test_the_prompt_saves_no_default_that_its_network_lacks(words, lan) -> None:
     assert cell["parameters"].get("lan") == lan
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_the_load_of_a_users_protocol_that_has_stopped_gets_a_warning(start_network) -> None:
     net = start_network("two_subnets", nodes=4)
     gossip = net.start_gossip(MySender, mode="fire_and_forget", round_s=ROUND_S)
@@ -452,7 +447,7 @@ def test_the_load_of_a_users_protocol_that_has_stopped_gets_a_warning(start_netw
         assert gossip.measure_load(10) == 0
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_late_save_is_judged_only_when_somebody_needs_it(start_network) -> None:
     gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=0.1)
     results, stored = [], Path("results/mine/latest/verdicts.json")
@@ -470,7 +465,7 @@ def test_a_late_save_is_judged_only_when_somebody_needs_it(start_network) -> Non
     assert [each.row() for each in after_a_kill] == [each.row() for each in last.verdicts] != []
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_the_last_save_is_judged_when_the_program_ends() -> None:
     def measure() -> None:
         pending_result.EARLY_SAVES = 1  # only in the lab's process
@@ -484,7 +479,6 @@ def test_the_last_save_is_judged_when_the_program_ends() -> None:
     assert Path("results/mine/latest/verdicts.json").exists()
 
 
-@pytest.mark.long
 def test_a_loop_draws_at_its_first_save_with_plots_and_when_a_result_is_used(start_network) -> None:
     gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=0.1)
     latest = Path("results/mine/latest")
@@ -502,7 +496,7 @@ def test_a_loop_draws_at_its_first_save_with_plots_and_when_a_result_is_used(sta
     assert "third" in (latest / "plots/overview.csv").read_text()
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_deferred_plots_that_cannot_be_written_leave_a_warning(start_network) -> None:
     gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=0.1)
     for _ in range(2):
@@ -526,7 +520,6 @@ with testbed.Network("two_subnets", nodes=4) as net:
 """
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("ending", "is_drawn"),
     [
@@ -547,7 +540,7 @@ def test_a_script_that_ends_early_leaves_current_plots_or_none(ending, is_drawn)
     assert "second" in Path("results/mine/latest/table.csv").read_text()  # loading completes it
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_saves_in_a_worker_process_get_their_plots():
     loop = LOOP_OF_SAVES.format(ending="pass")
     pool = f"with multiprocessing.get_context('fork').Pool(1) as pool: pool.apply(exec, [{loop!r}])"
@@ -556,7 +549,7 @@ def test_saves_in_a_worker_process_get_their_plots():
     assert "second" in Path("results/mine/latest/plots/overview.csv").read_text()
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_rows_and_verdicts_are_named_after_the_core(start_network) -> None:
     net = start_network("two_subnets", nodes=4)
     for core in "r0", "r1":
@@ -570,7 +563,7 @@ def test_rows_and_verdicts_are_named_after_the_core(start_network) -> None:
     ]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize("claims", [None, ["C11", "C5"]])
 def test_a_claim_is_stored_but_printed_only_if_a_save_names_it(start_network, capsys, claims):
     gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=0.1)
@@ -584,7 +577,6 @@ def test_a_claim_is_stored_but_printed_only_if_a_save_names_it(start_network, ca
     assert unjudged == (["C5"] if claims else [])
 
 
-@pytest.mark.long
 def test_rumors_begin_at_the_first_or_at_random_live_hosts(start_network) -> None:
     gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=ROUND_S, seed=1)
     gossip.kill("h1")
@@ -592,7 +584,7 @@ def test_rumors_begin_at_the_first_or_at_random_live_hosts(start_network) -> Non
     assert {each.source for each in gossip.measure_spread(40, "random")} == {"h2", "h3", "h4"}
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_count_has_whole_periods_of_a_timer_or_names_it(start_network, tmp_path) -> None:
     test_recurring_timers.write(tmp_path, test_recurring_timers.every(4 * ROUND_S))
     net = start_network("two_subnets", nodes=4)
@@ -607,7 +599,6 @@ def test_a_count_has_whole_periods_of_a_timer_or_names_it(start_network, tmp_pat
     assert [timer["name"] for timer in cell["timers"]] == ["sync"]
 
 
-@pytest.mark.long
 def test_a_timer_too_slow_for_the_default_rounds_is_rejected(start_network, tmp_path) -> None:
     test_recurring_timers.write(tmp_path, test_recurring_timers.every(200))
     net = start_network("two_subnets", nodes=4)
@@ -616,7 +607,7 @@ def test_a_timer_too_slow_for_the_default_rounds_is_rejected(start_network, tmp_
         gossip.measure_load()
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_claim_of_one_save_is_judged_by_later_ones(start_network) -> None:
     gossip = start_network("two_subnets", nodes=4).start_gossip("centralized", round_s=1.0)
     gossip.multicast().wait(30)
@@ -627,7 +618,6 @@ def test_a_claim_of_one_save_is_judged_by_later_ones(start_network) -> None:
     assert verdict.voided or verdict.remedy == "Add sizes: also run with 8, 16, 32 and 64 hosts"
 
 
-@pytest.mark.long
 def test_show_tests_a_later_claim_on_a_saved_result(start_network) -> None:
     gossip = start_network("two_subnets", nodes=4).start_gossip("centralized", round_s=1.0)
     gossip.measure_spread(3)
@@ -636,7 +626,7 @@ def test_show_tests_a_later_claim_on_a_saved_result(start_network) -> None:
     assert main(["show", run_dir, "--expect", "most_sends < 3"]) == 3
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_label_names_the_runs_since_the_last_save(start_network) -> None:
     gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=ROUND_S)
     for label in None, "idle", "busy", "idle":
@@ -650,7 +640,6 @@ def test_a_label_names_the_runs_since_the_last_save(start_network) -> None:
     assert [*copy.runs["label"]] == [*result.runs["label"]]
 
 
-@pytest.mark.long
 def test_an_invalid_claim_or_label_loses_no_runs_and_can_be_corrected(start_network) -> None:
     gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=ROUND_S)
     labels = [None, "udp (5 Mbit)", "wifi, busy"]

@@ -166,6 +166,7 @@ def write(tmp_path: Path) -> Callable[[str], str]:
     return file
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("end", ["net.stop()", "raise KeyError('lost')"])
 def test_a_script_for_mininet_runs_unchanged(write, end: str, monkeypatch) -> None:
     monkeypatch.setenv("TESTBED_OVS", "0")

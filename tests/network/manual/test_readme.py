@@ -50,6 +50,7 @@ def after_setup(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
     return {**os.environ, "PATH": str(folder)}
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize("page", ["README.md", "docs/tutorial.md"])
 def test_documented_mininet_commands_need_only_make_setup(

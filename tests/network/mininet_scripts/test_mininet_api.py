@@ -33,6 +33,7 @@ pytestmark = [pytest.mark.network, pytest.mark.in_lab]
 # Topologies, as in test_nets.py
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(
     "shape",

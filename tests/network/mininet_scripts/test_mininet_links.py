@@ -87,6 +87,7 @@ class Derived(stock.TCLink):
 ALL = {"loss": 100}
 
 
+@pytest.mark.ci_cases(6)
 @pytest.mark.parametrize(
     ("network", "link"),
     [

@@ -61,6 +61,7 @@ def shell(folder: Path, options: str, rules: str = "", typed: str = "", status: 
     return done.stdout
 
 
+@pytest.mark.thorough
 def test_rules_decide_and_links_keep_their_options(installed, tmp_path: Path) -> None:
     rules = "for a in 1, 2: s1.dpctl('add-flow', f'in_port={a},actions=output:{3 - a}')"
     options = "controller=None, link=partial(TCLink, delay='10ms', bw=5)"
@@ -69,12 +70,14 @@ def test_rules_decide_and_links_keep_their_options(installed, tmp_path: Path) ->
     assert float(re.findall(r"time=([\d.]+) ms", said)[0]) >= 39
 
 
+@pytest.mark.thorough
 def test_a_new_rule_beats_the_default_controller_at_once(installed, tmp_path: Path) -> None:
     said = shell(tmp_path, "", f"print(h1.cmd('ping -c3 -i.1 -w8 10.0.0.3'))\n{DROP}")
     assert "from 10.0.0.3" in said and "h2 True\nh3 False" in said and "idle_timeout=60" in said
     assert re.search(r"n_packets=[01],.*actions=drop", said)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("controller", "typed"),
     [
@@ -149,6 +152,7 @@ def test_the_send_buffer_is_large_before_the_first_frame(installed, tmp_path: Pa
 QUEUE = "qos=@q -- --id=@q create qos type=linux-htb queues:1=@a -- --id=@a create queue"
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("setting", "words"),
     [

@@ -25,6 +25,7 @@ def printed(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return texts
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("senders", [1, 3, 64])
 @pytest.mark.parametrize("method", ["ping", "pingFull"])
 def test_output_and_results_are_mininets(

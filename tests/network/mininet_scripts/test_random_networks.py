@@ -51,6 +51,7 @@ def read_networks(folder):
     return {cell["network"] for cell in cells}
 
 
+@pytest.mark.thorough
 def test_cells_sweeps_and_extensions_share_the_draws_of_a_seed():
     before = random.getstate(), np.random.get_state()[1].tolist()
     first = simulate(unused=[1, 2])
@@ -78,6 +79,7 @@ def test_a_resumed_run_finds_its_seed(monkeypatch):
     assert resumed.name.endswith("-5") and len(read_networks(resumed)) == 1
 
 
+@pytest.mark.thorough
 def test_the_class_of_a_topo_draws_from_the_seed():
     class Star(Topo):
         def build(self):

@@ -43,11 +43,13 @@ def read(tmp_path):
     return graph_and_notices
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("seed", range(2))
 def test_each_path_is_the_one_that_real_datagrams_take_in_the_shell(read, tmp_path, seed):
     assert predicted(read(script(seed))[0]) == captured(tmp_path / "mine.py")
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("command", "paths", "notice"),
     [
@@ -141,6 +143,7 @@ def add_rule(node, hook, rule, family="ip"):
 """
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("statement", "cause"),
     [
@@ -230,6 +233,7 @@ def test_a_topo_is_rejected_for_a_remote_controller_in_its_arguments(read):
         read(text, arguments="--controller remote")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "statement",
     [
@@ -242,6 +246,7 @@ def test_rules_that_pass_the_agents_datagrams_leave_the_links_as_they_are(read, 
     assert read(ROUTED + statement)[0].hosts == read(ROUTED)[0].hosts
 
 
+@pytest.mark.thorough
 def test_rules_of_iptables_are_tested_or_their_program_is_named(read, tmp_path, monkeypatch):
     text = ROUTED + "r1.cmd('iptables -A FORWARD -p %s -j DROP')"
     if not shutil.which("iptables"):

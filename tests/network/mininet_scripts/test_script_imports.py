@@ -36,16 +36,19 @@ def run_gossip(folder: Path, files: dict[str, str]) -> str:
     return done.stdout
 
 
+@pytest.mark.thorough
 def test_a_script_may_have_the_name_of_a_library(tmp_path: Path) -> None:
     assert run_gossip(tmp_path, {"bottleneck.py": SCRIPT}).count("Gossip commands") == 1
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("file", ["bottleneck/notes.txt", "numexpr.py", "pandas.py"])
 def test_an_unused_file_is_not_imported(file: str, tmp_path: Path) -> None:
     script = "import os, sys; sys.path.append(os.path.dirname(__file__))" + SCRIPT
     assert "helper runs" not in run_gossip(tmp_path, {"mine.py": script, file: HELPER})
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("module", ["helper", "bottleneck", "bottleneck.topo", "zoneinfo"])
 def test_a_script_keeps_the_module_that_it_has_imported(module: str, tmp_path: Path) -> None:
     script = (
@@ -57,6 +60,7 @@ def test_a_script_keeps_the_module_that_it_has_imported(module: str, tmp_path: P
     assert "same True" in output
 
 
+@pytest.mark.thorough
 def test_the_modules_of_a_protocol_are_still_found_beside_the_script(tmp_path: Path) -> None:
     script = (
         "from pathlib import Path\n"

@@ -253,7 +253,7 @@ open("afterwards", "w")
     assert not Path("afterwards").exists()
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_topo_has_the_arguments_that_its_script_gives(read):
     script = STAR + "if __name__ == '__main__': Mininet(Star(int(sys.argv[1]), 30)).start()"
     assert "4 hosts, 1 switch, 30% loss on 4 links" in read(script, arguments="4")[1]
@@ -285,6 +285,7 @@ if __name__ == "__main__":
 """
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(
     "topo",
@@ -383,6 +384,7 @@ raise KeyError("result")
         assert part in said.partition("ignored")[2]
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize("module", ["topologies", "testbed", "topologies.topo"])
 def test_a_script_s_own_module_wins_over_ours(module, shell, read):
@@ -534,6 +536,7 @@ def test_a_folder_that_vanishes_while_a_script_is_read_is_no_error(write, monkey
     assert catalog.build(write(LAN % "")).subnets
 
 
+@pytest.mark.ci_cases(2)
 @pytest.mark.long
 @pytest.mark.parametrize(
     "use",
@@ -594,7 +597,7 @@ def counted():
 COUNTERS = r"Sent (\d+) bytes (\d+) pkt \(dropped (\d+),.*\s+backlog (\w+) (\d+)p"
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_tc_has_netem_s_default_limit_and_counters(shell):
     steps = """
 for command, datagrams in [
@@ -657,6 +660,7 @@ net.start()
 """
 
 
+@pytest.mark.ci_cases(2)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("start", "end"),
@@ -727,6 +731,7 @@ def test_spellings_that_mininet_takes_are_taken(read):
     assert "ignored: mac = '0:0:0:0:0:0' of h1" in read(PAIR % ("mac='0:0:0:0:0:0'", ""))[1]
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("host", "link", "message"),

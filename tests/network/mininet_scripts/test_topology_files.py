@@ -157,6 +157,7 @@ def test_a_file_without_a_topology_is_refused(write: Write, text: str, message: 
         catalog.build(write(text))
 
 
+@pytest.mark.thorough
 def test_an_experiment_uses_the_hosts_of_the_topo(write: Write) -> None:
     name = write(TOPO)
     loaded = experiment.load("latency", settings=[f"topology={name}", "topology.floors=2,3"])
@@ -254,6 +255,7 @@ def sizes_of(name: str, *settings: str) -> list[int]:
     return [cell.graph().nodes for cell in loaded.cells]
 
 
+@pytest.mark.ci_cases(2)
 @pytest.mark.parametrize(
     ("parameters", "hosts", "setting"),
     [
@@ -280,6 +282,7 @@ def test_a_size_that_no_value_gives_is_refused(write: Write) -> None:
         sizes_of(name, "nodes=5")
 
 
+@pytest.mark.thorough
 def test_a_script_gets_piped_answers_each_time_that_it_runs(write: Write) -> None:
     name = write("LANS = int(input('How many? '))\n" + TOPO.replace("(floors)", "(LANS * floors)"))
     code = (
@@ -292,6 +295,7 @@ def test_a_script_gets_piped_answers_each_time_that_it_runs(write: Write) -> Non
     assert done.stdout == b"[6, 12]\n"
 
 
+@pytest.mark.thorough
 def test_a_validation_reads_each_size_once(write: Write, monkeypatch: pytest.MonkeyPatch) -> None:
     name, requests = write(SIZED.format(parameters="hosts=4", hosts="hosts")), []
     read = reading.read

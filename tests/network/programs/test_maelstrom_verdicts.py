@@ -37,6 +37,7 @@ def logs(folder: Path) -> str:
     return "".join(path.read_text() for path in folder.rglob("h*.log"))
 
 
+@pytest.mark.thorough
 def test_the_clock_starts_at_the_broadcast(tmp_path: Path) -> None:
     found = means(run(tmp_path, "late"))
     assert 0.9 < found["median_stable_latency"] < found["median_to_last"]
@@ -44,6 +45,7 @@ def test_the_clock_starts_at_the_broadcast(tmp_path: Path) -> None:
     assert means(run(tmp_path, "late", name="latency"))["seconds_to_half"] > 1
 
 
+@pytest.mark.thorough
 def test_a_figure_is_counted_or_missing(tmp_path: Path) -> None:
     outcome = run(tmp_path, "", "neighbours=total", "linger_rounds=1")
     found = means(outcome)
@@ -57,6 +59,7 @@ def test_a_figure_is_counted_or_missing(tmp_path: Path) -> None:
     assert set(events[events["event"] == "multicast"]["origin"]) == {0, 1, 2}
 
 
+@pytest.mark.thorough
 def test_a_failed_read_is_named_and_costs_no_timeout(tmp_path: Path) -> None:
     outcome = run(tmp_path, "busy", name="latency")
     assert_in_time(means(outcome)["seconds_to_all"], 2)
@@ -64,6 +67,7 @@ def test_a_failed_read_is_named_and_costs_no_timeout(tmp_path: Path) -> None:
     assert "the error 11: later" in logs(outcome.run_dir)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("quirk", "valid", "said"),
     [
@@ -79,6 +83,7 @@ def test_a_run_is_valid_as_in_maelstrom(tmp_path: Path, quirk: str, valid: int, 
     assert said in outcome.notes[-1]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("quirk", "said", "logged"),
     [("long", "a line longer than 8 MB", "xxx"), ("floods", "flooded its output", "noise")],

@@ -108,6 +108,7 @@ def test_a_program_may_take_its_hosts_address_for_that_of_the_machine() -> None:
         assert client.recv(99) == b"hello"
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("wire", ["udp", "tcp"])
 def test_a_flood_has_the_same_figures_by_ports_as_by_addresses(tmp_path: Path, wire: str) -> None:
     tables = play(tmp_path, *describe_twins(tmp_path, wire), core_delay_ms=20)
@@ -121,6 +122,7 @@ def test_a_flood_has_the_same_figures_by_ports_as_by_addresses(tmp_path: Path, w
     assert len(added) == 6 and added.round(6).between(least, most).all()
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "fault",
     [
@@ -140,6 +142,7 @@ def test_a_fault_cuts_a_node_off_and_the_packets_balance(tmp_path: Path, fault: 
     assert sorted(tables.deliveries["host"]) == [0, 1, 2]
 
 
+@pytest.mark.thorough
 def test_a_script_keeps_its_hosts_as_they_were(tmp_path: Path) -> None:
     """The second program's ports overlap with the first one's, but belong to other hosts."""
     state = "nft list ruleset; cat /sys/class/net/lo/mtu /proc/sys/net/ipv4/ip_local_port_range"
@@ -153,6 +156,7 @@ def test_a_script_keeps_its_hosts_as_they_were(tmp_path: Path) -> None:
         assert net["h1"].cmd(state) == before
 
 
+@pytest.mark.thorough
 @pytest.mark.filterwarnings("error:.*no multicast has reached another host")
 def test_the_lines_of_the_diagnosis_make_the_program_work(tmp_path: Path) -> None:
     words = "127.0.0.1:800{number}", "127.0.0.1:800{peer_number}"
@@ -167,6 +171,7 @@ def test_the_lines_of_the_diagnosis_make_the_program_work(tmp_path: Path) -> Non
     assert metrics.per_run(tables)["residue"].tolist() == [0]
 
 
+@pytest.mark.thorough
 def test_ports_with_gaps_are_named_in_the_first_warning(tmp_path: Path) -> None:
     words = "127.0.0.1:80{number}0", "127.0.0.1:80{peer_number}0"
     file = describe(tmp_path / "mine.toml", "udp", *words, "base_port = 8000\nready_s = 14")
@@ -177,6 +182,7 @@ def test_ports_with_gaps_are_named_in_the_first_warning(tmp_path: Path) -> None:
         play(tmp_path, file, nodes=4)
 
 
+@pytest.mark.thorough
 def test_a_description_without_ports_gets_the_lines_too(tmp_path: Path) -> None:
     words = "127.0.0.1:800{number}", "127.0.0.1:800{peer_number}"
     file = describe(tmp_path / "mine.toml", "udp", *words, "ready_s = 14")
@@ -187,6 +193,7 @@ def test_a_description_without_ports_gets_the_lines_too(tmp_path: Path) -> None:
         play(tmp_path, file, nodes=8)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("own", "peer", "cause"),
     [

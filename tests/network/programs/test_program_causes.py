@@ -18,6 +18,7 @@ pytestmark = [
 ]
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("changes", "cause"),
     [

@@ -107,6 +107,7 @@ def serf(tmp_path: Path) -> Path:
     return packages.unpacked("serf", tmp_path) / "usr/bin"
 
 
+@pytest.mark.thorough
 @pytest.mark.quiet
 def test_each_fault_has_its_intended_effect_on_serf(tmp_path, monkeypatch, serf) -> None:
     monkeypatch.setenv("PATH", str(serf), prepend=":")

@@ -60,6 +60,7 @@ def reached_live(program: Path, timeout_s: float = 10) -> int:
         return net.start_gossip(str(program)).multicast().wait(timeout_s).reached
 
 
+@pytest.mark.thorough
 @pytest.mark.quiet
 @NO_ALARM
 def test_a_flood_has_the_same_figures_in_three_languages(tmp_path: Path) -> None:
@@ -91,6 +92,7 @@ HABITS = {
 }
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("habit", HABITS)
 @NO_ALARM
 def test_a_flood_reaches_all_hosts_with_each_programming_habit(tmp_path: Path, habit: str) -> None:
@@ -112,6 +114,7 @@ def test_closed_connections_do_not_block_a_restart(tmp_path: Path) -> None:
         assert gossip.multicast().wait(10).reached == 4
 
 
+@pytest.mark.thorough
 def test_programs_restart_between_runs_but_not_after_the_last(tmp_path: Path) -> None:
     program = flood(tmp_path, {BIND: f"print('started'); {BIND}"})
     tables = play(tmp_path, program, dead_ratio="0.25,0.5", repeats=1)
@@ -121,6 +124,7 @@ def test_programs_restart_between_runs_but_not_after_the_last(tmp_path: Path) ->
     assert sum(log.read_text().splitlines().count("started") for log in logs) == 2 * 4
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("claims", "starts"), [("", 5), ("[expect]\nresidue = { most = 0 }", 11)])
 def test_each_batch_has_an_independent_start(tmp_path: Path, claims: str, starts: int) -> None:
     report = "import os; print('start', os.environ['TESTBED_SEED'], os.listdir()); open('f', 'w')"
@@ -136,6 +140,7 @@ def test_each_batch_has_an_independent_start(tmp_path: Path, claims: str, starts
     assert tables.manifest["boots"][0]["counts"] == {"got": 2 * len(seeds)}
 
 
+@pytest.mark.thorough
 @NO_ALARM
 def test_broadcasts_reach_their_subnet(tmp_path: Path) -> None:
     program = flood(tmp_path, BROADCAST)
@@ -171,6 +176,7 @@ def test_a_program_with_a_buffer_of_its_own_is_rejected(tmp_path: Path) -> None:
         net.start_gossip(str(tmp_path / "mine.toml")).measure_spread(2)
 
 
+@pytest.mark.thorough
 @pytest.mark.quiet
 def test_a_long_report_with_each_delivery_is_no_buffer(tmp_path: Path) -> None:
     changes = {PRINT: r'print(f"got {id}\n" + "a member is alive\n" * 220, end="")'}
@@ -196,6 +202,7 @@ def test_newlines_before_the_text_are_rejected(tmp_path: Path) -> None:
         play(tmp_path, flood(tmp_path, ticking), repeats=1)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("more", ["", "patterns.ready = '^up'\nready_s = 1"])
 def test_patterns_that_were_written_for_a_pipe_still_work(tmp_path: Path, more: str) -> None:
     pretty = "import functools; print = functools.partial(print, *'*' * sys.stdout.isatty())"
@@ -210,6 +217,7 @@ def test_patterns_that_were_written_for_a_pipe_still_work(tmp_path: Path, more: 
     assert len(tables.health["program_warnings"]) == 1
 
 
+@pytest.mark.thorough
 @NO_ALARM
 def test_programs_run_with_a_warning_when_the_terminals_run_out(tmp_path: Path) -> None:
     namespaces.mount("devpts", "/dev/pts", "devpts", 0, "max=2,ptmxmode=666")  # in this lab alone
@@ -231,6 +239,7 @@ MISTAKES = {
 }
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("cause", MISTAKES)
 @NO_ALARM
 def test_a_mistaken_address_ends_the_wait_with_its_cause(tmp_path: Path, cause: str) -> None:
@@ -238,6 +247,7 @@ def test_a_mistaken_address_ends_the_wait_with_its_cause(tmp_path: Path, cause: 
         reached_live(flood(tmp_path, MISTAKES[cause]))
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("printing", "more", "cause"),
     [
@@ -252,6 +262,7 @@ def test_a_mistaken_pattern_ends_the_experiment(tmp_path, printing, more, cause)
         play(tmp_path, flood(tmp_path, {PRINT: printing}, more), horizon_rounds=1)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("read", "cause"),
     [
@@ -265,6 +276,7 @@ def test_unread_input_ends_the_experiment(tmp_path: Path, read: str, cause: str)
         play(tmp_path, flood(tmp_path, changes), horizon_rounds=1)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("data", ["id.encode(), b''", "b''"], ids=["multicast", "only heartbeat"])
 def test_peers_that_advertise_loopback_are_named(tmp_path: Path, data: str) -> None:
     hello = f"[udp.sendto(b'', {PEER}) for peer in sys.argv[1:]]"
@@ -298,12 +310,14 @@ def test_a_program_that_cannot_join_gets_its_cause_before_its_time_is_over(tmp_p
         play(tmp_path, program)
 
 
+@pytest.mark.thorough
 def test_a_program_that_stays_silent_on_loopback_fails_at_the_end(tmp_path: Path) -> None:
     program = flood(tmp_path, {'("",': '("127.0.0.1",', SEND: "pass"})
     with pytest.raises(errors.TestbedError, match=ON_LOOPBACK):
         play(tmp_path, program, repeats=1, horizon_rounds=1)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("late_s", "more"), [(4, ""), (10, JOINED)], ids=["ready", "joining"])
 def test_a_program_may_open_its_port_on_loopback_long_before(tmp_path, late_s, more) -> None:
     """Its port for clients is open at once, and that for its peers only later. It greets its peers
@@ -317,6 +331,7 @@ def test_a_program_may_open_its_port_on_loopback_long_before(tmp_path, late_s, m
         assert reached_live(flood(tmp_path, {BIND: f"{clients}; {wait}; {hello}"}, more)) == 4
 
 
+@pytest.mark.thorough
 def test_a_broken_program_voids_only_its_own_runs(tmp_path: Path) -> None:
     with pytest.warns(Notice, match="nothing is listening there"):
         tables = play(tmp_path, flood(tmp_path, {PEER: "(peer, 7001)"}), "push", nodes="4,6")
@@ -339,6 +354,7 @@ def test_a_program_that_only_ever_sends_to_itself_ends_the_experiment(tmp_path: 
         play(tmp_path, flood(tmp_path, {PEER: '("127.0.0.1", 7000)'}), horizon_rounds=1)
 
 
+@pytest.mark.thorough
 def test_under_loss_an_id_may_arrive_without_its_message(tmp_path: Path) -> None:
     """As with a lazy protocol whose first payload is lost."""
     program = flood(tmp_path, {PRINT: f"id.startswith('m1s') or {PRINT}"})
@@ -351,6 +367,7 @@ def test_under_loss_an_id_may_arrive_without_its_message(tmp_path: Path) -> None
         assert gossip.multicast().wait(10).reached == 4
 
 
+@pytest.mark.thorough
 @NO_ALARM
 def test_total_loss_and_slowness_are_results(tmp_path: Path) -> None:
     also_itself = flood(tmp_path, {"sys.argv[1:]": '[*sys.argv[1:], "127.0.0.1"]'})
@@ -360,6 +377,7 @@ def test_total_loss_and_slowness_are_results(tmp_path: Path) -> None:
     assert reached_live(slow) == 4
 
 
+@pytest.mark.thorough
 def test_the_echo_of_a_command_is_no_part_of_the_latency(tmp_path: Path) -> None:
     """The command is long, because letters that are read late arrive as one piece."""
     echo = """
@@ -378,6 +396,7 @@ def read_with_echo():
     assert rows["seconds_to_all"].max() < 1  # the echo takes longer
 
 
+@pytest.mark.thorough
 def test_a_log_that_repeats_the_id_is_no_echo(tmp_path: Path) -> None:
     """An unbuffered `print` writes each word separately."""
     log = "[(time.sleep(0.02), print(word, end='')) for word in ('queued ', id, '\\n') * 12]"

@@ -97,6 +97,7 @@ repeats = 1
 """
 
 
+@pytest.mark.thorough
 def test_a_program_that_must_be_asked_is_described_without_a_script(tmp_path: Path) -> None:
     for name, text in {
         "node.py": NODE,
@@ -156,6 +157,7 @@ def test_faults_reach_a_program_that_waits_for_its_restart(tmp_path: Path) -> No
         assert starts_until("h3") == ["h1", "h4", "h3"]
 
 
+@pytest.mark.thorough
 def test_programs_start_that_wait_for_all_peers_by_built_in_names(tmp_path: Path) -> None:
     (tmp_path / "node.py").write_text(
         "import socket, sys, time\n"

@@ -39,6 +39,7 @@ def summary(folder: Path, habits: str, faults: str = "", **settings: object) -> 
     return row
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("habits", "repeats", "packets"),
     [(RESENDS, 7, 20), ("resends=1 tcp=1", 2, 2 + 2 * 3)],  # a handshake has three packets
@@ -56,6 +57,7 @@ def test_without_a_core_they_count_between_the_groups(tmp_path: Path) -> None:
     assert row["between_groups_packets_per_multicast"]["mean"] == 20
 
 
+@pytest.mark.thorough
 def test_the_resends_of_a_void_run_do_not_count_for_the_next(tmp_path: Path, monkeypatch) -> None:
     original = Dissemination.run
 
@@ -73,6 +75,7 @@ def test_the_resends_of_a_void_run_do_not_count_for_the_next(tmp_path: Path, mon
     )
 
 
+@pytest.mark.thorough
 @pytest.mark.quiet
 def test_heartbeats_do_not_count(tmp_path: Path) -> None:
     row = summary(tmp_path, f"{RESENDS} heartbeat=0.4")
@@ -80,6 +83,7 @@ def test_heartbeats_do_not_count(tmp_path: Path) -> None:
         assert row[name]["mean"] == pytest.approx(20, abs=2)  # one host's heartbeat
 
 
+@pytest.mark.thorough
 def test_a_dead_host_stays_dead_until_the_count_ends(tmp_path: Path) -> None:
     """A closed port answers with a reset, so a connection has two packets in place of three."""
     kill = '[[faults]]\nkind = "kill"\nat_s = 0.0\nnodes = 3\n'
@@ -87,6 +91,7 @@ def test_a_dead_host_stays_dead_until_the_count_ends(tmp_path: Path) -> None:
     assert row["added_core_packets"]["mean"] == 2 * (2 + 2)  # the datagram gets an ICMP error
 
 
+@pytest.mark.thorough
 def test_the_count_of_a_program_that_never_stops_is_cut_short(tmp_path: Path) -> None:
     assert "cut short in 2 of 2 runs" in with_remarks([summary(tmp_path, "forever=0.1")])
 

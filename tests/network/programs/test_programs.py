@@ -107,6 +107,7 @@ def node(folder: Path, source: str) -> Path:
     return file
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("name", [pytest.param("gossip", marks=pytest.mark.short), "shell"])
 def test_an_example_of_the_docs_reaches_everybody(tmp_path: Path, name: str) -> None:
     if name == "shell":
@@ -120,6 +121,7 @@ def test_an_example_of_the_docs_reaches_everybody(tmp_path: Path, name: str) -> 
     assert {types[str(kind)] for kind in core.index} == {"UDP"}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("wires", ["udp", "tcp"])
 def test_a_node_for_maelstrom_runs_unchanged_on_lossy_links(tmp_path: Path, wires: str) -> None:
     file = tmp_path / "mine.toml"
@@ -134,6 +136,7 @@ def test_a_node_for_maelstrom_runs_unchanged_on_lossy_links(tmp_path: Path, wire
     assert row["exchanged_per_message"] >= 6
 
 
+@pytest.mark.thorough
 def test_a_node_for_maelstrom_needs_no_file_and_survives_a_kill(tmp_path: Path) -> None:
     kill = '[[faults]]\nkind = "kill"\nat_s = 0.5\nfor_s = 0.5\nnodes = 1\n'
     stream = {"kind": "stream", "messages": 10, "interval_s": 0.2, "repeats": 1}
@@ -144,6 +147,7 @@ def test_a_node_for_maelstrom_needs_no_file_and_survives_a_kill(tmp_path: Path) 
     assert row["protocol"] == "glomers" and row["final_delivery_ratio"] == 1
 
 
+@pytest.mark.thorough
 def test_a_node_for_maelstrom_in_python_is_not_taken_for_a_protocol(tmp_path: Path) -> None:
     settings = [f"protocol=maelstrom:python3 {EXAMPLES}/glomers.py", "nodes=4"]
     loaded = experiment.load("latency", settings=settings, repeats=2)
@@ -170,6 +174,7 @@ def test_serf_detects_a_killed_node_and_its_return(tmp_path, monkeypatch, serf) 
     assert row["false_convictions"] == 0 and row["memory_mb"] > 1
 
 
+@pytest.mark.thorough
 def test_a_node_that_leaves_gracefully_is_not_declared_dead(tmp_path, monkeypatch, serf) -> None:
     monkeypatch.setenv("PATH", str(serf), prepend=":")
     leave = '[[faults]]\nkind = "leave"\nat_s = 2.0\nfor_s = 5.0\nnodes = 1\n'
@@ -221,6 +226,7 @@ def test_a_transaction_gets_to_every_node_of_litecoin(tmp_path, monkeypatch, lit
     assert row["residue"] == 0 and row["seconds_to_all"] > 0
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("source", "said"),
     [
@@ -258,6 +264,7 @@ def test_a_program_that_does_not_start_leaves_the_others_alone(tmp_path: Path) -
     assert log.read_text() == "no\n"
 
 
+@pytest.mark.thorough
 def test_a_program_that_dies_of_a_multicast_voids_that_run_alone(tmp_path: Path) -> None:
     bad = "bind()\nfor id in sys.stdin:\n    if 'm2s' in id: sys.exit('two is too many')\n"
     bad += "    print(json.dumps({'deliver': id.strip()}))"
@@ -329,6 +336,7 @@ for id, payload, size, file in map(str.split, sys.stdin):
 WATCH = '[grid]\nnodes = 2\n[run]\nkind = "stream"\nduration_s = 1\nrepeats = 2\n'
 
 
+@pytest.mark.thorough
 def test_a_failure_detector_need_not_multicast(tmp_path: Path) -> None:
     """The second id makes it send a packet of 1,000 bytes, and convict its peer and a stranger."""
     source = """
@@ -347,6 +355,7 @@ for id in sys.stdin:
     assert row["sent_bytes_per_second"] * 2 * row["run_rounds"] == pytest.approx(1000)
 
 
+@pytest.mark.thorough
 def test_each_run_without_multicasts_has_a_new_group(tmp_path: Path) -> None:
     """Each host convicts its peer before it is ready, and for good."""
     source = 'print(json.dumps({"failed": os.environ["TESTBED_PEERS"]})); bind(); time.sleep(99)'
@@ -357,6 +366,7 @@ def test_each_run_without_multicasts_has_a_new_group(tmp_path: Path) -> None:
     assert log.read_text().count("failed") > 1
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("kind", ["stream", "dissemination"])
 def test_all_programs_restart_after_a_run_with_faults(tmp_path: Path, kind: str) -> None:
     source = """
@@ -371,6 +381,7 @@ for id in sys.stdin: print(json.dumps({"deliver": id.strip()}), flush=True)
     assert log.read_text().count("a new life") >= 2
 
 
+@pytest.mark.thorough
 def test_a_payload_that_is_never_read_voids_the_run(tmp_path: Path) -> None:
     file = node(tmp_path, "bind(); time.sleep(99)")
     file.write_text(file.read_text() + 'tell = "{id} {payload}"')
@@ -385,6 +396,7 @@ def test_a_program_that_cannot_restart_is_quoted(tmp_path: Path) -> None:
         play(tmp_path, file, text=WATCH, messages=0)
 
 
+@pytest.mark.thorough
 def test_a_second_crash_within_a_run_only_voids_it(tmp_path):
     """The second one comes before the program is ready, as if the next multicast had caused it."""
     source = """

@@ -35,6 +35,7 @@ def spread(session: Session, reached: int, **changes: Any) -> int:
     return start_ns
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("agents", "whole_paths"), [("crew", True), ("crew", False), ("process", False)]
 )
@@ -101,6 +102,7 @@ repeats = 2
 """
 
 
+@pytest.mark.thorough
 def test_a_run_begins_when_the_copies_of_the_last_one_have_arrived(tmp_path: Path) -> None:
     """The last node of a run passes two copies on, each of which takes its uplink for 257 ms."""
     on_hosts, _ = both(tmp_path, RING)

@@ -58,6 +58,7 @@ def sequences(tables: RunTables) -> list[list[int]]:
     return [list(mine["sequence"]) for _, mine in ordered.groupby("host")]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("protocol", "loss"),
     [
@@ -92,6 +93,7 @@ def test_a_lossy_stream_is_delivered_and_accounted_for(
     assert run["delivery_ratio"] == 1.0
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("protocol", ["srm", "rmtp", "pbcast"])
 def test_a_multicast_crosses_each_link_of_the_core_once(protocol: str, tmp_path: Path) -> None:
     """Four subnets: a first copy leaves the core three times, on its way to the other three."""
@@ -102,6 +104,7 @@ def test_a_multicast_crosses_each_link_of_the_core_once(protocol: str, tmp_path:
     assert batch["core_data_per_message"] == 3.0
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("place", [1, 2])
 def test_a_loss_in_a_chain_causes_one_request_and_one_repair(place: int, tmp_path: Path) -> None:
     """C1 = D1 = 1, C2 = D2 = 0: only the first one behind the loss speaks, and the last before.

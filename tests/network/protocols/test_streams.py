@@ -63,6 +63,7 @@ def both(
     return run_directory.load(emulated), run_directory.load(simulated)
 
 
+@pytest.mark.thorough
 def test_a_stream_ends_when_everybody_has_it(tmp_path: Path) -> None:
     for tables in both(tmp_path, ["push", "pull"], concurrent=2):
         assert tables.health["unexplained"] == []
@@ -82,11 +83,13 @@ def test_multicasts_of_protocols_are_accounted_for_and_cross_the_core_once(tmp_p
             assert row["core_data_per_message"]["mean"] >= 1.0, row["protocol"]
 
 
+@pytest.mark.thorough
 def test_lost_multicasts_are_accounted_for(tmp_path: Path) -> None:
     emulated, _ = both(tmp_path, CASTING, loss=0.2)
     assert emulated.health["unexplained"] == []
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("fault", ["pause", "kill"])
 def test_a_stream_goes_on_through_faults(fault: str, tmp_path: Path) -> None:
     file = tmp_path / "faulty.toml"
@@ -104,6 +107,7 @@ def test_a_stream_goes_on_through_faults(fault: str, tmp_path: Path) -> None:
     assert len(tables.batches) == 4 and (tables.batches["core_packets"] > 0).all()
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "where",
     ['nodes = "source"', "nodes = 3", 'router = "r2"'],

@@ -69,6 +69,7 @@ def test_a_run_survives_its_connection_and_the_command_that_asked_for_it(
     assert not list(jobs.iterdir()), "what has arrived is removed there"
 
 
+@pytest.mark.thorough
 def test_a_run_that_is_stopped_ends_the_command_that_waits_for_it(
     sshd: Path, tmp_path: Path
 ) -> None:
@@ -87,8 +88,8 @@ def test_a_run_that_is_stopped_ends_the_command_that_waits_for_it(
     assert (command.returncode, "refused" in said) == (1, False)
 
 
+@pytest.mark.thorough
 @pytest.mark.quiet
-@pytest.mark.long
 def test_a_program_of_two_files_is_interrupted_and_resumed(sshd: Path, tmp_path: Path) -> None:
     machine = added(sshd, tmp_path)
     program = (ROOT / "docs/programs/gossip.py").read_text()
@@ -123,6 +124,7 @@ def test_a_program_of_two_files_is_interrupted_and_resumed(sshd: Path, tmp_path:
     assert not [*home.glob("jobs/*"), *home.glob("interrupted/*")]
 
 
+@pytest.mark.thorough
 def test_a_protocols_data_travel_and_private_files_stay(sshd: Path, tmp_path: Path) -> None:
     machine = added(sshd, tmp_path)
     for name, text in {
@@ -215,6 +217,7 @@ def test_settings_that_ssh_obeys_are_obeyed(sshd: Path, tmp_path: Path) -> None:
     agent.wait()
 
 
+@pytest.mark.thorough
 def test_a_connection_that_ssh_keeps_open_needs_no_key(sshd: Path, tmp_path: Path) -> None:
     machine = Machine(sshd, tmp_path)
     machine.share()

@@ -58,6 +58,7 @@ def prepared(sshd: Path, folder: Path, script: str, settings: str = "") -> Machi
     return machine
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("name", SET_UPS)
 def test_the_testbed_logs_in_where_ssh_does(sshd: Path, tmp_path: Path, name: str) -> None:
     prepared(sshd, tmp_path, SET_UPS[name])
@@ -65,6 +66,7 @@ def test_the_testbed_logs_in_where_ssh_does(sshd: Path, tmp_path: Path, name: st
         assert connected.ask("look")["jobs"] == []
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("name", ["certificate", "pattern"])
 def test_paramiko_fails_only_the_first_login(sshd: Path, tmp_path: Path, name: str) -> None:
     machine = prepared(sshd, tmp_path, SET_UPS[name], "LogLevel VERBOSE")
@@ -74,6 +76,7 @@ def test_paramiko_fails_only_the_first_login(sshd: Path, tmp_path: Path, name: s
     assert (log.count("Connection from"), log.count("Accepted publickey")) == (4, 3)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("change", "cause"),
     [
@@ -122,6 +125,7 @@ def answer_ssh(folder, word):
     os.environ |= {"SSH_ASKPASS": str(program), "SSH_ASKPASS_REQUIRE": "force"}
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("script", "file", "start"),
     [

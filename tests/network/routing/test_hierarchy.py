@@ -22,6 +22,7 @@ def list_cases() -> Iterator[object]:
             yield (seed, write) if seed // len(hierarchies.KINDS) == turn else further(seed, write)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(("seed", "write"), [*list_cases()])
 def test_a_network_of_mininet_has_the_core_groups_and_load_of_its_construction(
     seed: int, write: Callable[..., Any], tmp_path: Path
@@ -29,6 +30,7 @@ def test_a_network_of_mininet_has_the_core_groups_and_load_of_its_construction(
     check_generated(seed, write, tmp_path)
 
 
+@pytest.mark.ci_cases(2)
 @pytest.mark.parametrize("write", [hierarchies.as_topo, hierarchies.as_script])
 @pytest.mark.parametrize("seed", first_seeds(2, of=5))
 def test_a_distant_subnet_does_not_move_the_core_of_a_network_of_mininet(

@@ -26,7 +26,7 @@ from testbed.simulator.events.unicast_paths import Paths
 from tests.network.capture import Ring
 from topologies.graph import Graph, Impairment, Router
 
-pytestmark = [pytest.mark.network, pytest.mark.in_lab]
+pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 ROUTERS = [Router("r0", 0, None), Router("r1", 1, "r0"), Router("r2", 1, "r0")]
 ROUTERS += [Router("r3", 2, "r1"), Router("r4", 2, "r1")]
@@ -140,7 +140,6 @@ def test_after_a_link_was_down_multicasts_take_the_ways_of_before() -> None:
         assert bench.members.heard[node] == expected
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("router", [None, "r1"], ids=["of a host", "of a router"])
 def test_copies_withheld_from_a_downed_link_are_counted_exactly(router: str | None) -> None:
     last = DEEP.hosts[-1]
@@ -168,7 +167,6 @@ def test_copies_withheld_from_a_downed_link_are_counted_exactly(router: str | No
     assert sum(found) == DEEP.nodes - 1
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("ttl", [1, 2, 3, 4, 5])
 def test_the_time_to_live_ends_where_the_simulator_says(ttl: int) -> None:
     paths = Paths(Virtual(DEEP), 1)
@@ -225,7 +223,6 @@ def test_counts_at_the_core_equal_a_capture_and_the_simulator() -> None:
     assert captured["br-s1"].total() - captured["br-s1"][addresses[0]] == routed
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("lan", ["routed", "switched"])
 def test_every_copy_of_a_lossy_network_is_accounted_for(lan: Any) -> None:
     loss = Impairment(loss_ratio=0.2)
@@ -248,7 +245,7 @@ def test_every_copy_of_a_lossy_network_is_accounted_for(lan: Any) -> None:
     assert heard > 500
 
 
-@pytest.mark.long
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("lan", ["routed", "switched"])
 def test_a_delayed_multicast_meets_each_link_once_and_its_copies_go_on(lan: Any) -> None:
     late = Impairment(delay_ms=5, jitter_ms=1)

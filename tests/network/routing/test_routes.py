@@ -43,6 +43,7 @@ def on_links(counters, graph):
     return found
 
 
+@pytest.mark.thorough
 def test_link_counts_of_a_fat_tree_match_the_senders_traces(tmp_path):
     graph = meshes.fat_tree(4)
     link = next(link for link in graph.links if not link.in_tree)
@@ -95,6 +96,7 @@ def test_a_route_may_have_more_routers_than_the_usual_ttl_allows():
         assert bench.complaints() == []
 
 
+@pytest.mark.thorough
 def test_the_table_of_links_matches_the_traces_after_rerouting(tmp_path):
     graph = fat_tree.build(hosts=16)
     down = faulty.fault(kind="link_down", at_s=0, link=graph.links[0].name, reroute_s=0)
@@ -107,6 +109,7 @@ def test_the_table_of_links_matches_the_traces_after_rerouting(tmp_path):
     assert (tables.links["bytes"] == tables.links["packets"] * (sends["bytes"].max() + 28)).all()
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("clock", ["real", "skip"])
 def test_a_packet_that_returns_to_the_core_counts_once(tmp_path, clock):
     network = f"topology={meshes.write_spines(tmp_path)}"

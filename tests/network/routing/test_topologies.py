@@ -112,6 +112,7 @@ def script(name: str) -> str:
     return str(ROOT / "topologies" / f"{name}.py")
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.skipif(not (ROOT / ".venv").exists(), reason="no .venv; make setup")
 @pytest.mark.parametrize("name", catalog.names())
@@ -151,6 +152,7 @@ def test_a_dead_link_asked_of_a_script_is_dead() -> None:
     assert done.stderr.count(" 100% packet loss") == 1
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize("variable", ["SUDO_UID=1000", "PYTHONDONTWRITEBYTECODE=1"])
 def test_a_script_writes_no_bytecode_under_sudo_or_if_told(variable: str, tmp_path: Path) -> None:
@@ -184,7 +186,7 @@ def _mn(topo: str, *more: str, cwd: str = "/") -> Any:
     return _run([*command, "--switch", "lxbr", "--controller", "none", *more], cwd=cwd)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @needs_stock
 @pytest.mark.in_lab
 @pytest.mark.parametrize(
@@ -215,6 +217,7 @@ def test_stock_mininet_uses_the_names_and_addresses_of_the_graph() -> None:
     assert "unreachable 10.0.0.4/30" in done.stderr
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @needs_stock
 @pytest.mark.in_lab

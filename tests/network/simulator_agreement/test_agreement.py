@@ -26,6 +26,7 @@ LEVEL = 1e-5
 than they say: of 15 simulated pairs one had p = 0.004."""
 
 
+@pytest.mark.thorough
 def test_streams_on_hosts_differ_in_no_figure_from_simulated_ones(tmp_path: Path) -> None:
     hosts = experiment.load("third_approach", settings=SETTINGS, repeats=12)
     twins = experiment.load("third_approach", settings=SETTINGS, repeats=48)

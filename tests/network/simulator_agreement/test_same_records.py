@@ -68,11 +68,12 @@ def compare(loaded: Experiment, folder: Path, twin: Experiment | None = None) ->
     return comparison
 
 
-@pytest.mark.short
+@pytest.mark.thorough
 def test_hosts_equal_the_simulator_with_loss_jitter_a_restart_and_a_partition(tmp_path):
     assert not compare(on_ring(tmp_path, faults=(RESTART, PARTITION)), tmp_path).differences
 
 
+@pytest.mark.thorough
 def test_a_loss_of_a_tenth_of_a_percent_more_is_a_difference(tmp_path):
     """Some 12,000 datagrams meet the loss, so a dozen get another fate."""
     settings = ["protocol=push_pull", "nodes=32", "repeats=30", "clock=skip"]
@@ -130,6 +131,7 @@ PLUG_IN = 'kind = "link_up"\nnodes = "all"\nat_s = 1'
 MULTICAST = ("protocol=srm", "topology=two_subnets", "core_delay_ms=40", *STREAM)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("faults", "settings"),
     [
@@ -149,6 +151,7 @@ def test_links_that_go_down_equal_the_simulator(tmp_path, faults, settings):
     assert not compare(on_ring(tmp_path, *settings, faults=faults), tmp_path).differences
 
 
+@pytest.mark.thorough
 def test_a_datagram_under_way_arrives_although_its_link_fails(tmp_path):
     """The path between the subnets takes 400 ms, and fails for good after 500."""
     settings = ["topology=two_subnets", "core_delay_ms=200", *STREAM]
@@ -160,6 +163,7 @@ def test_a_datagram_under_way_arrives_although_its_link_fails(tmp_path):
     assert 0.5e9 < crossed_ns.max() < 0.9e9
 
 
+@pytest.mark.thorough
 def test_every_protocol_equals_the_simulator(tmp_path):
     settings = [f"protocol={','.join(registry.names())}", "topology=two_subnets"]
     settings += ["access=delay_ms=5,jitter_ms=2", "core_delay_ms=20", "loss_ratio=0.1"]
@@ -191,6 +195,7 @@ def generate_network(rng: Random) -> str:
     return MESH.format(**{name: f"[{', '.join(items)}]" for name, items in lists.items()})
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("first", [0, further(10), further(20)])
 def test_ten_generated_networks_equal_the_simulator(tmp_path, first):
     files = [tmp_path / f"net{number}.py" for number in range(10)]

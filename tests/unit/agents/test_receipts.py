@@ -21,6 +21,8 @@ from testbed.teaching.grading import assignment
 from tests.outlet import Word, World
 from topologies.graph import Graph, Impairment, Router
 
+pytestmark = pytest.mark.long
+
 TEXT = b"text"
 FIRST, SECOND, THIRD = (MessageId(0, number) for number in (1, 2, 3))
 UNRECEIVED = "without having received its payload"
@@ -147,7 +149,7 @@ def test_a_push_that_passes_on_no_payload_is_named_by_the_simulator_and_by_check
     assert UNRECEIVED in report["findings"][0] and UNRECEIVED in report["failure"]["violations"][0]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("body", "runs"), [("payload.hex().encode()", True), ("b''", True), ("payload[:-1]", False)]
 )
@@ -179,7 +181,7 @@ def test_unchecked_payloads_show_in_json_and_refuse_settings_that_need_them(tmp_
     assert "check_ms = 1 would" in " ".join(capfd.readouterr().err.split())
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_push_without_payloads_is_not_supported_by_saturated_runs_either(
     tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
@@ -193,7 +195,6 @@ def test_a_push_without_payloads_is_not_supported_by_saturated_runs_either(
     assert max(text.count(UNRECEIVED) for row in rows for text in row["reasons"]) <= 2
 
 
-@pytest.mark.long
 def test_a_push_that_damages_its_payload_keeps_no_bound(
     tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:

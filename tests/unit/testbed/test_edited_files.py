@@ -129,6 +129,7 @@ def test_an_edited_module_of_the_testbed_is_named(tmp_path, monkeypatch):
         assert module.__name__ in provenance.describe_environment()["stale"]
 
 
+@pytest.mark.thorough
 def test_an_edited_module_that_a_protocol_imports_is_read_again(tmp_path, monkeypatch):
     (tmp_path / "knobs").mkdir()
     edit(tmp_path / "knobs/__init__.py", "from .values import COPIES")

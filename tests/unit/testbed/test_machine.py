@@ -38,6 +38,7 @@ def test_a_mac_simulates_and_plots(tmp_path: Path) -> None:
     assert list(tmp_path.glob("results/latency/latest/**/*.png"))
 
 
+@pytest.mark.thorough
 def test_a_mac_validates_by_simulation(tmp_path: Path) -> None:
     words = "validate first_half --quick --registered --sudo --seed 1"
     done = on(MACOS, tmp_path, COMMAND, *words.split())
@@ -54,6 +55,7 @@ def test_a_mac_is_told_that_hosts_need_linux(tmp_path: Path, words: str, status:
     assert "Traceback" not in said and "apt-get" not in said
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     "code",
     [

@@ -260,7 +260,7 @@ def test_a_metric_has_a_unit_and_one_number_for_each_run_or_batch(name: str, mad
     assert any(whole), "there are runs to which it applies"
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_each_metric_can_be_a_column_of_the_table(made) -> None:
     """It has the mean of the summary, below a head that has its unit."""
     (row,) = cell_summary.summarize_cells(made["batch"][2])

@@ -118,7 +118,7 @@ def old_python(version: str) -> str:
     pytest.skip(f"no Python {version} here")
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize("version", ["3.8", "3.11", "3.13"])
 def test_an_old_python_enters_the_environment_or_names_the_remedy(
     version: str, tmp_path: Path

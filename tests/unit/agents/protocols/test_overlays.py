@@ -23,6 +23,8 @@ from agents.protocols.lpbcast import Lpbcast
 from agents.protocols.plumtree import Plumtree, PlumtreeData
 from tests.groups import Group
 
+pytestmark = pytest.mark.long
+
 NODES = 24
 DEAD = range(12, NODES)
 ALL = (Hyparview, Plumtree, Gossipsub, Lpbcast)

@@ -21,14 +21,14 @@ def summary(folder, protocol: str, round_s: float, timing: str = "free", fault: 
     return testbed.simulate(file, seed=1, results=folder, plots=False, progress=False).summary[0]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize(("timing", "tolerance"), [("free", 0.001), ("poisson", 0.1)])
 def test_swim_sends_a_ping_and_an_answer_in_each_short_round(tmp_path, timing, tolerance) -> None:
     traffic = summary(tmp_path, "swim", 0.1, timing)["traffic"]["mean"]
     assert traffic == pytest.approx(2 * 200, rel=tolerance)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize("protocol", ["swim", "cassandra"])
 def test_a_death_is_detected_after_the_same_rounds(tmp_path, protocol) -> None:
     kill = '[[faults]]\nkind = "kill"\nnodes = 1\nat_round = 5'

@@ -77,7 +77,7 @@ def test_a_draw_reads_few_of_many_subnets() -> None:
     assert 0 < subnets.reads <= 4 * 21 + 1  # four binary searches
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("experiment", "claim", "sizes"),
     [

@@ -30,6 +30,8 @@ from testbed.simulator.sandbox.schedule import Crash, Schedule
 from tests.formulas import count_cut_off
 from tests.groups import Group
 
+pytestmark = pytest.mark.long
+
 ID = MessageId(0, 1)
 
 
@@ -281,7 +283,6 @@ def test_the_answer_to_a_query_reflects_the_state_of_the_node() -> None:
     assert leaf.on_message(ask, 5, 1.0) == [Send(5, TreeDetach(*ID))]
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(("aggregate", "end_s"), [(True, 12.0), (False, 20.0)])
 def test_a_stream_through_losses_arrives_in_a_deep_tree(aggregate: bool, end_s: float) -> None:
     """Before, when a time-out was that of the whole subtree, 32% had arrived with gathered ACKs.

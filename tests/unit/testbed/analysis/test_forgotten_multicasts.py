@@ -9,6 +9,8 @@ from testbed import experiment
 from testbed.experiment.probes import protocol_traits
 from tests.unit.testbed.summary.answer.test_headline import simulated, with_remarks
 
+pytestmark = pytest.mark.long
+
 GRID = '[grid]\nnodes = 8\nprotocol = "{}"\n{}\n[run]\nrepeats = 3\nhorizon_rounds = 40\n'
 OUTAGE = '[[faults]]\nkind = "kill"\nat_round = 15\nfor_rounds = 1\nnodes = {}'
 
@@ -17,7 +19,7 @@ def means(row: dict, *metrics: str) -> list[float]:
     return [row[name]["mean"] for name in metrics]
 
 
-@pytest.mark.long
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("protocol", "victims", "missed"),
     [("centralized", 2, 2), ("pull", '"all"', 8), ("bayou", '"all"', 0)],
@@ -32,7 +34,6 @@ def test_restarted_hosts_forget_a_multicast_unless_they_stored_it(
     assert ("had lost the multicast at the end of 3 of 3" in with_remarks([row])) == bool(missed)
 
 
-@pytest.mark.long
 def test_a_run_waits_until_a_restarted_host_has_the_multicast_again(tmp_path) -> None:
     (row,) = simulated(tmp_path, GRID.format("pull", "") + OUTAGE.format(2))
     reached, rounds = means(row, "hosts_reached", "rounds_to_all")
@@ -52,7 +53,7 @@ def test_late_restarts_do_not_delay_the_time_to_half(tmp_path) -> None:
     assert median_s == pytest.approx(half * row["round_s"])
 
 
-@pytest.mark.long
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("protocol", ["bayou", "clearinghouse"])
 def test_a_restart_with_the_stored_data_does_not_delay_agreement(tmp_path, protocol) -> None:
     """The replicas agree long before two of them are killed in round 15."""
@@ -74,7 +75,7 @@ def test_endless_churn_says_that_the_time_follows_the_horizon(tmp_path) -> None:
     assert "this time and the costs grow with horizon_rounds" in with_remarks([row])
 
 
-@pytest.mark.long
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(("length", "died_out"), [("", 1), ("for_rounds = 99", 0)])
 def test_a_multicast_dies_with_its_only_host_if_a_pause_never_ends(tmp_path, length, died_out):
     pause = f'[[faults]]\nkind = "pause"\nnodes = "source"\nat_round = 1e-6\n{length}'
@@ -82,7 +83,7 @@ def test_a_multicast_dies_with_its_only_host_if_a_pause_never_ends(tmp_path, len
     assert means(row, "died_out", "censored") == [died_out, 1 - died_out]
 
 
-@pytest.mark.long
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("protocol", ["hyparview", "plumtree", "gossipsub", "swim"])
 def test_a_flood_has_died_out_although_heartbeats_go_on(tmp_path, protocol) -> None:
     (row,) = simulated(tmp_path, GRID.format(protocol, "loss_ratio = 0.95"))
@@ -94,7 +95,7 @@ def test_lpbcast_offers_a_multicast_however_old_it_is(tmp_path) -> None:
     assert means(row, "died_out", "censored") == [0, 1]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize(("protocol", "erased"), [("push", 3), ("pull", 0), ("bayou", 0)])
 def test_a_stream_names_the_deliveries_that_a_restart_erased(tmp_path, protocol, erased) -> None:
     stream = 'kind = "stream"\nmessages = 2\nlinger_rounds = 30\n'

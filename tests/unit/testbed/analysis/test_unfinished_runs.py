@@ -58,6 +58,7 @@ def column(result: Result, head: str) -> list[str]:
     )
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("metric", ["t_last", "traffic", "rounds_to_all"])
 def test_a_bound_does_not_hold_because_its_runs_were_stopped(
     simulate: Simulate, metric: str
@@ -68,6 +69,7 @@ def test_a_bound_does_not_hold_because_its_runs_were_stopped(
     assert "6 of 6 runs ended too early for a verdict; raise horizon_rounds" in row.reasons
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("most", "verdict"), [(30, "inconclusive"), (0.1, "refuted")])
 def test_a_pending_report_breaks_only_a_bound_that_has_passed(
     simulate: Simulate, most: float, verdict: str
@@ -137,6 +139,7 @@ def test_the_runs_that_reached_all_hosts_are_counted(simulate: Simulate) -> None
     assert f"(all hosts in {complete} of 20 runs)" in result.headline
 
 
+@pytest.mark.thorough
 def test_stopped_runs_do_not_hide_the_largest_size(simulate: Simulate) -> None:
     result = simulate(nodes=[3, 128, 256], horizon_rounds=4, retention="forever")
     assert "with 256 hosts also had incomplete coverage" in result.headline
@@ -174,6 +177,7 @@ def test_networks_from_files_are_compared_at_each_size(simulate: Simulate, tmp_p
     assert {row.nodes for row in text_tables.compare_groups(*groups).rows} == {4, 8}
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(("at_round", "misled"), [(0, None), (8, 0), (30, None)])
 def test_an_intact_update_does_not_count_as_misleading(
     simulate: Simulate, at_round: int, misled: int | None
@@ -188,6 +192,7 @@ def test_a_large_backlog_is_named(simulate: Simulate) -> None:
     assert "kB per host was still queued at the end" in result.headline
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("faults", "bound", "settings", "verdict"),
     [

@@ -47,7 +47,7 @@ def result(tmp_path_factory: pytest.TempPathFactory) -> testbed.Result:
     )
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_keywords_and_dicts_are_settings_and_lists_are_axes(result: testbed.Result) -> None:
     cells = result.cells[["protocol", "fan_out", "nodes", "loss_ratio", "runs"]]
     assert cells.to_numpy().tolist() == [
@@ -111,7 +111,7 @@ def test_two_protocols_of_a_result_are_compared(result: testbed.Result, tmp_path
         testbed.compare("push", "pull", results=tmp_path)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_sweep_has_a_row_for_each_point_and_is_loaded(tmp_path: Path) -> None:
     over = {"fan_out": range(1, 3), "loss_ratio": "0..0.2/2"}
     found = testbed.sweep(
@@ -294,6 +294,7 @@ def test_invalid_arguments_raise_before_anything_is_written(tmp_path: Path) -> N
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize("kind", [str, Path])
 @pytest.mark.parametrize("function", [testbed.run, testbed.simulate])

@@ -88,6 +88,7 @@ def test_a_type_that_an_earlier_run_assigned_is_no_change_to_the_class(cell):
         class_source.make_source(notebook.Few)
 
 
+@pytest.mark.thorough
 def test_the_plot_of_times_has_a_users_protocol(cell, tmp_path):
     given = {"nodes": [2, 3, 4], "repeats": 2, "seed": 1, "plots": False, "results": tmp_path}
     figure = testbed.simulate("latency", protocols=cell("").Few, **given).plot("dissemination_time")

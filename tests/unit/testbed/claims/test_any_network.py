@@ -36,6 +36,8 @@ from tests.unit.testbed.claims.test_assumptions import simulated
 from topologies import catalog
 from topologies.graph import Edge, Graph, Impairment, Mesh, Router, Site
 
+pytestmark = pytest.mark.long
+
 
 def hierarchy(seed: int) -> Mesh:
     """One core, two in a row, or two side by side (cycles); up to three levels below them; unequal
@@ -104,7 +106,6 @@ def test_the_load_is_the_sum_over_all_pairs_of_hosts(law: str, seed: int) -> Non
         assert packets == pytest.approx(sums[place]), place
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("replacement", [True, False])
 @pytest.mark.parametrize("law", [UNIFORM, NESTED])
 def test_both_references_agree_on_equal_subnets(law: str, replacement: bool) -> None:
@@ -117,7 +118,7 @@ def test_both_references_agree_on_equal_subnets(law: str, replacement: bool) -> 
     assert abs(ours.value - other.value) < 4 * math.hypot(ours.se, other.se)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", first_seeds(3, of=50))  # each kind of core, and each LAN
 def test_the_simulator_agrees_on_a_generated_hierarchy(tmp_path: Path, seed: int) -> None:
     """Five standard errors, because all seeds together compare thousands of counts. Every fifth
@@ -147,7 +148,7 @@ def test_the_simulator_agrees_on_a_generated_hierarchy(tmp_path: Path, seed: int
     assert seed % 5 or measured >= {"form", "time: form"}
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", first_seeds(1, of=3))
 def test_the_reference_has_the_simulators_time(tmp_path: Path, seed: int) -> None:
     network = setting_for(hierarchy(seed), tmp_path)
@@ -158,7 +159,7 @@ def test_the_reference_has_the_simulators_time(tmp_path: Path, seed: int) -> Non
         assert abs(ours.value - theirs.value) < 4 * math.hypot(ours.se, theirs.se)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_one_size_gets_its_constants_and_a_line_on_growth(tmp_path: Path) -> None:
     leaves = [f"r{number}" for number in range(8)]
     edges = [Edge(c, leaf, Impairment(loss_ratio=0.1)) for c in ("c1", "c2") for leaf in leaves]
@@ -170,7 +171,7 @@ def test_one_size_gets_its_constants_and_a_line_on_growth(tmp_path: Path) -> Non
         assert rows[part].verdict == NOT_RUN and "enough sizes" in rows[part].assumption
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_load_that_grows_with_the_subnets_is_not_called_constant(tmp_path: Path) -> None:
     growing = "topology=star", "hosts_per_subnet=2", "subnets=2,4,8,16,32", "rounds=300"
     rows = judged(simulated(tmp_path, "core_load", *growing))
@@ -183,7 +184,6 @@ def test_a_load_that_grows_with_the_subnets_is_not_called_constant(tmp_path: Pat
     assert load.parts == 5
 
 
-@pytest.mark.long
 def test_sizes_are_joined_only_along_the_parameter_that_sets_them(tmp_path: Path) -> None:
     grid = "topology=star", "hosts_per_subnet=2", "subnets=2,3", "lan=routed,switched", "rounds=30"
     tables = simulated(tmp_path, "core_load", *grid)
@@ -194,7 +194,7 @@ def test_sizes_are_joined_only_along_the_parameter_that_sets_them(tmp_path: Path
     ]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", first_seeds(1, of=3))
 def test_uniform_choice_in_place_of_topology_aware_is_refuted(tmp_path: Path, seed: int) -> None:
     source = registry.load("topology_aware").path.read_text(encoding="utf-8")
@@ -217,7 +217,6 @@ def test_no_reference_is_drawn_for_the_huge_groups_of_a_model(tmp_path: Path) ->
     assert "needs at least 5 sizes" in form.reasons[0]
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("power", "verdict"), [(0, "supported"), (0.1, "inconclusive"), (0.3, REFUTED)]
 )

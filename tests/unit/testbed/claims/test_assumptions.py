@@ -110,6 +110,7 @@ def test_every_claim_applies_to_its_own_experiments() -> None:
             assert any(applies(claim, cell) for cell in shipped(name)), (claim.id, name)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("way", ON_LINKS)
 def test_only_some_claims_apply_if_links_are_impaired(way: str) -> None:
     parameters, expected = ON_LINKS[way]
@@ -118,6 +119,7 @@ def test_only_some_claims_apply_if_links_are_impaired(way: str) -> None:
     assert "radio" not in found or {*parameters} & {"link_loss_ratio", "core", "core_up"}
 
 
+@pytest.mark.thorough
 def test_loss_on_every_link_is_no_uniform_loss() -> None:
     def depart(cell: Conditions) -> Conditions:
         return replace(cell, loss_ratio=0.1, parameters={**cell.parameters, "loss": "per_link"})
@@ -125,6 +127,7 @@ def test_loss_on_every_link_is_no_uniform_loss() -> None:
     assert still_judged(depart) == TIMES | LOADS
 
 
+@pytest.mark.thorough
 def test_a_file_with_lossy_links_counts_like_the_parameter() -> None:
     def depart(cell: Conditions) -> Conditions:
         lossy = replace(cell, parameters={**cell.parameters, "access_up": "loss_ratio=0.3"})
@@ -133,6 +136,7 @@ def test_a_file_with_lossy_links_counts_like_the_parameter() -> None:
     assert still_judged(depart) == TIMES | LOADS | FACTORS
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.kind)
 def test_no_claim_applies_with_a_further_fault(fault: Fault) -> None:
     found = still_judged(lambda cell: replace(cell, faults=(*cell.faults, fault)))
@@ -154,6 +158,7 @@ def verdicts(claim: str, tables: RunTables) -> list[Any]:
 SMALL = ("nodes=4,8,16,32,64", "rounds=200")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("settings", "reaching"),
     [(("loss=per_link", "loss_ratio=0.1"), 0.81), further(("core_up=loss_ratio=0.5",), 0.5)],
@@ -171,6 +176,7 @@ def test_loss_before_the_core_scales_its_load(
 FEW = ("nodes=4,8,16,32,64", "repeats=10", "protocol=push")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("claim", "name", "settings", "assumed"),
     [
@@ -208,6 +214,7 @@ def test_a_horizon_that_has_grown_excuses_no_missed_host() -> None:
         assert bool(claims.load("C1").CLAIM.outside("form", arm)) == excused
 
 
+@pytest.mark.thorough
 def test_a_fan_out_that_covers_the_smallest_group_refutes_no_growth(tmp_path: Path) -> None:
     settings = ("nodes=4,8,16,32,64", "protocol=topology_aware", "replacement=false", "fan_out=3")
     tables = simulated(tmp_path, "latency", *settings, repeats=30)
@@ -220,6 +227,7 @@ def test_the_sides_of_a_partition_are_read_as_tuples() -> None:
     assert cell.faults[0].sets == ((0, 1),)
 
 
+@pytest.mark.thorough
 def test_one_line_and_the_json_name_the_assumption(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -233,6 +241,7 @@ def test_one_line_and_the_json_name_the_assumption(
     assert [row["assumption"] for row in outcome.document()["verdicts"]] == ["no packets are lost"]
 
 
+@pytest.mark.thorough
 def test_runs_that_differ_in_a_setting_of_the_run_are_not_pooled(tmp_path: Path) -> None:
     def runs(**more: Any) -> RunTables:
         small = {"nodes": 8, "repeats": 2, "plots": False, "results": tmp_path, "seed": 1}

@@ -94,6 +94,7 @@ def test_no_family_is_left_out() -> None:
     assert {claim.family for claim in NUMBERED} == {name for each in FAMILIES for name in each}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("families", FAMILIES, ids=", ".join)
 def test_the_shipped_protocols_meet_their_claims(families: tuple[str, ...], tmp_path: Path) -> None:
     names = [claim.id for claim in NUMBERED if claim.family in families and claim.experiments]

@@ -152,6 +152,7 @@ def provoked(nodes: int) -> float:
     return srm_star.request_probability(nodes, 0.1)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("share", "verdict"),
     [(provoked, SUPPORTED), (lambda nodes: provoked(16), REFUTED)],
@@ -164,6 +165,7 @@ def test_the_share_of_multicasts_that_are_asked_for_grows_with_the_group(
     assert "per multicast, summed over all members: N=8: " in row.notes[1]
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(("delays", "verdict"), [(1.0, VERIFIED), (500.0, REFUTED)])
 def test_repairs_that_come_too_late_refute_that_all_arrives(
     delays: float, verdict: str, tmp_path: Path

@@ -44,7 +44,7 @@ def test_both_references_agree_if_half_of_the_hosts_are_dead():
     assert abs(a.value - b.value) < 4 * math.hypot(a.se, b.se)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_loss_and_dead_hosts_are_judged_on_a_file_with_unequal_losses(tmp_path):
     campus = network(tmp_path, CAMPUS)
     lossy = simulated(tmp_path, *LOSS, *campus, repeats=400)
@@ -57,7 +57,7 @@ def test_loss_and_dead_hosts_are_judged_on_a_file_with_unequal_losses(tmp_path):
         assert row.measured == pytest.approx(row.predicted, rel=0.1)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_small_network_of_one_size_gets_the_verdicts_that_it_can_show(tmp_path):
     lossy = simulated(tmp_path, "half_the_packets_die", "nodes=12", "fan_out=2", repeats=300)
     dead = simulated(tmp_path, "half_the_nodes_die", "nodes=12", repeats=300)
@@ -93,6 +93,7 @@ def test_a_cut_network_gets_the_name_of_its_dead_link(tmp_path):
     assert row.verdict == NOT_RUN and "100% loss on the link top-west" in row.reasons[0]
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("access", "remedy"),

@@ -25,6 +25,7 @@ def verdicts(tables, **stand_in: str) -> dict[str, str]:
     return {f"{row.claim} {row.part}": row.verdict for row in rows}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("period_s", [synthetic.ROUND_S, None])
 def test_a_program_that_gossips_is_supported_whether_it_has_a_period_or_not(period_s) -> None:
     found = verdicts(synthetic.program(repeats=100, period_s=period_s))
@@ -32,6 +33,7 @@ def test_a_program_that_gossips_is_supported_whether_it_has_a_period_or_not(peri
     assert found["C1 check: time"] == NOT_RUN
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("runs_per_start", "is_supported"), [(5, True), (50, False)])
 def test_the_runs_of_one_start_are_one_sample(runs_per_start: int, is_supported: bool) -> None:
     tables = synthetic.program(repeats=100)

@@ -63,6 +63,7 @@ JUDGED = {
 """What each part of a claim finds in its experiment, made small."""
 
 
+@pytest.mark.ci_cases(8)
 @pytest.mark.parametrize("asked", JUDGED, ids=lambda asked: asked[0])
 def test_simulated_claims_measure_their_expected_values(
     asked: tuple[str, ...], tmp_path: Path
@@ -75,6 +76,7 @@ def test_flooding_in_place_of_a_tree_is_noticed(tmp_path: Path) -> None:
     assert judged(asked, tmp_path, plumtree="hyparview")["one copy"] > 2.5
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("protocol", "part", "loss", "right", "wrong"),
     [

@@ -73,7 +73,6 @@ def test_the_table_the_overview_and_the_file_have_the_chosen_metrics(command) ->
     assert Path("same.csv").read_text() == (folder / "table.csv").read_text()
 
 
-@pytest.mark.short
 @pytest.mark.parametrize("verb", ["run", "simulate", "sweep --over fan_out=1,2"])
 def test_an_unknown_metric_is_refused_before_anything_runs(verb: str, command) -> None:
     assert "did you mean most_sends" in command(f"{verb} latency --metric most_send", 2)
@@ -84,6 +83,7 @@ def test_an_unknown_metric_is_refused_before_anything_runs(verb: str, command) -
     assert not [*Path().glob("results/*/*")]
 
 
+@pytest.mark.thorough
 def test_the_choice_changes_no_run_and_takes_no_effect_away() -> None:
     usual = testbed.simulate("latency", seed=1, **SMALL)
     chosen = testbed.simulate("latency", seed=1, metrics="hosts_missed", **SMALL)
@@ -105,6 +105,7 @@ def test_a_single_cell_states_the_means_of_its_files_metrics() -> None:
     assert "most_sends" not in testbed.simulate("./mine.toml", metrics="t_ave", **asked).headline
 
 
+@pytest.mark.thorough
 def test_a_resumed_or_extended_run_may_have_other_metrics(monkeypatch) -> None:
     def interrupt(*_: object) -> None:
         raise KeyboardInterrupt
@@ -121,6 +122,7 @@ def test_a_resumed_or_extended_run_may_have_other_metrics(monkeypatch) -> None:
     assert columns(other.run_dir / "table.csv") == ["t_ave"]
 
 
+@pytest.mark.thorough
 def test_a_sweep_shows_its_finished_trials_with_other_metrics(command) -> None:
     sweep = "sweep latency --protocol push --set nodes=4 --repeats 3 --over fan_out=1,2 --simulate"
     first = json.loads(command(f"{sweep} --no-plots --metric t_ave --json"))
@@ -144,6 +146,7 @@ def test_the_file_has_each_cells_verdict_and_the_status_stays(command) -> None:
     assert [row["most_sends_runs_in_bound"] for row in table] == ["1", "0"]
 
 
+@pytest.mark.thorough
 def test_costs_of_saturated_runs_are_compared_only_at_equal_lengths(command) -> None:
     """Each host sends two messages a round in both protocols."""
     simulate = "simulate core_load --set nodes=8 --seed 1 --no-plots --metric traffic --set"
@@ -160,6 +163,7 @@ def test_costs_of_saturated_runs_are_compared_only_at_equal_lengths(command) -> 
     ]
 
 
+@pytest.mark.thorough
 def test_results_of_an_earlier_release_get_their_table() -> None:
     shutil.copytree(Path(__file__).parents[3] / "data/format2", "results")
     result = testbed.load("latency")
@@ -174,7 +178,6 @@ def test_results_of_an_earlier_release_get_their_table() -> None:
         validation.report(metrics="t_ave")
 
 
-@pytest.mark.short
 def test_a_page_never_gets_the_suffix_of_another_format(command) -> None:
     shutil.copytree(Path(__file__).parents[3] / "data/format2/latency", "results/latency")
     refusal = command("report latency --output lab.PDF", 2)
@@ -183,7 +186,6 @@ def test_a_page_never_gets_the_suffix_of_another_format(command) -> None:
     assert not [*Path().glob("lab.*")]
 
 
-@pytest.mark.short
 def test_shipped_experiments_name_metrics_that_exist() -> None:
     named = {
         n for name in experiment.names() for n in experiment_file.read(name, "default").metrics
@@ -191,6 +193,7 @@ def test_shipped_experiments_name_metrics_that_exist() -> None:
     assert {"busiest_node", "requests_per_loss"} <= named <= {*metrics.names()}
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("name", "asked", "subject", "means"),
     [
@@ -210,6 +213,7 @@ def test_a_shipped_table_begins_with_its_subject(name, asked, subject, means) ->
     )
 
 
+@pytest.mark.thorough
 def test_missed_hosts_leave_the_time_to_half(command) -> None:
     screen = command("simulate reliability --set nodes=32 --repeats 10 --seed 1 --no-plots")
     assert "stopped spreading early in" in screen and "died out" not in screen
@@ -223,6 +227,7 @@ def test_missed_hosts_leave_the_time_to_half(command) -> None:
     assert "rounds_to_half" not in columns(complete.run_dir / "table.csv")
 
 
+@pytest.mark.thorough
 def test_a_metric_that_is_computed_on_request_is_available_wherever_it_is_named(command) -> None:
     """A multicast takes 3 copies and 3 acknowledgements, and half of the operations are reads."""
     stream = SMALL | {"protocols": "centralized", "nodes": 4, "kind": "stream", "messages": 2}

@@ -267,6 +267,7 @@ def test_a_tilde_with_an_unknown_user_is_refused(capsys: pytest.CaptureFixture[s
 HEAVY = ("matplotlib", "mininet", "numpy", "pandas", "rich", "scipy")
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("call", "prints", "needs"),
@@ -344,7 +345,7 @@ main(sys.argv[1:])
 """
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "command", [["simulate", "latency", "--set", "nodes=8"], ["run", "latency"], ["validate", "C1"]]
 )

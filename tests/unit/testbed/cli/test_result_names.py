@@ -12,6 +12,8 @@ from testbed.errors import UsageError
 from testbed.records.result_names import read_name
 from testbed.runner.remote import dispatch, machines
 
+pytestmark = pytest.mark.long
+
 SMALL = {"nodes": 4, "repeats": 2, "protocols": "pull", "plots": False, "progress": False}
 
 
@@ -37,7 +39,6 @@ def test_an_ambiguous_name_is_rejected_before_the_runs(command, name, capsys) ->
     assert [each.name for each in Path("results").iterdir()] == ["mine"]
 
 
-@pytest.mark.long
 def test_a_reused_name_refers_to_the_newest_result_and_overwrites_nothing(capsys) -> None:
     first, second, other = (simulate(name=name) for name in ("before", "before", "<b> $1 *"))
     assert testbed.load("before").run_dir == second
@@ -53,7 +54,7 @@ def test_a_reused_name_refers_to_the_newest_result_and_overwrites_nothing(capsys
         testbed.load("befor", results="moved")
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_an_extension_inherits_a_name_unless_a_newer_result_has_it() -> None:
     first = simulate(name="before")
     extended = simulate(extend="before", repeats=3)
@@ -62,7 +63,7 @@ def test_an_extension_inherits_a_name_unless_a_newer_result_has_it() -> None:
     assert testbed.load("before").run_dir == extended
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_sweep_keeps_each_name_until_it_is_reused() -> None:
     for name in ("first", "second"):
         sweep = testbed.sweep("latency", {"fan_out": [1]}, simulate=True, name=name, **SMALL)

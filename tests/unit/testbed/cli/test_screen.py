@@ -43,6 +43,7 @@ def test_the_answer_is_printed_once_before_plots_and_claims_are_imported(tmp_pat
     assert not any(word in after for word in ("Push reached", "mininet", "paramiko"))
 
 
+@pytest.mark.thorough
 def test_details_and_json_include_the_notes_omitted_from_the_screen(tmp_path, monkeypatch, capfd):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "mine.py").write_text(
@@ -65,6 +66,7 @@ def test_details_and_json_include_the_notes_omitted_from_the_screen(tmp_path, mo
         assert all(each in text for each in notes)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("options", "is_warned"),
     [
@@ -85,6 +87,7 @@ def test_an_extension_warns_only_of_repeated_tests(tmp_path, capfd, options, is_
     assert "collected in 2 steps" in capfd.readouterr().out
 
 
+@pytest.mark.thorough
 def test_an_extension_warns_of_the_runs_that_a_variant_adds(tmp_path, monkeypatch, capfd):
     monkeypatch.chdir(tmp_path)
     first = "latency --quick --set nodes=8,16 --protocol topology_aware"
@@ -111,6 +114,7 @@ def test_plot_uses_the_newest_result_by_default(tmp_path, monkeypatch, capfd):
     assert (tmp_path / "a.pdf").read_bytes().startswith(b"%PDF")
 
 
+@pytest.mark.thorough
 def test_a_run_on_another_machine_has_details_too(tmp_path, monkeypatch, capfd):
     monkeypatch.chdir(tmp_path)
     assert main([*SMALL, "--no-plots"]) == 0
@@ -121,6 +125,7 @@ def test_a_run_on_another_machine_has_details_too(tmp_path, monkeypatch, capfd):
     assert "3 routers" in capfd.readouterr().out
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("name", "topology"), [("latency", "hierarchy"), ("core_load", "ring")])
 def test_at_most_12_lines_follow_the_table(name, topology, tmp_path, monkeypatch, capfd):
     monkeypatch.chdir(tmp_path)

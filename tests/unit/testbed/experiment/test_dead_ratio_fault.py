@@ -18,6 +18,8 @@ from testbed.experiment.faults.timeline import State, Timeline
 from testbed.experiment.plan.batches import batches
 from testbed.experiment.plan.horizon import Horizon
 
+pytestmark = pytest.mark.long
+
 OWN_TOPOLOGY = """
 from topologies.graph import Router, topology
 
@@ -181,7 +183,6 @@ def test_a_wrong_use_names_the_setting(name: str, value: str, words: str) -> Non
         cells(name, f"dead_ratio={value}")
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(("kind", "text"), [("topology", OWN_TOPOLOGY), ("protocol", OWN_PROTOCOL)])
 def test_a_users_own_dead_ratio_wins_in_any_order(tmp_path: Path, kind: str, text: str) -> None:
     (tmp_path / "mine.py").write_text(text)
@@ -201,7 +202,6 @@ def test_a_share_of_0_does_not_mean_all_nodes(table: dict[str, object]) -> None:
     assert not FaultSampler(parsed, cells("latency")[0].graph(), 1.0, 10).draw(1).steps
 
 
-@pytest.mark.long
 def test_the_live_hosts_are_reached_and_the_cells_are_compared(tmp_path: Path) -> None:
     result = testbed.simulate(
         "latency",

@@ -24,6 +24,8 @@ from testbed.summary.rows import cell_summary
 from topologies import catalog
 from topologies.graph import PERFECT, Graph, Impairment, Router, topology
 
+pytestmark = pytest.mark.long
+
 OWN_DELAYS = """
 from topologies.graph import Impairment, Router, topology
 
@@ -75,7 +77,6 @@ COMPANY = "loss_ratio=0.2,burst_packets=4,delay_ms=5,jitter_ms=1"
 """Fields without which others are refused."""
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("name", catalog.names())
 def test_each_parameter_of_a_topology_changes_the_network(name):
     for parameter in catalog.arguments(name):
@@ -181,7 +182,6 @@ def drawn(table):
     return sampling.FaultSampler(made, graph, **run).draw(1, source=0)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("kind", KINDS)
 def test_each_field_of_a_fault_changes_its_timeline(kind, day):
     record = KINDS[kind]
@@ -263,7 +263,7 @@ def test_each_class_of_links_has_weather_of_its_own(day):
     assert len(found) == len(links)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_cells_that_differ_in_the_topology_have_names_of_their_own(tmp_path, capfd):
     asked = ["latency", "--protocol", "push", "--repeats", "2", "--results", str(tmp_path)]
     asked += ["--set", "nodes=9", "--set", "topology=hierarchy", "--set", "topology.fan_out=2,3"]

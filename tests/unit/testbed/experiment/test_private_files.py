@@ -15,6 +15,8 @@ from testbed.records import provenance
 from testbed.runner.remote import job_archive
 from testbed.runner.remote.errors import RemoteError
 
+pytestmark = pytest.mark.long
+
 PEM = f"-----BEGIN OPENSSH PRIVATE KEY-----\n{'A' * 64}\n"
 URL = "postgres://ann:made-up@db.invalid/runs"
 SECRETS = {
@@ -88,7 +90,7 @@ def study(tmp_path, monkeypatch):
     sys.modules.pop("site_values", None)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_result_has_no_secret_and_no_hash_of_one_but_an_edit_is_noticed(study, monkeypatch):
     monkeypatch.setattr(sys, "argv", ["study.py", URL])
     options = {"protocols": "./mine.py", "nodes": 4, "plots": False, "progress": False}

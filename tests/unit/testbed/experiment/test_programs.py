@@ -10,6 +10,8 @@ from testbed.experiment.plan import replicates
 from testbed.runner import simulation
 from testbed.runner.validation import plans
 
+pytestmark = pytest.mark.long
+
 
 def protocols(*asked: str) -> list[str]:
     loaded = experiment.load("latency", protocols=asked, settings=["nodes=8"])

@@ -7,6 +7,8 @@ import pytest
 from testbed import experiment
 from testbed.errors import UsageError
 
+pytestmark = pytest.mark.long
+
 
 def load(*settings, name="latency"):
     common = ["topology=hierarchy", "nodes=12", "protocol=push"]

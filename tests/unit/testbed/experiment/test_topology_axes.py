@@ -10,6 +10,8 @@ import pytest
 from testbed import experiment
 from testbed.errors import Notice, UsageError
 
+pytestmark = pytest.mark.long
+
 OWN_NAMES = """
 from topologies.graph import Router, topology
 
@@ -133,14 +135,12 @@ def test_a_setting_with_a_surprising_effect_gets_a_warning(settings, message) ->
         load("latency", "topology=hierarchy", "nodes=8", *settings)
 
 
-@pytest.mark.long
 def test_the_parameters_of_a_user_keep_their_names(tmp_path: Path) -> None:
     (file := tmp_path / "mine.py").write_text(OWN_NAMES)
     cells = load("latency", f"topology=hierarchy,{file}", "nodes=16", "branches=3", "level1=2")
     assert [len(cell.graph().subnets) for cell in cells] == [4, 6]
 
 
-@pytest.mark.long
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
 def test_a_topo_of_mininet_takes_levels_and_keeps_its_own_names(tmp_path: Path) -> None:
     (file := tmp_path / "mine.py").write_text(TOPO)

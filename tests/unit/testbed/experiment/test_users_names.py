@@ -13,6 +13,8 @@ from testbed.experiment import experiment_file
 from testbed.runner import tasks
 from topologies import catalog
 
+pytestmark = pytest.mark.long
+
 PROTOCOL = """
 from dataclasses import dataclass
 from agents.options import option
@@ -116,7 +118,6 @@ def write_text_option(folder: Path, owner: str, name: str) -> Path:
     return file
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("owner", ["protocol", "topology"])
 @pytest.mark.parametrize(("function", "name"), YIELDING_KEYWORDS)
 def test_a_keyword_means_the_option_of_the_user(function, name, owner, plan, tmp_path) -> None:
@@ -157,6 +158,7 @@ def test_a_keyword_means_the_option_although_only_the_swept_values_load(plan, tm
         assert "expect" not in plan("sweep", protocols=file, expect="acks", **stream)
 
 
+@pytest.mark.thorough
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
 def test_the_order_of_the_arguments_does_not_change_the_meaning_of_a_name(tmp_path: Path) -> None:
     tree, mine = tmp_path / "tree.py", tmp_path / "mine.py"

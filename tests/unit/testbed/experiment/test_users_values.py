@@ -9,7 +9,7 @@ from agents import edge_list, registry
 from testbed import experiment
 from testbed.errors import Notice, UsageError
 
-pytestmark = pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
 
 
 @pytest.fixture(autouse=True)

@@ -94,6 +94,7 @@ def test_a_wheel_carries_the_commit_that_it_was_built_from(clone: Path, tmp_path
     assert (tmp_path / "lib" / "testbed" / "clone" / "setup.sh").exists()
 
 
+@pytest.mark.thorough
 def test_an_sdist_has_the_commit_and_all_that_its_wheel_is_built_of(tmp_path: Path) -> None:
     source = tmp_path / "source"
     for name in ("testbed", *commit.BESIDE):

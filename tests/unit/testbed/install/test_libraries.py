@@ -98,6 +98,7 @@ def test_uv_installs_from_where_pip_is_configured_to(environment: Environment) -
     assert not environment.is_unfinished()
 
 
+@pytest.mark.thorough
 def test_pip_installs_where_uv_cannot_be_had(environment: Environment) -> None:
     done = environment.install(PIP_FIND_LINKS=str(environment.wheels))
     assert done.returncode == 0, done.stderr
@@ -105,6 +106,7 @@ def test_pip_installs_where_uv_cannot_be_had(environment: Environment) -> None:
     assert "uv does not run here; using pip" in done.stderr
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("with_uv", [True, False])
 def test_settings_that_would_install_elsewhere_are_left_out_and_named(
     environment: Environment, with_uv: bool

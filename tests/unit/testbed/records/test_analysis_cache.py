@@ -66,6 +66,7 @@ def test_the_stored_results_equal_new_ones(run_dir, monkeypatch) -> None:
     assert metrics.per_run(tables)[metrics_of(per_run)].equals(per_run[metrics_of(per_run)])
 
 
+@pytest.mark.thorough
 def test_plots_are_redrawn_alike_without_sampling_the_reference(tmp_path, monkeypatch) -> None:
     options = {"seed": 1, "results": tmp_path, "plots": True, "progress": False}
     run_dir = testbed.simulate("latency", nodes=[4, 8, 16], repeats=3, **options).run_dir
@@ -84,6 +85,7 @@ def test_the_page_uses_the_stored_results(run_dir, monkeypatch) -> None:
     assert len(page.experiments) == 1
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("columns", "claims"),
     [

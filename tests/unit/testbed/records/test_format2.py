@@ -72,7 +72,7 @@ def test_a_run_is_found_by_name_and_plotted(stored: Path) -> None:
     assert drawn["infection_curve"].is_file()
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_validation_is_plotted_and_judged_from_any_folder(
     stored: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -91,7 +91,7 @@ def test_a_validation_is_plotted_and_judged_from_any_folder(
     assert {row.runs for row in opened if row.claim == "C11"} == {len(tables[1].runs)}
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.usefixtures("no_plots")
 def test_an_unfinished_validation_goes_on_with_its_own_code_only(
     stored: Path, monkeypatch: pytest.MonkeyPatch
@@ -139,7 +139,7 @@ def planned() -> Plan:
     )
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_stored_sweep_opens_but_resumes_only_with_its_own_code(stored: Path) -> None:
     (folder,) = stored.glob("sweeps/*")
     table = pd.read_parquet(folder / TABLE)

@@ -12,6 +12,8 @@ from testbed.errors import UsageError
 from testbed.records import load_series
 from testbed.records.load_series import MAX_INTERVALS, Reading
 
+pytestmark = pytest.mark.long
+
 QUIET: dict[str, Any] = {"seed": 1, "progress": False, "plots": False}
 STREAM = 'kind = "stream"\nmessages = 6\ninterval_s = 0.5'
 OUTAGE = '[[faults]]\nkind = "link_down"\nrouter = "r2"\nat_s = 1\nfor_s = 1\n'
@@ -31,6 +33,7 @@ def assert_adds_up(result: testbed.Result) -> None:
     assert sums.all(axis=None)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("timing", ["free", "sync"])
 @pytest.mark.parametrize("run", [STREAM, ""], ids=["stream", "one multicast"])
 def test_each_interval_has_the_packets_sent_across_the_core(tmp_path, run, timing) -> None:
@@ -44,6 +47,7 @@ def test_each_interval_has_the_packets_sent_across_the_core(tmp_path, run, timin
     assert_adds_up(result)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("run", "settings"),
     [
@@ -75,6 +79,7 @@ def test_the_readings_of_any_run_include_those_of_its_intervals(round_s) -> None
     assert len({round(duration_ns / 1e6) for _, _, duration_ns, *_ in whole}) == 1
 
 
+@pytest.mark.thorough
 def test_an_extension_keeps_the_series_of_all_runs(tmp_path) -> None:
     first = simulate(tmp_path, STREAM, OUTAGE)
     extended = testbed.simulate(

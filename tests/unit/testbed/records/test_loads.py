@@ -64,6 +64,7 @@ def sends(result):
     return result.events[result.events["event"] == "send"]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("kind", ["", 'kind = "stream"\nmessages = 2\n'])
 def test_every_count_of_a_fat_tree_equals_the_prediction_from_the_traces(simulate, kind):
     result = simulate(kind, protocols="push_pull", topology="fat_tree", nodes=16, repeats=21)
@@ -77,6 +78,7 @@ def test_every_count_of_a_fat_tree_equals_the_prediction_from_the_traces(simulat
     assert up["bytes"].sum() == result.routers["bytes"].sum() - result.links["bytes"].sum()
 
 
+@pytest.mark.thorough
 def test_the_busiest_router_and_link_are_named_and_bounded(simulate):
     bounds = "busiest_link_packets_per_round.most = 15\nbusiest_router_packets_per_round.most = 30"
     result = simulate(f"{SATURATED}[expect]\n{bounds}")
@@ -88,6 +90,7 @@ def test_the_busiest_router_and_link_are_named_and_bounded(simulate):
     assert [row.verdict for row in result.verdicts] == ["refuted", VERIFIED]
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("kind", ["", SATURATED, 'kind = "stream"\nmessages = 2\n'])
 def test_a_network_without_a_core_has_no_figure_of_the_core(simulate, kind, tmp_path):
     (tmp_path / "regions.csv").write_text("rtt_ms,a,b,c\na,2,8,6\nb,8,2,4\nc,6,4,2\n")
@@ -140,6 +143,7 @@ def test_a_detour_moves_the_load(simulate):
     assert per_link(result) == pytest.approx(right, abs=0.6)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("reroute", "first_s"), [("reroute_s = 1", 1), ("", 2)])
 def test_a_route_is_broken_until_the_detour_or_the_repair(simulate, reroute, first_s):
     text = f'sources = "all"\nlinger_rounds = 5\n{DOWN}link = "B-C"\nfor_s = 2\n{reroute}'
@@ -150,12 +154,14 @@ def test_a_route_is_broken_until_the_detour_or_the_repair(simulate, reroute, fir
     assert first_s < times_ns.min() / 1e9 < first_s + 0.2
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("links", "survivors"), [(["B-C"], {20}), (["B-C", "A-D"], {8, 12})])
 def test_only_nodes_without_any_path_are_cut_off(simulate, links, survivors):
     runs = simulate("".join(f'{DOWN}link = "{link}"\n' for link in links), repeats=10).runs
     assert set(runs["survivors"]) == survivors and not runs["residue"].any()
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("fault", "counted"),
     [
@@ -176,6 +182,7 @@ def test_a_packet_loads_the_links_before_the_fault_that_drops_it(simulate, fault
         assert found[ends] == across * (ends[1] in counted)
 
 
+@pytest.mark.ci_cases(6)
 @pytest.mark.filterwarnings("error::testbed.errors.Notice")
 @pytest.mark.parametrize(
     ("text", "words"),
@@ -209,6 +216,7 @@ def test_a_run_without_the_tables_opens_and_one_with_torn_tables_is_refused(simu
     assert old.links.empty and old.routers.empty and "busiest" not in f"{old} {old.summary}"
 
 
+@pytest.mark.thorough
 def test_the_claim_holds_and_notices_a_wrong_link_and_a_wrong_protocol(tmp_path):
     rounds = {"push": [300, 50, 20, 40, 50], "default": [1000, 200, 50, 150, 250]}
     sizes = {"nodes": [12, 24, 36, 48, 72], "rounds": rounds}

@@ -8,11 +8,13 @@ import pytest
 import testbed
 from testbed.cli import main
 from tests import released
+from tests.tiers import further
 
 pytestmark = pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
 
 VERSIONS = released.list_versions()
 SHORT = ("0.1.0-08674d7", "0.6.0")
+EACH_FORMAT = ("0.1.0-08674d7", "0.1.0-8815552", "2.0.0")
 FRAMES = ("cells", "runs", "effects", "verdict_table", "routers", "links", "access_links")
 DERIVED = (".analysis-cache.json", "headline.txt", ".headline-version")
 """The files that a reader may write again."""
@@ -113,7 +115,7 @@ def test_a_result_loads_with_all_its_data_and_the_recorded_figures(version, stor
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("version", VERSIONS)
+@pytest.mark.parametrize("version", [v if v in EACH_FORMAT else further(v) for v in VERSIONS])
 def test_a_result_is_shown_reported_and_plotted(stored, tmp_path, capsys):
     """Of a validation, only its own directory is opened, which in turn reads its experiments."""
     for path in stored:
@@ -128,7 +130,7 @@ def test_a_result_is_shown_reported_and_plotted(stored, tmp_path, capsys):
         assert "data:image/" in result.report(tmp_path / "report.html").read_text()
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize("version", ["0.1.0-7f1bd1b"])
 def test_the_report_of_a_live_save_with_spreads_and_loads_draws_its_plots(stored, tmp_path):
     (path,) = stored

@@ -84,7 +84,7 @@ def simulate(folder, name, *settings):
     return testbed.simulate(name, settings=settings, seed=1, plots=False, results=folder)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize("rate", ["", "core=rate_mbit=100"])  # a queue makes packets move by steps
 def test_each_run_and_message_type_has_the_packets_of_the_traces(tmp_path, rate):
     (tmp_path / "mine.toml").write_text(

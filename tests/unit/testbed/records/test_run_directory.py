@@ -21,6 +21,8 @@ from testbed.records.schema_checks import RunError
 from testbed.records.tables import COLUMNS
 from testbed.records.upgrade import FORMAT
 
+pytestmark = pytest.mark.long
+
 
 def write_whole(folder: Path, experiment: str = "latency", seed: int = 7) -> Path:
     with run_directory.new_run(folder, experiment, seed) as directory:
@@ -319,7 +321,6 @@ def test_cleanup_spares_a_directory_that_was_recreated_before_the_lock(
     assert abandoned.is_dir()
 
 
-@pytest.mark.long
 def test_runs_that_begin_and_clear_up_at_once_do_no_harm(tmp_path: Path) -> None:
     """As several commands in one results folder: no run loses its directory to another."""
     end = threading.Event()

@@ -14,7 +14,7 @@ from testbed.summary.expect.claim_text import describe_claim
 from testbed.verdicts import upgrade as verdict_upgrade
 from tests import released
 
-pytestmark = pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
 
 PATH = Path("manifest.json")
 
@@ -82,7 +82,7 @@ def test_a_damaged_old_manifest_is_named():
         upgrade.upgrade_document({"format": 2, "experiment": {"cells": [3]}}, PATH)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_this_version_writes_all_that_the_steps_add(tmp_path):
     settings = {"nodes": 4, "dead_ratio": 0.25, "repeats": 2, "plots": False, "results": tmp_path}
     run = testbed.simulate("latency", **settings)

@@ -76,6 +76,7 @@ def test_names_and_titles_are_literal_and_a_hidden_baseline_keeps_its_verdict(ve
     assert all(f"<!-- {text} -->" in file.read_text() for text in (title, "_$v_2$", "holds"))
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("name", [None, "infection_curve"])
 def test_a_plot_shows_the_results_of_two_different_experiments(versions, name, tmp_path):
     (tmp_path / "own.toml").write_text('[grid]\nnodes = [4, 6]\nprotocol = "pull"')
@@ -84,6 +85,7 @@ def test_a_plot_shows_the_results_of_two_different_experiments(versions, name, t
     assert all(any(text.startswith(each) for text in texts) for each in ("pull", "mine"))
 
 
+@pytest.mark.thorough
 def test_a_plot_of_the_largest_size_names_the_only_result_that_has_it(versions):
     with pytest.warns(Notice, match="The code of mine differs"):
         figure = versions[0].plot("infection_curve", beside=versions[2], where={"protocol": "mine"})

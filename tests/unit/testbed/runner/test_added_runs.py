@@ -20,7 +20,7 @@ from testbed.runner.simulation import expected_s
 from testbed.runner.simulation.costs import count_runs
 from testbed.summary.rows import wording
 
-pytestmark = pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
 
 FLOOD = """
 from agents.protocols.push import Push
@@ -46,7 +46,6 @@ def list_words(result):
     return [wording.word(each) for each in result.verdicts if each.claim == "expect"]
 
 
-@pytest.mark.long
 def test_added_runs_are_those_of_more_repeats():
     result = simulate()
     [cell] = result.tables.manifest["experiment"]["cells"]
@@ -61,6 +60,7 @@ def test_no_runs_are_added_if_the_user_has_set_them():
     assert list_words(result) == ["open"] and len(result.runs) == 50
 
 
+@pytest.mark.thorough
 def test_a_test_of_a_fixed_sample_gets_no_runs():
     result = simulate("rounds_to_all <= 20 in 99% of the runs")
     assert list_words(result) == ["open"] and len(result.runs) == fitted_defaults.MAX_REPEATS
@@ -73,7 +73,7 @@ def list_verdicts(result):
     return found, [" ".join(each.notes) for each in fixed]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_runs_that_are_added_for_a_mean_do_not_enter_a_test_of_a_fixed_sample():
     fixed = [
         "median rounds_to_all(push) <= 3",
@@ -91,7 +91,7 @@ def test_runs_that_are_added_for_a_mean_do_not_enter_a_test_of_a_fixed_sample():
         assert all(f"omits {added} added runs" in each for each in notes)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_an_extension_tests_all_runs_of_the_cells_that_it_extends():
     claim, quiet = "rounds_to_all <= 20", {"plots": False, "progress": False}
     first = simulate()
@@ -105,6 +105,7 @@ def test_an_extension_tests_all_runs_of_the_cells_that_it_extends():
     assert [each[2] for each in list_verdicts(longer)[0]] == [repeats]
 
 
+@pytest.mark.thorough
 def test_no_runs_are_added_if_the_budget_cannot_decide(monkeypatch):
     monkeypatch.setattr(fitted_defaults, "BUDGET_S", 0.05)
     result = simulate()
@@ -112,7 +113,7 @@ def test_no_runs_are_added_if_the_budget_cannot_decide(monkeypatch):
     assert verdict.needed_runs > len(result.runs) == 50 and "repeats=" in verdict.remedy
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_only_open_cells_get_runs_and_keep_their_message_types():
     Path("mine.py").write_text("from agents.protocols.push import Push\nclass Mine(Push): pass")
     result = simulate("mean rounds_to_all(push) <= 4.2", protocols=["./mine.py", "push"])
@@ -122,7 +123,7 @@ def test_only_open_cells_get_runs_and_keep_their_message_types():
     assert sends.groupby("protocol")["type"].nunique().tolist() == [1, 1]
 
 
-@pytest.mark.long
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("engine", ["event", "rounds"])
 def test_a_command_resumes_after_an_interruption_among_the_added_runs(monkeypatch, engine):
     settings = {"engine": engine, "timing": "sync", "expect": "mean rounds_to_all <= 5.5"}
@@ -141,7 +142,7 @@ def test_a_command_resumes_after_an_interruption_among_the_added_runs(monkeypatc
     assert list_words(resumed) == ["holds"]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_result_with_added_runs_and_sizes_can_be_repeated_and_extended(tmp_path):
     Path("own.toml").write_text('[experiment]\nname = "own"\n[grid]\nprotocol = ["centralized"]')
     first = testbed.simulate("./own.toml", expect="most_sends = O(N)", plots=False, progress=False)
@@ -158,7 +159,6 @@ def test_a_result_with_added_runs_and_sizes_can_be_repeated_and_extended(tmp_pat
     assert extended.runs["nodes"].value_counts().to_dict() == {16: len(grown.runs), 8: 60}
 
 
-@pytest.mark.long
 def test_a_growth_rate_gets_runs_at_the_tested_sizes_until_its_last_look(monkeypatch):
     monkeypatch.setattr("testbed.runner.added_runs.LOOKS", 2)
     claim = "core_packets_per_round = O(N)"
@@ -181,7 +181,7 @@ def test_a_growth_rate_gets_runs_at_the_tested_sizes_until_its_last_look(monkeyp
     assert verdict.needed_runs and result.runs["seed"].is_unique
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_each_trial_of_a_sweep_gets_runs():
     sweep = testbed.sweep(
         "latency",

@@ -13,6 +13,7 @@ from testbed.reports import plots
 pytestmark = pytest.mark.long
 
 
+@pytest.mark.thorough
 def test_the_command_draws_the_same_pixels_as_a_program(tmp_path):
     words = ["simulate", "latency", "--set", "nodes=8", "--repeats", "1", "--results", tmp_path]
     subprocess.run([sys.executable, "-m", "testbed", *words], check=True, capture_output=True)

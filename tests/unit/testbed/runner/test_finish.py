@@ -53,7 +53,7 @@ def interrupt_after_storing(results, monkeypatch):
     return max(results.glob("latency/[0-9]*")), caught.value.__notes__[0]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_the_advised_command_completes_a_stored_run(tmp_path, monkeypatch):
     run_dir, advice = interrupt_after_storing(tmp_path, monkeypatch)
     assert cli.main(shlex.split(advice.partition(": testbed ")[2])) == 0
@@ -62,7 +62,7 @@ def test_the_advised_command_completes_a_stored_run(tmp_path, monkeypatch):
     assert not list(tmp_path.glob("latency/unfinished-*"))
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_completing_an_older_run_leaves_latest_with_the_newer_one(tmp_path, monkeypatch):
     older, _ = interrupt_after_storing(tmp_path, monkeypatch)
     newer, _ = interrupt_after_storing(tmp_path, monkeypatch)
@@ -90,7 +90,7 @@ def test_a_run_is_not_completed_while_a_script_saves_in_its_folder(tmp_path, mon
     assert (run_dir / "table.csv").exists()
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_run_that_cannot_be_completed_still_opens(tmp_path, monkeypatch):
     def fail(_):
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))

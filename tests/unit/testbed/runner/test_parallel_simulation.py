@@ -70,6 +70,7 @@ def own(folder, top, condition):
     return small("latency", f"protocol={folder}/own.py")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "asked",
     [
@@ -110,6 +111,7 @@ def test_printed_lines_keep_their_order(tmp_path, simulated_here):
     assert forked == files(loaded, tmp_path, 1)
 
 
+@pytest.mark.ci_cases(3)
 @pytest.mark.parametrize(
     ("top", "condition"),
     [

@@ -35,6 +35,7 @@ def test_a_call_that_never_returns_ends_the_command_with_its_line(
         preflight_check(latency(tmp_path, "return sends", "while True: pass").cells)
 
 
+@pytest.mark.thorough
 def test_a_loop_that_begins_later_ends_a_simulation(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -77,6 +78,7 @@ def test_printed_output_of_a_protocol_goes_to_the_run_directory(
     assert capsys.readouterr().out == ""
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("generator", "warnings"), [("random", 1), ("numpy.random", 1), ("self.rng", 0)]
 )

@@ -111,6 +111,7 @@ def forever(protocol: str) -> dict[str, Any]:
     return {} if protocol == "pull" else {"retention": "forever"}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("loss_ratio", [further(0.0), 0.3])
 @pytest.mark.parametrize(
     ("protocol", "fan_out", "replacement"),
@@ -146,6 +147,7 @@ def test_synchronous_times_do_not_depend_on_delays(protocol: str) -> None:
     assert (np.round(found[1]) == found[0]).all()
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("protocol", ["push", "topology_aware"])
 @pytest.mark.parametrize(("fan_out", "loss_ratio"), [(1, 0.0), further(2, 0.0), (2, 0.4)])
 def test_free_running_times_follow_the_reference(
@@ -160,6 +162,7 @@ def test_free_running_times_follow_the_reference(
     assert estimates.compare_distributions(drawn.sends, known.sends) > LEAST_P
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("loss_ratio", [further(0.0), 0.5])
 @pytest.mark.parametrize("timing", MODES)
 def test_sends_to_the_last_infection_are_a_coupon_collectors(
@@ -182,6 +185,7 @@ def test_sends_to_the_last_infection_are_a_coupon_collectors(
         assert count.std() == pytest.approx(sd, rel=0.25)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("loss_ratio", [further(0.0), 0.3])
 def test_push_and_pull_have_one_mean_curve(loss_ratio: float) -> None:
     """A pull crosses the network twice, so push gets the loss of both ways."""
@@ -241,6 +245,7 @@ RUMORS = [
 ]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "options", RUMORS, ids=lambda options: "-".join(map(str, options.values()))
 )

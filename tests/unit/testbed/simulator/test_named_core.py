@@ -7,6 +7,7 @@ from testbed.analysis.theory.network_load import network_load
 from topologies import catalog
 
 
+@pytest.mark.thorough
 def test_naming_the_chosen_core_does_not_change_its_load(tmp_path):
     (path := tmp_path / "chain.csv").write_text("source,target,delay_ms\na,b,10\nb,c,10\n")
     settings = {"protocols": "push", "topology": str(path), "nodes": 6, "seed": 1, "repeats": 2}

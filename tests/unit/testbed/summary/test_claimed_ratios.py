@@ -16,7 +16,7 @@ from testbed.summary.expect import comparison_claims
 from testbed.summary.rows import cell_summary, wording
 from tests.generated.known_ratios import count_verdicts, make_row
 
-pytestmark = pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
 
 
 def around(mean, sd=1.0, runs=30):
@@ -84,7 +84,6 @@ def test_more_runs_are_advised_unless_the_ratio_is_at_the_limit():
     assert not narrow.remedy and "at the limit" in tell(narrow)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("claim", "own", "baseline", "word"),
     [
@@ -289,7 +288,7 @@ def run(tmp_path, monkeypatch, capfd):
     return run_line
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_missing_value_is_refused_with_the_command_that_adds_it(run):
     claim = "rounds_to_all(loss_ratio=0.5) >= 1.2 * rounds_to_all(loss_ratio=0)"
     status, text = run(f"simulate latency --set nodes=8,16 --repeats 20 --expect '{claim}'")
@@ -305,7 +304,7 @@ def test_a_missing_value_is_refused_with_the_command_that_adds_it(run):
     assert all(np.isclose(ratios, each.measured).any() for each in result.verdicts[-2:])
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_sweep_compares_its_trials_and_narrows_a_bound(run):
     status, text = run(
         "sweep latency --simulate --protocol push --over fan_out=1,4 --set nodes=16 --repeats 12 "
@@ -316,7 +315,7 @@ def test_a_sweep_compares_its_trials_and_narrows_a_bound(run):
     assert "<= 1, in 95% of the runs, with fan_out = 1 push refuted met by 0 of 12 runs" in text
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_baseline_may_have_several_values_and_an_extension_a_new_claim(run):
     claim = "rounds_to_all(loss_ratio=0.5) <= 9 * rounds_to_all(loss_ratio=0,0.1)"
     run("simulate latency --protocol push --set nodes=8 --set loss_ratio=0,0.1,0.5 --repeats 5")

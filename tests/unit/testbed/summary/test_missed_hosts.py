@@ -85,7 +85,7 @@ def test_the_headline_names_the_missed_subnet_and_the_page_plays_such_a_run(tmp_
     assert [each.times[:8] for each in played].count([None] * 8) == 1
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize("nodes", [16, [12, 16]])
 def test_a_refutation_names_the_subnet_of_the_missed_hosts(tmp_path, nodes) -> None:
     (file := tmp_path / "one_way.py").write_text(ONE_WAY)

@@ -30,7 +30,7 @@ def simulate(experiment: str, claim: str, folder: Path, **settings: Any) -> dict
     return {row.part: row for row in claims.judge([claim], [tables])}
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_short_limit_does_not_refute_the_slowdown_of_a_small_subnet(tmp_path: Path) -> None:
     network = {"topology": "star", "hosts_per_subnet": [[2, 63, 63]], "repeats": 30}
     short, complete = (
@@ -43,7 +43,7 @@ def test_a_short_limit_does_not_refute_the_slowdown_of_a_small_subnet(tmp_path: 
     assert short.remedy == "raise horizon_rounds"
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("retention", "part"), [("rounds", "altogether"), ("forever", "within c ln n rounds")]
 )
@@ -101,6 +101,7 @@ def spread_with_one_unfinished_run() -> RunTables:
     return synthetic.latency(SIZES, 20, protocols={"push": push})
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(("claim", "part"), [("C1", "check: time"), ("twins", "push: time")])
 def test_no_comparison_of_means_leaves_out_an_unfinished_run(claim: str, part: str) -> None:

@@ -59,6 +59,7 @@ def judge(tables) -> tuple[str, str]:
     return bound.verdict, " ".join(bound.reasons)
 
 
+@pytest.mark.thorough
 def test_a_timer_is_in_the_load_and_is_no_change(tmp_path: Path, capsys) -> None:
     result = simulate(tmp_path, OWN.format(5), repeats=10)
     (row,) = result.summary
@@ -70,6 +71,7 @@ def test_a_timer_is_in_the_load_and_is_no_change(tmp_path: Path, capsys) -> None
     assert judge(result.tables)[0] == "refuted"
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("most", [1, 5])
 def test_divided_runs_of_an_older_version_decide_no_bound(tmp_path, monkeypatch, most) -> None:
     monkeypatch.setattr(saturation, "is_steady", lambda cell: True)
@@ -77,11 +79,13 @@ def test_divided_runs_of_an_older_version_decide_no_bound(tmp_path, monkeypatch,
     assert verdict == "inconclusive" and "run the experiment again" in reason
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("most", "verdict"), [(1, "refuted"), (9, VERIFIED)])
 def test_the_users_own_short_runs_decide_a_bound(tmp_path: Path, most, verdict) -> None:
     assert judge(simulate(tmp_path, OWN.format(most), rounds=10).tables)[0] == verdict
 
 
+@pytest.mark.thorough
 def test_claims_and_bounds_doubt_the_same_load_samples(tmp_path: Path) -> None:
     tables = simulate(tmp_path, OWN.format(9), rounds=15, repeats=100, nodes=8).tables
     experiment = tables.manifest["experiment"]
@@ -149,6 +153,7 @@ LONGER_PACKETS = "[Send(send.to, replace(send.message, body=send.message.body + 
 MORE_LOCAL_PACKETS = "[send, *[Send(self.view.me ^ 1, send.message)] * (k // 10)]"
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("sends", "rising"),
     [
@@ -186,6 +191,7 @@ def test_a_steady_timer_is_a_change_only_with_a_trend(period: int) -> None:
     assert load_trend.is_changing([timer * 0.97**ROUNDS] * 3)
 
 
+@pytest.mark.thorough
 def test_an_extension_keeps_the_users_length_or_gives_long_runs(tmp_path: Path) -> None:
     text = f'[grid]\nnodes = 8\nprotocol = "pull"\n{SATURATED}rounds = 8\nrepeats = 3'
     result = simulate(tmp_path, text)

@@ -41,7 +41,7 @@ def test_the_reference_takes_its_sources_in_equal_shares() -> None:
     assert mixed == pytest.approx((3 * lonely + other) / 4, rel=0.05)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_the_slowdown_is_predicted_for_the_scripts_source(judge) -> None:
     drawn, chosen = judge("time: constant", hosts_per_subnet=[[1, 10, 10]], repeats=40)
     assert drawn.verdict == REFUTED != chosen.verdict

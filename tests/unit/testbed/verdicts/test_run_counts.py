@@ -33,6 +33,7 @@ def test_each_run_counts_once(columns: dict, runs: int, voided: int) -> None:
     assert (arm.runs, arm.voided) == (runs, voided)
 
 
+@pytest.mark.thorough
 @pytest.mark.usefixtures("no_plots")
 def test_a_load_reports_its_runs_even_if_an_older_version_stored_its_rounds(tmp_path: Path) -> None:
     result = testbed.simulate(
@@ -50,7 +51,7 @@ def test_a_load_reports_its_runs_even_if_an_older_version_stored_its_rounds(tmp_
     assert '"runs": 60' in verdicts.read_text()
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.usefixtures("no_plots")
 @pytest.mark.parametrize("experiment", ["core_load", "nested_subnets"])
 def test_every_load_claim_counts_runs_of_many_rounds(experiment: str, tmp_path: Path) -> None:
@@ -59,7 +60,7 @@ def test_every_load_claim_counts_runs_of_many_rounds(experiment: str, tmp_path: 
     assert_run_counts(result.verdicts, [result.run_dir])
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.usefixtures("no_plots")
 def test_advice_for_a_stream_starts_from_its_repeats_and_not_its_losses(tmp_path: Path) -> None:
     result = testbed.simulate("nak_storm", nodes=8, repeats=2, results=tmp_path, seed=1)

@@ -24,6 +24,7 @@ OWN_OPTIONS = PUSH.replace("    Options = RumourOptions", "    Options = Mine").
 DRAW = "for _ in range(2):\n                sends.append(Send(self.rng.choice(others), message))"
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("name", "text", "said", "word"),
     [
@@ -101,6 +102,7 @@ def test_each_line_names_its_cell_and_they_have_the_order_of_the_table(tmp_path:
     assert [*user_protocols.describe_against_push(tables, max_variants=1)] == []
 
 
+@pytest.mark.thorough
 def test_a_protocol_without_a_fan_out_crashes_no_claim(tmp_path: Path) -> None:
     file = tmp_path / "mine.py"
     file.write_text(f"from dataclasses import dataclass\n{OWN_OPTIONS}")

@@ -66,7 +66,7 @@ def test_publishing_replaces_the_files_and_only_the_marked_text(root: Path) -> N
     assert (root / "docs/images/core_load.png").stat().st_size
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_the_readme_gets_the_hierarchy_with_its_plots_and_intervals(root: Path) -> None:
     small = {"variant": "quick", "settings": ["repeats=10", "rounds=20"], "hosts": False}
     outcome = entry.validate(["hierarchy"], folder=root, progress=Progress(), seed=1, **small)
@@ -97,7 +97,7 @@ def test_nothing_changes_if_an_experiment_was_deleted(root: Path) -> None:
     ]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_publishing_other_claims_keeps_the_limits(root: Path) -> None:
     page = root / "docs/reference/verdicts.md"
     page.parent.mkdir(parents=True)
@@ -106,7 +106,7 @@ def test_publishing_other_claims_keeps_the_limits(root: Path) -> None:
     assert "kept" in page.read_text() and "stale" not in page.read_text()
 
 
-@pytest.mark.seeds
+@pytest.mark.thorough
 def test_publishing_the_limits_keeps_the_other_claims(root: Path) -> None:
     settings = ["repeats=10", "rounds=20"]
     outcome = entry.validate(

@@ -195,7 +195,7 @@ def test_unread_routes_are_a_problem_only_with_a_choice_of_paths(more, problems)
     assert ["the routes of h3" in problem for problem in found] == [True] * problems
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_no_host_of_a_random_network_vanishes_unnamed() -> None:
     rng = random.Random(1)
     for _ in range(300):

@@ -57,6 +57,7 @@ def load(tmp_path, monkeypatch):
     return ports_and_notices
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize("field", ["loss_ratio", "delay_ms", "rate_mbit"])
 def test_of_two_places_the_later_one_wins_and_a_line_says_so(load, field):

@@ -22,7 +22,7 @@ from topologies.formats.wiring_graph import convert
 from topologies.graph import Edge, Graph, Mesh, Router, Site, topology
 from topologies.model.core_setting import suggest_core
 
-pytestmark = pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
+pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
 
 TREE = "top-d1 top-d2 d1-a1 d1-a2 d2-a3 d2-a4"
 CITIES = "c1-a1 c1-a2 c2-a3 c2-a4 c3-a5 c3-a6"
@@ -59,7 +59,6 @@ def check_outlier(seed: int, write: Callable[..., Any], folder: Path) -> None:
     assert network_load(graph, "uniform", 2).core == pytest.approx(made.core_load("push", 2))
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("seed", range(20))
 def test_a_distant_subnet_does_not_move_the_core(seed: int, tmp_path: Path) -> None:
     check_outlier(seed, hierarchies.as_csv, tmp_path)

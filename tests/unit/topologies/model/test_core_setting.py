@@ -16,6 +16,8 @@ from topologies.formats.forwarding_hosts import find_forwarding_hosts
 from topologies.formats.wiring_graph import convert
 from topologies.graph import Edge, Graph, GraphError, Mesh, Router, topology
 
+pytestmark = pytest.mark.long
+
 
 @pytest.mark.parametrize("core", ["r0,r1", "r1, r0", "r0+r1", ["r0", "r1"], ("r1", "r0")])
 def test_several_routers_are_one_core(core: Any) -> None:
@@ -82,7 +84,6 @@ class TestNetworksOfMininet:
         assert cores_of(chain(tmp_path), "core=r1", name=str(file)) == [{"r1"}]
 
 
-@pytest.mark.long
 def test_a_users_own_parameter_called_core_is_an_axis(tmp_path: Path) -> None:
     (file := tmp_path / "mine.py").write_text(
         "from topologies import star\n"

@@ -61,6 +61,7 @@ def write_topology(folder, declaration):
     return [f"topology={file}", "nodes=4", "protocol=push"]
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("declaration", "typed", "values"),

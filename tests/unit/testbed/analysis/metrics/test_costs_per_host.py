@@ -9,6 +9,8 @@ from testbed.analysis import metrics
 from testbed.experiment.expect.bound import Bound
 from testbed.verdicts.bounds import censoring
 
+pytestmark = pytest.mark.long
+
 
 def simulate(folder, fault, **settings):
     """Runs 16 hosts, of which the fault affects 8."""
@@ -18,6 +20,7 @@ def simulate(folder, fault, **settings):
     return testbed.simulate(file, repeats=2, seed=1, **settings, **quiet)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("fault", "hosts"),
     [

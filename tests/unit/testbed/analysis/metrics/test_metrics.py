@@ -114,6 +114,7 @@ def test_per_run_keeps_the_rows_and_adds_the_metrics(tables: RunTables) -> None:
     assert "core_packets_per_round" not in frame
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("made", "computed"),

@@ -48,6 +48,7 @@ def flooded(tables, shape: str, delay_s: float):
     return delays, figures(delayed(tables, delays))
 
 
+@pytest.mark.thorough
 def test_the_protocol_for_comparison_delivers_everything(tables) -> None:
     assert metrics.load("maelstrom_valid").compute(tables).item() == 1
 

@@ -14,6 +14,8 @@ from testbed.records.tables import RunTables
 from testbed.summary.rows import cell_summary
 from tests import synthetic
 
+pytestmark = pytest.mark.long
+
 SECOND = 1_000_000_000
 DATA, ACK = 7, 8
 

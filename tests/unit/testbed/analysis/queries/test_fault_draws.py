@@ -23,6 +23,8 @@ from testbed.summary.answer import differences
 from testbed.summary.rows import cell_summary, figures
 from testbed.verdicts.bounds import thresholds
 
+pytestmark = pytest.mark.long
+
 LOAD = "core_packets_per_round"
 FILE = f"""
 [grid]
@@ -71,7 +73,6 @@ def test_clusters_with_equal_runs_are_single_trials(successes: int) -> None:
         assert getattr(clustered, method)(0.95) == pytest.approx(getattr(plain, method)(0.95))
 
 
-@pytest.mark.long
 def test_table_and_compare_have_the_scatter_of_draws(four_draws: RunTables) -> None:
     (row,) = cell_summary.summarize_cells(four_draws)
     for name, table in (("rounds_to_all", metrics.per_run), (LOAD, metrics.per_batch)):
@@ -115,7 +116,6 @@ def test_named_hosts_are_no_draw(four_draws: RunTables) -> None:
     assert fault_draws.count_shared(tables, tables.runs["run"]) == 0
 
 
-@pytest.mark.long
 def test_a_single_draw_has_no_interval_and_keeps_no_bound(tmp_path: Path) -> None:
     result = simulate_with_batches_of_real_time(tmp_path, 24)
     assert [result.summary[0][name]["low"] for name in ("rounds_to_all", LOAD)] == [None, None]
@@ -123,7 +123,7 @@ def test_a_single_draw_has_no_interval_and_keeps_no_bound(tmp_path: Path) -> Non
     assert "shared their random faults" in str(result.remarks)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_protocol_with_leaders_fails_as_often_as_one_of_them_is_dead(tmp_path: Path) -> None:
     (tmp_path / "leaders.py").write_text(LEADERS)
     result = simulate(
@@ -135,7 +135,6 @@ def test_a_protocol_with_leaders_fails_as_often_as_one_of_them_is_dead(tmp_path:
     assert thresholds.judge(result.tables)[0].verdict == "refuted"
 
 
-@pytest.mark.long
 def test_an_older_result_keeps_no_bound_by_shared_faults_and_has_no_repeat(tmp_path: Path) -> None:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(fault_draws, "are_shared", lambda _: False)
@@ -153,7 +152,6 @@ def test_an_older_result_keeps_no_bound_by_shared_faults_and_has_no_repeat(tmp_p
         )
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(("parent", "trials"), [("Push", 24), ("TopologyAware", 4)])
 def test_a_claim_counts_draws_unless_the_targets_are_uniform(tmp_path, parent, trials) -> None:
     path, module = tmp_path / "mine.py", "push" if parent == "Push" else "topology_aware"

@@ -49,6 +49,7 @@ def measured(name: str, settings: tuple[str, ...], stand_ins: dict[str, str]) ->
     return metrics.per_run(RunTables(manifest=manifest, health={}, **run.tables()))
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("protocol", SMALL)
 def test_a_copy_has_the_metrics_of_the_protocol(protocol: str, tmp_path: Path) -> None:
     name, *settings = SMALL[protocol]

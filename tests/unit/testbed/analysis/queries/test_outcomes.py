@@ -83,6 +83,7 @@ def test_a_thin_run_has_the_same_record(simulate: Simulate) -> None:
     )
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("run", ["", STREAM], ids=["single", "stream"])
 def test_only_a_default_horizon_grows(simulate: Simulate, run: str) -> None:
     grown = outcomes.tabulate_outcomes(simulate(run, FOREVER, "loss_ratio = 0.95"))

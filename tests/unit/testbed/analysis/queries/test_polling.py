@@ -62,6 +62,7 @@ def test_the_csv_file_keeps_the_warnings_on_its_figures(tmp_path: Path) -> None:
     assert (push.rounds_to_all_note, push.runs_note) == (mismatch, "")
 
 
+@pytest.mark.ci_cases(2)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("least", "most", "ask_s", "verdict"),
@@ -84,7 +85,7 @@ def test_a_bound_is_decided_only_if_the_wait_does_not_matter(least, most, ask_s,
     ] == pytest.approx(ask_s)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize(("ask_s", "verdict"), [(1e-4, "supported"), (0.5, "inconclusive")])
 def test_no_law_is_judged_by_times_that_are_mostly_a_wait(ask_s: float, verdict: str) -> None:
     tables = polled(synthetic.program(repeats=100), ask_s)

@@ -56,7 +56,7 @@ def test_a_proportion_has_the_exact_interval() -> None:
     assert high == pytest.approx(1 - 0.025 ** (1 / 100))
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @given(st.integers(0, 200), st.integers(0, 200), st.floats(0.5, 0.9999), st.floats(0, 1))
 def test_a_proportion_agrees_with_scipys_binomial_test(
     successes: int, failures: int, level: float, bound: float

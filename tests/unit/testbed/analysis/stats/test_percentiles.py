@@ -8,6 +8,8 @@ import pytest
 from testbed.analysis.stats import percentiles
 from testbed.experiment.expect.metric_traits import PERCENTILES
 
+pytestmark = pytest.mark.long
+
 HOSTS = 16
 
 

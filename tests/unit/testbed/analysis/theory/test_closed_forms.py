@@ -185,6 +185,7 @@ def test_feedback_residue_is_the_end_of_the_differential_equations() -> None:
     assert susceptible == pytest.approx(rumor.feedback_coin_residue(2), abs=1e-4)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(("receivers", "c2"), [(2, 1.5), (3, 2.0), (4, 3.0)])
 def test_expected_requests_match_a_grid_over_all_timers(receivers: int, c2: float) -> None:

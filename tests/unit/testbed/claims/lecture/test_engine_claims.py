@@ -151,6 +151,7 @@ def verdicts(name: str, engines: ModelSampler) -> dict[str, set[str]]:
     return found
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("name", MODELLED)
 def test_a_right_sample_gets_the_registered_verdict(name: str, right: ModelSampler) -> None:
     for row in claims.judge([name], [], None, right):

@@ -16,6 +16,8 @@ from testbed.verdicts.selection import Arm, select_dissemination_arms
 from testbed.verdicts.verdict import Verdict
 from tests import synthetic
 
+pytestmark = pytest.mark.long
+
 SIZES = (8, 16, 32, 64, 128)
 Floats = NDArray[np.float64]
 
@@ -30,7 +32,6 @@ def true() -> dict[str, Verdict]:
     return judged(protocols={"push": synthetic.push})
 
 
-@pytest.mark.long
 def test_push_is_supported_with_both_oracles_beside_it(true: dict[str, Verdict]) -> None:
     assert {part: v.verdict for part, v in true.items()} == {
         "form": "supported",

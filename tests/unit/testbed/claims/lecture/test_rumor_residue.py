@@ -36,12 +36,14 @@ def judged(tables: RunTables) -> dict[str, Verdict]:
     return {row.part: row for row in claims.judge(["C17"], [tables]) if row.part in FREE}
 
 
+@pytest.mark.thorough
 def test_the_fractions_of_the_equations_hold_in_free_timing() -> None:
     rows = judged(runs())
     assert {part: row.verdict for part, row in rows.items()} == dict.fromkeys(FREE, VERIFIED)
     assert all(row.runs == 240 for row in rows.values())
 
 
+@pytest.mark.thorough
 def test_blind_spreaders_are_not_judged_and_refute_the_claim_if_mislabelled() -> None:
     """Blind spreaders are no runs of the claim, and under its name they refute it."""
     blind = runs("protocol.rumor.feedback=false")
@@ -74,6 +76,7 @@ def test_a_rumor_that_never_misses_a_node_refutes_the_fractions() -> None:
     assert rows["free: constant"].reasons[0].startswith("none of 80 runs with k = 1")
 
 
+@pytest.mark.thorough
 def test_each_size_gets_its_own_verdict() -> None:
     tables = runs("nodes=128,160", "repeats=10")
     wrong = tables.runs["residue"].mask(tables.runs["nodes"] == 160, 0.5)

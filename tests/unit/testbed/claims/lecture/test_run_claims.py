@@ -30,6 +30,8 @@ from testbed.verdicts.selection import Arm
 from testbed.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED, Finding
 from tests.unit.testbed.claims.lecture.test_fault_claims import arm as free
 
+pytestmark = pytest.mark.long
+
 SIZES = {8: 300, 16: 200, 32: 150, 64: 100, 128: 80}
 LARGE = {**SIZES, 256: 60}
 

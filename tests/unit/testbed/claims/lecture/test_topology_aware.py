@@ -19,6 +19,8 @@ from testbed.summary.rows import cell_summary
 from testbed.verdicts.verdict import Verdict
 from tests import synthetic
 
+pytestmark = pytest.mark.long
+
 SIZES = (8, 16, 32, 64, 128)
 
 
@@ -36,7 +38,6 @@ def true(spread: RunTables) -> dict[str, Verdict]:
     return judged(synthetic.core_load(), spread, synthetic.latency((256,), 30))
 
 
-@pytest.mark.long
 def test_topology_aware_choice_is_supported(true: dict[str, Verdict]) -> None:
     assert {part: v.verdict for part, v in true.items()} == {
         "load: form": "supported",
@@ -58,7 +59,7 @@ def test_the_slowdown_is_predicted_by_the_reference(true: dict[str, Verdict]) ->
     assert true["time: constant"].predicted == pytest.approx(1.19, abs=0.03)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_choosing_uniformly_refutes_the_load_and_the_slowdown() -> None:
     always = {"push": synthetic.uniform_chance, "topology_aware": synthetic.uniform_chance}
     wrong = {"push": synthetic.push, "topology_aware": synthetic.push}
@@ -70,7 +71,6 @@ def test_choosing_uniformly_refutes_the_load_and_the_slowdown() -> None:
     assert found["time: constant"].verdict == "refuted"
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     "chance",
     [
@@ -85,7 +85,7 @@ def test_a_load_that_is_not_two_b_at_every_size_is_refuted(chance: Callable[[int
     assert found["load: constant"].verdict == "refuted"
 
 
-@pytest.mark.long
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("load", "verdict", "words"),
     [
@@ -106,7 +106,6 @@ def test_load_growth_is_judged_independently_of_its_constant(
     assert "O(1)" not in found["load: constant"].summary
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("load", "verdict"),
     [
@@ -122,7 +121,6 @@ def test_the_load_of_a_replacement_must_pass_the_growth_test(load, verdict: str)
     assert [row.verdict for row in rows if row.part == "load: form"] == [verdict]
 
 
-@pytest.mark.long
 def test_a_small_but_significant_rise_is_named_as_the_reason() -> None:
     """The printed interval excludes N^0.0144, so that cannot be the reason."""
     chances = {"topology_aware": lambda n: 2 / n * (1.006 if n == 256 else 1)}
@@ -152,7 +150,6 @@ def test_one_size_outside_the_interval_is_enough_to_withhold_support() -> None:
     assert judged(synthetic.core_load(chances=chances))["load: constant"].verdict != "supported"
 
 
-@pytest.mark.long
 def test_a_topology_aware_push_that_stops_is_refuted() -> None:
     wrong = {"push": synthetic.push, "topology_aware": synthetic.push_for_one_round}
     found = judged(synthetic.latency(SIZES, 60, protocols=wrong))
@@ -160,7 +157,7 @@ def test_a_topology_aware_push_that_stops_is_refuted() -> None:
     assert found["time: constant"].verdict == "inconclusive"
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_subnet_that_waits_too_long_is_refuted_in_the_constant() -> None:
     def waits(nodes: int, fan_out: int, rng: object) -> object:
         drawn = synthetic.topology_aware(nodes, fan_out, rng)  # type: ignore[arg-type]
@@ -195,7 +192,7 @@ def test_a_network_without_a_core_is_told_to_name_one() -> None:
     )
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_the_whole_family_is_judged_together(spread: RunTables) -> None:
     alone = judged(synthetic.core_load())["load: constant"]
     together = {(v.claim, v.part): v for v in claims.judge([], [synthetic.core_load(), spread])}[
@@ -204,7 +201,6 @@ def test_the_whole_family_is_judged_together(spread: RunTables) -> None:
     assert alone.level >= together.level
 
 
-@pytest.mark.long
 def test_a_report_of_each_first_copy_to_one_node_is_refuted(tmp_path: Path) -> None:
     """Saturated rounds have no first copies, so they cannot show this load."""
     source = registry.load("topology_aware").path.read_text(encoding="utf-8")
@@ -221,7 +217,7 @@ def test_a_report_of_each_first_copy_to_one_node_is_refuted(tmp_path: Path) -> N
     assert {row.part: row.verdict for row in rows}["load: while spreading"] == "refuted"
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize("first", [2, None])
 def test_a_subnet_that_stays_small_refutes_the_time(first: int | None, tmp_path: Path) -> None:
     """It waits about N/16 rounds. A small subnet that grows with the others does not."""
@@ -235,7 +231,6 @@ def test_a_subnet_that_stays_small_refutes_the_time(first: int | None, tmp_path:
     assert time.refutation.endswith("about N/16" if first else "")
 
 
-@pytest.mark.long
 def test_packets_that_are_lost_before_the_core_are_not_its_load(tmp_path: Path) -> None:
     settings = ["nodes=16", "loss_ratio=0.3", "loss=per_link"]
     loaded = experiment.load("latency", protocols=["topology_aware"], settings=settings, repeats=10)
@@ -248,7 +243,6 @@ def test_packets_that_are_lost_before_the_core_are_not_its_load(tmp_path: Path) 
     assert judged(tables)["load: while spreading"].measured == pytest.approx(counted, rel=0.15)
 
 
-@pytest.mark.long
 def test_runs_shorter_than_a_round_have_the_load_of_the_table(tmp_path: Path) -> None:
     loaded = experiment.load(
         "latency", protocols=["topology_aware"], settings=["nodes=6"], repeats=40
@@ -276,7 +270,6 @@ class AtOnce(topology_aware.TopologyAware):
 """
 
 
-@pytest.mark.long
 def test_a_multicast_that_is_over_within_a_round_has_its_load_in_that_round(tmp_path: Path) -> None:
     """A central sender's copies to the other subnet are N/2 packets at the core."""
     file = tmp_path / "at_once.py"

@@ -68,6 +68,7 @@ def with_k(change: Callable[[int], int], monkeypatch: pytest.MonkeyPatch) -> Non
     )
 
 
+@pytest.mark.thorough
 def test_a_node_with_one_child_too_many_refutes_the_load(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -76,12 +77,14 @@ def test_a_node_with_one_child_too_many_refutes_the_load(
     assert found == {DEPTH_RUNS: {SUPPORTED}, LOAD_RUNS: {REFUTED}, CUT_RUNS: {REFUTED}}
 
 
+@pytest.mark.thorough
 def test_a_chain_refutes_the_depth(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with_k(lambda k: 1, monkeypatch)
     found = verdicts(simulated(tmp_path))
     assert found == {DEPTH_RUNS: {REFUTED}, LOAD_RUNS: {SUPPORTED}, CUT_RUNS: {REFUTED}}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("below", [True, False])
 def test_one_node_more_or_less_that_is_cut_off_refutes_the_failure(
     below: bool, tables: RunTables

@@ -81,6 +81,7 @@ def find_row(limit: Limit, verdicts: Sequence[Verdict]) -> LimitResult:
     return next(row for row in summarize_limits(verdicts).rows if row.limit == limit)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize("name", BY_NAME)
 def test_a_limit_is_not_reproduced_without_its_condition(name: str, simulate: Simulate) -> None:
@@ -91,10 +92,11 @@ def test_a_limit_is_not_reproduced_without_its_condition(name: str, simulate: Si
     assert (row.status, status) == ("not reproduced", claim_standing.FAILED)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "name",
     [
-        pytest.param(name, marks=pytest.mark.long if place < 2 else pytest.mark.seeds)
+        pytest.param(name, marks=pytest.mark.long if place < 2 else pytest.mark.thorough)
         for place, name in enumerate(BY_NAME)
     ],
 )
@@ -150,7 +152,7 @@ def test_the_burst_model_matches_a_calculation_for_two_hosts() -> None:
     assert times.mean() == pytest.approx(0.5 + 10 / 2, abs=0.4)  # 3 standard errors
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_the_interval_of_40_runs_with_bursts_has_its_stated_coverage() -> None:
     curves = burst_loss.sample_infection_times(32, 2, 0.5, 10, 4000)
     truth, rng = estimate_rounds_to_one_missed(curves).value, np.random.default_rng(2)
@@ -266,7 +268,7 @@ def test_a_bug_in_a_measurement_is_not_reported_as_missing_runs(monkeypatch) -> 
         module.judge([], {})
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_the_hierarchy_remedy_has_the_calculated_loads(simulate: Simulate) -> None:
     size = ["rounds=100"]
     tables = [
@@ -307,7 +309,7 @@ def test_pull_is_faster_than_push_up_to_the_loss_that_its_remedy_states() -> Non
         assert (pull < push) == is_faster
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_the_page_of_a_simulated_validation_shows_the_remedies(tmp_path, monkeypatch) -> None:
     monkeypatch.chdir(tmp_path)
     few = ["--set", "repeats=2", "--set", "rounds=20"]

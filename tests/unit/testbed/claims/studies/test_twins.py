@@ -54,7 +54,7 @@ def test_twins_with_the_same_distribution_are_not_refuted() -> None:
         assert [(cell["nodes"], cell["twins"]) for cell in row.details] == [(16, 300), (32, 300)]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_enough_runs_of_one_distribution_support_equivalence() -> None:
     rows = judged(spread(8 * HOSTS, 3), spread(8 * HOSTS, 4))
     assert {row.verdict for row in rows} == {SUPPORTED}
@@ -79,7 +79,7 @@ def test_an_agent_that_skips_rounds_fails() -> None:
     assert sends.p_refute > 0.05  # as many datagrams as ever, later
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_times_a_little_longer_are_no_difference() -> None:
     mine, other = (spread(8 * HOSTS, seed) for seed in (3, 4))
     assert judged(mine, other, round_s=synthetic.ROUND_S / 1.02)[0].verdict == SUPPORTED
@@ -130,7 +130,7 @@ def test_each_part_is_a_check_with_a_margin_of_at_most_ten_percent(part: str) ->
     assert registered.margin.low >= 0.9 and registered.margin.high <= 1.1
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_hosts_that_do_not_wait_in_their_queues_fail(tmp_path: Path) -> None:
     def runs(seed: int, *settings: str) -> RunTables:
         loaded = experiment.load("twins_queues", settings=["nodes=8", *settings], repeats=12)

@@ -16,6 +16,7 @@ def news(*given, **named):
     return synthetic.with_settings(synthetic.news(*given, **named), run={"payload_bytes": 1200})
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(("saved", "verdict"), [(0.5, "supported"), (0.0, "refuted")])
 def test_check_must_keep_bytes_off_the_network(saved, verdict):
     found = {row.part: row for row in claims.judge(["usenet"], [news(saved=saved)])}
@@ -23,6 +24,7 @@ def test_check_must_keep_bytes_off_the_network(saved, verdict):
     assert found["CHECK"].measured == pytest.approx(1 - saved, abs=0.01)
 
 
+@pytest.mark.thorough
 def test_inn_is_judged_beside_the_small_server():
     small = news((4,), repeats=80)
     other = dataclasses.replace(small, runs=small.runs.assign(protocol="inn"))
@@ -34,6 +36,7 @@ def test_inn_is_judged_beside_the_small_server():
     }
 
 
+@pytest.mark.thorough
 def test_an_article_that_a_server_lacks_spoils_the_run():
     whole = news((4,), repeats=20)
     lost = whole.deliveries.query("run > 30 or host < 3")
@@ -50,6 +53,7 @@ def with_my_server():
     )
 
 
+@pytest.mark.thorough
 def test_a_program_in_place_of_the_small_server_is_judged():
     rows = claims.judge(["usenet"], [with_my_server()], {"nntp": "mine"})
     assert [(row.conditions["protocol"], row.verdict) for row in rows] == [
@@ -57,6 +61,7 @@ def test_a_program_in_place_of_the_small_server_is_judged():
     ] * 2
 
 
+@pytest.mark.thorough
 def test_a_claim_without_a_rule_for_programs_says_so():
     (row,) = claims.judge(["C3"], [with_my_server()], {"push": "mine"})
     assert row.verdict == "not run" and "the program mine" in row.reasons[0]

@@ -35,6 +35,7 @@ def test_each_result_keeps_its_own_thresholds(capsys):
         assert "For tight: rounds to all <= 0.1, in 95% of the runs push refuted met by 0" in text
 
 
+@pytest.mark.thorough
 def test_only_the_compared_configurations_have_verdicts(capsys):
     testbed.simulate("latency", fan_out=[1, 2, 3], expect="rounds_to_all <= 0.1", **SMALL)
     assert main(["compare", "fan_out=1", "fan_out=3", "--run", "latest"]) == 0
@@ -43,6 +44,7 @@ def test_only_the_compared_configurations_have_verdicts(capsys):
     assert text.count("refuted") == 2
 
 
+@pytest.mark.thorough
 def test_a_verdict_on_part_of_a_result_says_so(capsys):
     wide = SMALL | {"nodes": [16, 64]}
     testbed.simulate("latency", name="wide", expect="mean rounds_to_all <= 3.5", **wide)
@@ -52,6 +54,7 @@ def test_a_verdict_on_part_of_a_result_says_so(capsys):
     assert "For wide (compared configurations only): mean" in text and "For small: mean" in text
 
 
+@pytest.mark.thorough
 def test_a_validation_is_not_called_damaged(capsys):
     main(["validate", "C1", "--simulate", "--quick", "--seed", "1"])
     folder = "results/validation/latest"

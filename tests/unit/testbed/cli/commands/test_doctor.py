@@ -110,7 +110,7 @@ def needs(variant: str) -> set[str]:
     return {name for name, asks in found.items() if asks}
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_quick_validation_needs_only_loss_and_a_longer_one_all() -> None:
     assert needs("quick") == {doctor.BY_LOSS}
     assert needs("default") == set(doctor.WHOLE)

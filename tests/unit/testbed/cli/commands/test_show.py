@@ -99,6 +99,7 @@ def edit_cells(run_dir: Path, edit) -> None:
     (run_dir / "manifest.json").write_text(json.dumps(manifest))
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("case", CLAIMS)
 def test_a_later_claim_gets_the_same_verdict_as_one_stated_in_advance(case, monkeypatch) -> None:
     # Built-in claims take most of the time, and do not affect the user's claims.
@@ -114,6 +115,7 @@ def test_a_later_claim_gets_the_same_verdict_as_one_stated_in_advance(case, monk
         assert "timer" in str(later)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "line",
     [
@@ -149,6 +151,7 @@ def test_new_claims_replace_the_stored_ones_for_one_call(command) -> None:
     assert status == 2 and "--extend results/latency/" in error
 
 
+@pytest.mark.thorough
 def test_too_few_runs_give_the_command_that_decides_the_claim(command) -> None:
     command(f"simulate {SMALL}")
     status, text, _ = command("show --expect 'rounds_to_all <= 20 in 70% of the runs'")
@@ -181,6 +184,7 @@ def test_a_load_is_open_if_an_older_version_did_not_look_for_timers(released, co
     assert command(line)[0] == 0
 
 
+@pytest.mark.thorough
 def test_a_wrong_stored_verdict_does_not_decide_the_exit_status(command) -> None:
     command(f"simulate {SMALL} --expect 'rounds_to_all < 0.01'")
     file = Path("results/latency/latest/verdicts.json")
@@ -197,6 +201,7 @@ def test_a_wrong_stored_verdict_does_not_decide_the_exit_status(command) -> None
     assert file.read_bytes() == stored
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("name", ["page.html", "table.md"])
 def test_a_report_shows_the_claims_that_were_stated_later(command, name) -> None:
     command(f"simulate {SMALL} --expect 'median rounds_to_all <= 54.5'")
@@ -204,6 +209,7 @@ def test_a_report_shows_the_claims_that_were_stated_later(command, name) -> None
     assert "= 0.125" in text and "= 54.5, in" not in text and "stated after the runs" in text
 
 
+@pytest.mark.thorough
 def test_the_claims_of_an_interrupted_run_stay_open(command, monkeypatch) -> None:
     def interrupt(*_) -> None:
         raise KeyboardInterrupt
@@ -259,6 +265,7 @@ def test_show_needs_no_write_access_and_executes_no_stored_code(tmp_path: Path) 
     assert not (tmp_path / "executed").exists()
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("line", ["report {0}", "compare {0} {0}"])
 def test_a_dash_writes_the_page_to_standard_output(line: str, released, command) -> None:
     status, text, _ = command(f"{line.format(OLD_SIMULATION)} --output -")

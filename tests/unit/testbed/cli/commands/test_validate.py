@@ -43,6 +43,7 @@ def test_hosts_can_be_insisted_on(tmp_path: Path, capfd: pytest.CaptureFixture[s
     assert capfd.readouterr().err == f"testbed: {REFUSED}\n"
 
 
+@pytest.mark.thorough
 @pytest.mark.usefixtures("no_plots")
 def test_simulations_can_be_asked_for_where_hosts_could_run(tmp_path, capfd, monkeypatch) -> None:
     monkeypatch.setattr(abilities, "obstacle", lambda: None)

@@ -8,6 +8,8 @@ from testbed.experiment.expect import claim_parser, expectations, formulas
 from testbed.experiment.expect.bound import Bound, format_expect_argument
 from testbed.summary.rows import wording
 
+pytestmark = pytest.mark.long
+
 SETTINGS = {"nodes": 16, "fan_out": 3, "k": 5, "access.delay_ms": 2, "timing": "sync", "on": True}
 QUIET = {"seed": 1, "plots": False, "progress": False}
 

@@ -130,7 +130,7 @@ def test_a_fault_that_can_never_happen_is_a_warning(when: dict[str, Any], happen
         checked()
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_simulation_that_ends_before_its_fault_runs_and_says_so(tmp_path: Path) -> None:
     words = "simulate nak_implosion --set nodes=6 --set messages=4 --set concurrent=1 --repeats 1"
     command = [sys.executable, "-m", "testbed", *words.split(), "--no-plots", "--results", tmp_path]

@@ -14,6 +14,8 @@ from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner import simulation
 
+pytestmark = pytest.mark.long
+
 FILE = """
 [grid]
 nodes = 8

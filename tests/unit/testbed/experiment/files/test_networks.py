@@ -16,6 +16,8 @@ from testbed.errors import UsageError
 from testbed.experiment.files import networks
 from topologies import GraphError, catalog
 
+pytestmark = pytest.mark.long
+
 MATRIX = "rtt_ms,north,east,south\nnorth,2,40.5,100\neast,42,4,40\nsouth,100,40,\n"
 SHADOW = """graph [
   node [ id 0 label "west" host_bandwidth_up "50 Mbit" host_bandwidth_down "1000 Kibit" ]
@@ -231,7 +233,6 @@ def test_a_file_of_a_variant_is_found_beside_its_experiment(tmp_path, tables):
     assert [subnet.router for subnet in graph.subnets] == ["B"]
 
 
-@pytest.mark.long
 def test_a_networkx_graph_is_a_topology(tmp_path):
     grid = nx.grid_2d_graph(2, 2)
     nx.set_edge_attributes(grid, 3, "delay_ms")
@@ -589,7 +590,6 @@ def test_parallel_links_may_differ_only_in_their_delay(read, suffix):
             read(suffix, write_links(suffix, slow, ("a", "b", {**fast, field: 0.1})))
 
 
-@pytest.mark.long
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
 def test_a_result_keeps_the_assumptions_and_needs_no_file(tmp_path):
     (tmp_path / "zoo.gml").write_text(ZOO)

@@ -34,7 +34,7 @@ read_once = cache(lambda: read("late.txt"))
 FILES = {"mine.py": PROTOCOL, "knobs.py": KNOBS, "keep.txt": "1", "late.txt": "1"}
 FILES |= {"shapes.py": "from kit import sizes", "kit/__init__.py": "", "kit/sizes.py": "SIZE = 1"}
 
-pytestmark = pytest.mark.filterwarnings("error::testbed.errors.Notice")
+pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("error::testbed.errors.Notice")]
 
 
 @pytest.fixture(autouse=True)
@@ -139,7 +139,6 @@ def test_edited_data_are_rejected_until_the_user_reloads_a_module_with_a_set_var
     assert not load().stale_data
 
 
-@pytest.mark.long
 def test_cached_data_that_were_edited_are_read_again_or_rejected():
     options = {"protocols": "./mine.py", "nodes": 4, "plots": False, "progress": False}
     testbed.simulate("latency", repeats=1, **options)
@@ -152,7 +151,6 @@ def test_cached_data_that_were_edited_are_read_again_or_rejected():
         testbed.simulate("latency", repeats=1, **options)
 
 
-@pytest.mark.long
 def test_data_that_were_edited_during_the_runs_are_named_and_not_pooled(monkeypatch):
     options = {"protocols": "./mine.py", "nodes": 4, "plots": False, "progress": False}
     add_opened = Sources.add_opened_in_runs
@@ -251,7 +249,6 @@ def test_emulation_rejects_a_variable_that_its_agents_would_not_see(statement):
         emulate(loaded, seed=1, folder=Path("results"), progress=None)
 
 
-@pytest.mark.long
 def test_variables_that_imports_and_runs_change_do_not_prevent_emulation():
     Path("shapes.py").write_text(SHAPES)
     counting = "def draw(self):\n        shapes.CACHE[len(shapes.CACHE)] = 1"
@@ -324,7 +321,7 @@ def sweep(resume=False):
     return len([*Path("results/sweeps").glob("latency-*")])
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_set_variable_makes_another_sweep_and_a_counter_does_not():
     Path("knobs.py").write_text(
         "KEEP, CALLS = 1, []\ndef read_once(): CALLS.append(0); return KEEP"
@@ -334,7 +331,7 @@ def test_a_set_variable_makes_another_sweep_and_a_counter_does_not():
     assert sweep() == 2
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_one_process_continues_a_sweep_until_its_modules_data_are_edited():
     assert (sweep(), sweep()) == (1, 1)
     Path("late.txt").write_text("2")
@@ -344,7 +341,6 @@ def test_one_process_continues_a_sweep_until_its_modules_data_are_edited():
         assert sweep() == 2
 
 
-@pytest.mark.long
 def test_an_extension_rejects_a_variable_with_another_value():
     options = {"protocols": "./mine.py", "nodes": 4, "plots": False, "progress": False}
     testbed.simulate("latency", repeats=1, **options)
@@ -364,7 +360,6 @@ def test_an_edit_renews_a_module_that_is_imported_by_its_name():
     assert sys.modules["kit.sizes"].SIZE == 2
 
 
-@pytest.mark.long
 def test_a_sweep_is_not_continued_after_an_edit_of_a_module_that_is_imported_by_its_name():
     Path("shapes.py").write_text("")
     Path("knobs.py").write_text("def read_once(): return __import__('kit.sizes').sizes.SIZE")
@@ -376,7 +371,6 @@ def test_a_sweep_is_not_continued_after_an_edit_of_a_module_that_is_imported_by_
         assert sweep() == 2
 
 
-@pytest.mark.long
 def test_an_edit_reaches_a_topology_whose_module_the_caller_has_imported():
     Path("net.py").write_text(
         "from kit import sizes\nfrom mininet.topo import SingleSwitchTopo\n"

@@ -13,6 +13,8 @@ from testbed.experiment import Cell
 from testbed.experiment.plan.batches import Batch, batches
 from testbed.runner.validation import plans
 
+pytestmark = pytest.mark.long
+
 FILE = """
 [grid]
 nodes = 8

@@ -51,6 +51,7 @@ def write(folder: Path, first_copy: str = "", targets: str = "[near, *gateway]")
     return str(folder / "mine.py")
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("code", "settings", "places"),
@@ -105,7 +106,7 @@ def judge(folder: Path, protocol: str, *claims: str, **settings) -> list[tuple[s
     return [(each.verdict, " ".join(each.reasons)) for each in stored]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_first_copies_let_only_an_upper_bound_be_broken_and_none_be_kept(tmp_path: Path) -> None:
     protocol = write(tmp_path, "Send(far, message)")
     peak = "core_peak_mbit_per_second"
@@ -116,7 +117,7 @@ def test_first_copies_let_only_an_upper_bound_be_broken_and_none_be_kept(tmp_pat
     assert all("first copies" in reason for _, reason in verdicts[:4])
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_first_copies_cast_doubt_only_on_the_load_that_they_add_to(tmp_path: Path) -> None:
     claims = f"{LOAD} <= 9", "busiest_router_packets_per_round <= 99"
     core, router = judge(tmp_path, write(tmp_path, "Send(me ^ 1, message)"), *claims)
@@ -137,7 +138,7 @@ def test_a_load_of_zero_keeps_no_bound_and_reopens_an_older_broken_one(tmp_path:
     assert [each.verdict for each in verdicts if each.claim == BOUND] == ["inconclusive"] * 2
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_the_printed_command_refutes_a_law_by_first_copies(tmp_path, monkeypatch, capfd) -> None:
     monkeypatch.chdir(tmp_path)
     write(tmp_path, "Send(far, message)")

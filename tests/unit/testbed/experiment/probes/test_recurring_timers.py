@@ -225,6 +225,7 @@ def test_runs_follow_the_round_that_hosts_choose(tmp_path: Path, period, rounds)
     assert saturation.plan_runs(cell, 1, in_real_time=True, round_s=0.1) == (3, rounds)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("period_s", "settings", "virtual", "real"),
@@ -260,7 +261,7 @@ def test_several_timers_get_a_common_multiple_if_it_is_allowed() -> None:
     assert [fit_periods(100, timers, 1, most) for most in (1000, 150, 110)] == [180, 120, 100]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize("first_s", [30, "30 + 30 * self.rng.random()", 100])
 def test_the_load_is_that_of_the_long_run(tmp_path: Path, first_s) -> None:
     result = simulate(tmp_path, {"start": after(first_s)}, core_delay_ms=20)
@@ -269,6 +270,7 @@ def test_the_load_is_that_of_the_long_run(tmp_path: Path, first_s) -> None:
     assert [each.verdict for each in result.verdicts] == ["refuted"]
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("code", "settings", "period", "remedy"),
@@ -288,7 +290,7 @@ def test_a_biased_load_keeps_no_bound(tmp_path: Path, code, settings, period, re
     assert result.report(tmp_path / "screen.txt").read_text().count('"sync"') == 1
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_compare_tests_no_biased_load(tmp_path: Path) -> None:
     biased, whole = (simulate(tmp_path, {}, rounds=rounds) for rounds in (100, 120))
     found = testbed.compare(biased, whole)
@@ -298,6 +300,7 @@ def test_compare_tests_no_biased_load(tmp_path: Path) -> None:
     assert set(loads) == {("open", "a slow timer makes the measured load unreliable")}
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("linger", "text"), [(0, 'the timer "sync" fires every 20 rounds'), (25, "")]
@@ -307,7 +310,7 @@ def test_a_spread_may_end_before_a_timer_fires(tmp_path: Path, linger, text) -> 
     assert find_unfired_timer(result.tables, 0) == text
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_an_extension_has_whole_periods_too(tmp_path: Path) -> None:
     stored = simulate(tmp_path, {})
     more = {"repeats": 3, "nodes": [4, 8], "results": tmp_path, "plots": False}

@@ -97,7 +97,7 @@ def test_a_usage_error_replaces_the_last_report(tmp_path):
     assert problems(path) == ["error"] and ElementTree.parse(path).getroot().get("time")
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_bounds_do_not_judge_the_protocol_beside_a_program(tmp_path):
     file, path = tmp_path / "bounded.toml", tmp_path / "junit.xml"
     file.write_text(BOUNDED)

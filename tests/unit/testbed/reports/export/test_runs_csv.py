@@ -42,6 +42,7 @@ def assert_means_agree(folder: Path, *keys: str) -> None:
         assert [*runs[name].mean()] == pytest.approx([*table[f"{name}_mean"]])
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("experiment", ["latency", "core_load"])
 def test_the_runs_have_the_means_of_the_table(tmp_path: Path, experiment: str) -> None:
     folder = simulate(tmp_path, "nodes=4,8", "fan_out=1,3", "repeats=3", experiment=experiment)
@@ -55,7 +56,6 @@ def test_a_sweep_has_the_runs_of_each_trial(tmp_path: Path) -> None:
     assert_means_agree(plan.parent, "fan_out")
 
 
-@pytest.mark.short
 def test_the_command_exports_the_chosen_metrics_of_an_old_result(
     tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:

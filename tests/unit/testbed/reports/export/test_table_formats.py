@@ -60,6 +60,7 @@ def test_latex_has_each_row_once_across_page_breaks() -> None:
     assert [*map(int, re.findall(r"& (\d+) & 4\.0", text))] == fan_outs
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize("nodes", ["8", "8,16"])
 def test_files_have_the_table_and_the_faults_of_the_screen(
@@ -83,7 +84,7 @@ def test_files_have_the_table_and_the_faults_of_the_screen(
         assert re.search(r"of 3 simulated runs with .*fan-out 2", " ".join(each.split()))
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_stored_sweep_and_validation_have_their_tables(tmp_path: Path) -> None:
     shutil.copytree(Path(__file__).parents[4] / "data/format2", results := tmp_path / "results")
     sweep = testbed.load(next((results / "sweeps").iterdir()))

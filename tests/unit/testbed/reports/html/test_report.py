@@ -103,7 +103,7 @@ def test_a_validation_whose_runs_are_gone_still_shows_its_verdicts(stored: Path,
     assert re.search(r"Some runs are not shown: \S*core_load\S* missing", page.text)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_further_runs_of_an_experiment_are_named_apart(stored: Path) -> None:
     (path,) = (stored / "validation").glob("2*/manifest.json")
     assert "further runs" not in Page(html.write(path.parent).read_text()).text
@@ -241,6 +241,7 @@ def test_a_browser_runs_the_script_that_the_page_allows(stored: Path) -> None:
     assert '<body class="presenting">' in shown.stdout
 
 
+@pytest.mark.thorough
 @pytest.mark.browser
 def test_arrow_keys_move_through_time_and_the_numbers_agree(stored: Path) -> None:
     with chromium.opened(f"file://{html.write(stored / SIMULATED)}", stored / "browser") as page:
@@ -261,6 +262,7 @@ def test_arrow_keys_move_through_time_and_the_numbers_agree(stored: Path) -> Non
     assert not found["open"]
 
 
+@pytest.mark.thorough
 @pytest.mark.browser
 def test_a_validation_opens_with_two_maps_of_three_levels_side_by_side(tmp_path: Path) -> None:
     small = {"rounds": 10, "repeats": 3, "seed": 1, "results": tmp_path}
@@ -278,6 +280,7 @@ def test_a_validation_opens_with_two_maps_of_three_levels_side_by_side(tmp_path:
     assert routers == (21, 21) and tops[0] == tops[1] and presented == 1
 
 
+@pytest.mark.thorough
 @pytest.mark.browser
 @pytest.mark.parametrize("subnets", [2, 5])
 def test_the_counts_of_links_do_not_overlap(tmp_path: Path, subnets: int) -> None:

@@ -85,6 +85,7 @@ def test_an_answer_that_an_earlier_version_kept_is_worded_anew(home: ResultsServ
     assert "Push reached everybody." not in get(home, "/")[1]
 
 
+@pytest.mark.thorough
 def test_a_run_and_a_comparison_open_from_the_list(home: ResultsServer) -> None:
     assert "<h1>The effects of network size" in get(home, f"/run/{RUN}")[1]
     status, text = get(home, f"/compare?run={RUN}&run={OTHER}")
@@ -226,6 +227,7 @@ def test_the_list_and_the_page_follow_a_sweep(home: ResultsServer, tmp_path: Pat
     assert (read_news()["changing"][SWEEP], read_news()["under_way"]) == ("complete", [])
 
 
+@pytest.mark.thorough
 @pytest.mark.browser
 def test_a_click_shows_a_plot_in_its_full_size(home: ResultsServer) -> None:
     address = home.address.replace("/?", f"/run/{RUN}?")
@@ -238,6 +240,7 @@ def test_a_click_shows_a_plot_in_its_full_size(home: ResultsServer) -> None:
     assert small == again < large == full
 
 
+@pytest.mark.thorough
 def test_text_of_users_stays_text(home: ResultsServer) -> None:
     run_directory.store_headline(home.folder / RUN, EVIL)
     (home.folder / RUN).rename(home.folder / "latency" / "<img src=x onerror=alert(1)>")

@@ -35,6 +35,7 @@ def words(tmp_path, monkeypatch):
     return drawn
 
 
+@pytest.mark.ci_cases(4)
 @pytest.mark.parametrize(
     ("given", "applies"),
     [
@@ -55,6 +56,7 @@ def test_the_formulas_of_the_core_are_for_two_subnets(words, given, applies):
     assert ("lost before the core" in said) == (given is LOSSY)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("plot", [infection_curve, dissemination_time, reliability])
 def test_a_lossy_link_is_stated_and_has_no_prediction(words, plot):
     name = "reliability" if plot is reliability else "latency"
@@ -63,18 +65,21 @@ def test_a_lossy_link_is_stated_and_has_no_prediction(words, plot):
     assert "predict" not in said and "model" not in said
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(("topology", "applies"), [("star", True), ("hierarchy", False)])
 def test_the_reference_has_one_level_of_subnets(words, topology, applies):
     given = {"protocols": "topology_aware", "topology": topology, "nodes": 8, "repeats": 2}
     assert ("predicted" in words(infection_curve, "latency", **given)) == applies
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("horizon", "fitted"), [({}, True), ({"horizon_rounds": 30}, False)])
 def test_no_line_is_fitted_to_the_fast_runs_alone(words, horizon, fitted):
     given = {"protocols": "push", "nodes": [4, 8, 16, 32, 64], "repeats": 10, "loss_ratio": 0.9}
     assert ("fitted:" in words(dissemination_time, "latency", **given, **horizon)) == fitted
 
 
+@pytest.mark.ci_cases(2)
 @pytest.mark.parametrize(
     ("law", "fitted"),
     [(math.log, True), (math.sqrt, False), (float, False), (lambda n: 1 + n * n / 100, False)],
@@ -100,6 +105,7 @@ def test_panels_are_in_the_order_of_their_fan_out(words):
     assert said.index("fan-out 1:") < said.index("fan-out 5:") < said.index("fan-out 12:")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("loss", "drawn"), [(0, True), (0.2, False)])
 def test_a_plot_that_says_nothing_is_lost_has_no_lossy_links(tmp_path, loss, drawn):
     given = {"nodes": [4, 8], "repeats": 2, "link_loss_ratio": loss, "results": tmp_path}
@@ -107,6 +113,7 @@ def test_a_plot_that_says_nothing_is_lost_has_no_lossy_links(tmp_path, loss, dra
     assert (ack_implosion.draw([result.tables]) is not None) == drawn
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("name", "given"),
     [

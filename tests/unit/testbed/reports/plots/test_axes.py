@@ -21,6 +21,8 @@ from testbed.reports.plots.style import theme
 from testbed.reports.plots.view import make_file_name
 from tests.unit.testbed.reports.plots import legibility
 
+pytestmark = pytest.mark.long
+
 LOAD, TIME = "core_packets_per_round", "rounds_to_all"
 EVEN, DOUBLING = [20, 40, 60, 80, 100], [8, 16, 32, 64]
 
@@ -80,7 +82,7 @@ def test_growth_is_a_straight_line_unless_the_user_sets_the_scales(
     assert all(axes.viewLim.contains(*point) for point in axes.lines[0].get_xydata())
 
 
-@pytest.mark.long
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("sizes", [[2**k for k in range(3, 14)], [*range(100, 1300, 100)], EVEN])
 def test_every_size_has_a_label_in_one_column(result: testbed.Result, sizes: list[int]) -> None:
     with theme.use_size("column"):
@@ -131,7 +133,6 @@ def test_a_logarithmic_axis_reports_zero_and_rejects_less(result: testbed.Result
         draw_growth(result, DOUBLING, [lambda n: n - 20], yscale="log")
 
 
-@pytest.mark.long
 @pytest.mark.filterwarnings("ignore:.*cannot show 0")
 @pytest.mark.parametrize(
     "plot", [{"y": TIME}, {"y": TIME, "x": LOAD}, {"name": "infection_curve", "hue": "protocol"}]
@@ -169,14 +170,12 @@ def test_an_option_that_cannot_apply_is_rejected(
         result.plot(**options)
 
 
-@pytest.mark.long
 def test_a_file_name_in_place_of_a_plot_is_written(result: testbed.Result, tmp_path: Path) -> None:
     result.plot(str(tmp_path / "one.svg"), y=TIME)
     assert main(["plot", str(result.run_dir), str(tmp_path / "two.svg"), "--y", TIME]) == 0
     assert (tmp_path / "one.svg").read_text() == (tmp_path / "two.svg").read_text()
 
 
-@pytest.mark.long
 def test_a_figure_for_a_paper_comes_with_its_caption(
     result: testbed.Result, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -188,7 +187,7 @@ def test_a_figure_for_a_paper_comes_with_its_caption(
     assert result.plot(y=TIME, size="column").caption == caption
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_other_results_and_scales_get_files_of_their_own(tmp_path: Path) -> None:
     tiny = {"protocols": "pull", "nodes": 4, "repeats": 1}
     first, *unnamed = (simulate(tmp_path, seed=seed, **tiny).run_dir for seed in (1, 2, 3))
@@ -202,7 +201,7 @@ def test_other_results_and_scales_get_files_of_their_own(tmp_path: Path) -> None
     assert len(names) == 5 and names > {f"{TIME}_with_b", f"{TIME}_with_c", f"{TIME}_xscale_log"}
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_comparison_is_also_saved_under_its_short_file_name(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -223,7 +222,7 @@ def test_a_comparison_is_also_saved_under_its_short_file_name(
     assert len(contents) == 6 and all(file.read_bytes() == old for file, old in contents.items())
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_named_plot_of_several_results_keeps_its_short_file_name(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

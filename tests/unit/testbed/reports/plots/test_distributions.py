@@ -8,6 +8,8 @@ import testbed
 from testbed.cli.app import main
 from testbed.reports.plots import plotted_values
 
+pytestmark = pytest.mark.long
+
 
 def simulate(folder, **settings):
     settings = {"protocol": "push", "nodes": 8, "repeats": 12} | settings

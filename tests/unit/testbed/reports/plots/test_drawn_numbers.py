@@ -31,6 +31,8 @@ from tests import synthetic
 from tests.plain_epidemic import Epidemic
 from tests.unit.testbed.reports.plots.small_runs import Runs, on_hosts
 
+pytestmark = pytest.mark.long
+
 STUDENT_T = {3: 4.30265273, 6: 2.57058184, 12: 2.20098516, 30: 2.04522964}
 """For a 95% interval, by the number of runs."""
 HALF_WIDTH = STUDENT_T[3] / math.sqrt(3)
@@ -105,7 +107,7 @@ def test_dissemination_time_draws_runs_means_and_prediction() -> None:
     assert predicted[:2] == approx(np.array([(2, 1 / 2), (3, 5 / 6)]), abs=SAMPLED)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_simulated_means_are_drawn_only_beyond_the_emulated_sizes(tmp_path) -> None:
     simulate, settings = Runs(tmp_path), ("protocol=push", "repeats=3")
     emulated = on_hosts(simulate("latency", *settings, "nodes=4,6,8"))
@@ -128,7 +130,7 @@ def test_simulated_means_are_drawn_only_beyond_the_emulated_sizes(tmp_path) -> N
     assert [len(each) for each in bars(axes)] == [3, 3]  # other conditions are another series
 
 
-@pytest.mark.long
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("law", "entry"),
     [
@@ -148,7 +150,6 @@ def test_the_legend_states_the_measured_growth_rate(law, entry) -> None:
     assert legend(axes)[0] == entry
 
 
-@pytest.mark.long
 def test_the_file_of_core_loads_has_the_prediction_for_each_kind_of_evidence(tmp_path) -> None:
     simulated = Runs(tmp_path)("core_load", "protocol=push", "nodes=4,8", "repeats=2")
     (axes,) = panels(core_load, on_hosts(simulated), simulated)
@@ -166,7 +167,6 @@ def test_a_size_that_ran_twice_is_one_point_with_the_interval_of_all_runs() -> N
     assert [*plotted_values.read_table(axes.figure)["n"]] == [3, 3, 6]
 
 
-@pytest.mark.long
 def test_stopped_runs_of_one_directory_make_the_pooled_point_a_lower_bound(tmp_path) -> None:
     settings = "protocol=push", "nodes=4,6,16", "repeats=10", "horizon_rounds=3"
     one = Runs(tmp_path)("latency", *settings)
@@ -214,7 +214,7 @@ def test_half_the_packets_die_draws_means_and_twice_the_time_without_loss() -> N
     assert lines(axes, "curve") == [approx(np.array([(4, 6), (8, 8)]))]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_half_the_nodes_die_draws_means_and_half_the_group_with_loss(tmp_path) -> None:
     """Two hosts with 50% loss and the fan-out 2: a round fails with the chance 1/4, so the second
     host waits 1/2 + 1/3 rounds."""
@@ -238,7 +238,6 @@ def test_half_the_nodes_die_draws_means_and_half_the_group_with_loss(tmp_path) -
     assert clean[["nodes", "predicted"]].to_numpy() == approx(lines(axes, "curve")[-1])
 
 
-@pytest.mark.long
 def test_half_the_nodes_die_draws_the_runs_without_failures_and_states_the_claims_factor(
     tmp_path,
 ) -> None:
@@ -254,7 +253,6 @@ def test_half_the_nodes_die_draws_the_runs_without_failures_and_states_the_claim
     assert f"takes {factor:.1f} times as many rounds" in theme.captions[axes.figure]
 
 
-@pytest.mark.long
 def test_interior_node_dies_draws_each_delivery_and_the_lost_subtree(tmp_path) -> None:
     """In a binary tree of 8 hosts, 3 are below the source's first child. It dies at 0.55 s, after
     three of ten multicasts, which are 0.2 s apart. A delivery takes 10 to 150 ms."""
@@ -275,7 +273,6 @@ def test_interior_node_dies_draws_each_delivery_and_the_lost_subtree(tmp_path) -
     assert "predicted: 3 hosts cut off" in " ".join(note.split())
 
 
-@pytest.mark.long
 def test_overview_draws_means_intervals_and_predictions(tmp_path) -> None:
     """Of two hosts, the source sends one packet a round, the first after 1/2 round. With 20% loss,
     1/4 of a round is lost on average. The core counts each packet."""
@@ -296,7 +293,6 @@ def test_overview_draws_means_intervals_and_predictions(tmp_path) -> None:
     assert lines(time)[1][:, 1] == approx([1 / 2 + 1 / 9, 1 / 2 + 1 / 4], abs=SAMPLED)
 
 
-@pytest.mark.long
 def test_overview_predicts_the_load_while_the_rumor_spreads(tmp_path) -> None:
     """Of two hosts, the source loses k packets with the chance (1 - p) p^k. It then has sent k + 1
     in k to k + 1 rounds, so (k + 1) ln(1 + 1/k) a round. For k = 0, the run counts as one round."""
@@ -310,7 +306,7 @@ def test_overview_predicts_the_load_while_the_rumor_spreads(tmp_path) -> None:
     assert topology_aware[:, 1] == approx(expected, abs=SAMPLED)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_topology_aware_gossip_is_drawn_with_its_own_prediction(tmp_path) -> None:
     """Its time has no formula, so the protocol's own runs give the expected values. Push would
     take 0.6 rounds less."""

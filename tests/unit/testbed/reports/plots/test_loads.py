@@ -13,6 +13,8 @@ from testbed.reports.plots import View, plotted_values
 from testbed.reports.plots.standard import overview
 from tests.unit.testbed.summary.rows.test_run_loads import CHAIN, LOAD
 
+pytestmark = pytest.mark.long
+
 
 def drawn(result: testbed.Result, view: View) -> tuple[pd.DataFrame, str]:
     """The numbers of the plot, and the label of its first y axis."""
@@ -35,7 +37,7 @@ def hierarchy(tmp_path_factory: pytest.TempPathFactory) -> testbed.Result:
     )
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_each_router_has_a_line_with_its_count_and_its_prediction(hierarchy) -> None:
     points, label = drawn(hierarchy, View(hue="router"))
     assert label.endswith("while all hosts gossip")
@@ -46,7 +48,6 @@ def test_each_router_has_a_line_with_its_count_and_its_prediction(hierarchy) -> 
     assert_predicted(points)
 
 
-@pytest.mark.long
 def test_the_levels_of_a_tree_add_up_to_all_routers(hierarchy) -> None:
     points, _ = drawn(hierarchy, View(hue="level"))
     assert {*points["level"]} == {"0 (core)", "1", "2"}
@@ -54,7 +55,6 @@ def test_the_levels_of_a_tree_add_up_to_all_routers(hierarchy) -> None:
     assert_predicted(points)
 
 
-@pytest.mark.long
 def test_a_level_is_labelled_as_a_total_with_its_number_of_routers(hierarchy) -> None:
     [axes] = hierarchy.plot(x="level", where={"nodes": 8}).axes
     assert axes.get_xlabel().startswith("total router load")
@@ -67,7 +67,6 @@ def test_only_a_load_is_divided(hierarchy) -> None:
         drawn(hierarchy, View(y=("traffic",), hue="router"))
 
 
-@pytest.mark.long
 def test_two_cores_in_series_have_a_line_each_and_count_once_as_a_level(tmp_path: Path) -> None:
     (tmp_path / "in_series.py").write_text(CHAIN)
     settings = [f"topology={tmp_path}/in_series.py", "nodes=8", "repeats=30"]
@@ -81,7 +80,7 @@ def test_two_cores_in_series_have_a_line_each_and_count_once_as_a_level(tmp_path
     assert_predicted(levels)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_the_load_while_the_rumor_spreads_is_predicted(tmp_path: Path) -> None:
     settings = ["nodes=8", "loss_ratio=0,0.4", "repeats=300"]
     result = testbed.simulate("latency", settings=settings, seed=1, plots=False, results=tmp_path)

@@ -31,6 +31,7 @@ def test_names_stay_text_in_a_users_axes_and_the_users_formulas_stay(tmp_path):
         assert formula.get_parse_math()
 
 
+@pytest.mark.thorough
 def test_the_numbers_have_no_column_for_a_network_that_only_follows_the_loss(tmp_path):
     (tmp_path / "line.csv").write_text(LINE)
     settings = ["--set", f"topology={tmp_path}/line.csv", "--set", "nodes=6"]

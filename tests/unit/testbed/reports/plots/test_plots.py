@@ -158,6 +158,7 @@ def figure_of(name: str, tables: list[RunTables]) -> Figure:
     return figures_of(name, tables)[0]
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.short
 @pytest.mark.parametrize(
     ("name", "said"),
@@ -218,6 +219,7 @@ def drawn(
     return dict(zip(files, figures, strict=True))
 
 
+@pytest.mark.ci_cases(3)
 def test_plots_are_written_as_png_and_svg_and_all_text_can_be_read(
     drawn: dict[Path, Figure],
 ) -> None:
@@ -335,6 +337,7 @@ def test_runs_that_never_reached_everyone_are_drawn_and_counted(tables: list[Run
     assert plots.load("infection_curve").draw([broken]) is not None
 
 
+@pytest.mark.thorough
 def test_hosts_cut_off_by_a_dead_node_match_the_prediction(
     simulated: dict[str, list[RunTables]],
 ) -> None:

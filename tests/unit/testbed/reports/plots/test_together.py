@@ -74,6 +74,7 @@ def labels(figure: Figure) -> list[str]:
     ]
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("name", "settings"),
     [
@@ -127,6 +128,7 @@ def test_the_central_sender_dies_between_its_copies_and_some_deliver_the_last(ru
     assert [text.get_text() for text in figure.axes[0].texts] == ["last: 32%"]
 
 
+@pytest.mark.thorough
 def test_a_panel_is_of_one_tree_and_one_time_of_the_kill(runs: Runs) -> None:
     settings = (*INTERIOR, "k=2,3", "faults.0.at_s=0.35,0.55")
     one = runs("interior_node_dies", *settings)
@@ -137,6 +139,7 @@ def test_a_panel_is_of_one_tree_and_one_time_of_the_kill(runs: Runs) -> None:
     assert "push (kill at_s = 0.35)" in titles
 
 
+@pytest.mark.thorough
 def test_each_arity_and_pace_has_a_line_and_a_theory_of_its_own(runs: Runs) -> None:
     one = runs("ack_implosion", *ACKS, "protocol.tree.k=2,3", "rate_mbit=0.5,1")
     _, copies, times = map(
@@ -173,12 +176,14 @@ def test_arms_of_one_protocol_look_different(runs: Runs) -> None:
     assert any("core_delay_ms = 5" in text for text in labels(drawn("dissemination_time", one)))
 
 
+@pytest.mark.thorough
 def test_a_plot_of_one_condition_says_how_many_more_there_were(runs: Runs) -> None:
     settings = ("nodes=8,16", "repeats=2", "messages=4", "loss_ratio=0,0.1,0.2")
     text = footnote("rmtp_status", runs("rmtp_status", *settings))
     assert "Not drawn: 2 more groups of runs." in text
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("name", "settings"),
     [
@@ -226,6 +231,7 @@ def test_a_plot_without_an_axis_for_size_and_loss_shows_one_cell_and_says_so(run
     assert "Means of 2 runs" in text and "N = 6" in text and "Not drawn: 3" in text
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("name", ["arrival_times", "dissemination_time"])
 def test_directories_that_differ_in_a_setting_of_the_run_have_two_lines(
     name: str, runs: Runs
@@ -249,6 +255,7 @@ def test_overlaid_infection_curves_have_a_panel_for_each_other_setting(
     assert curves == {loss: ["push", "topology_aware"] for loss in ("loss 0%", "loss 30%")}
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(("losses", "fits"), [("0,0.3", True), ("0,0.1,0.2,0.3", False)])
 def test_infection_curves_show_all_cells_or_only_come_by_name(
     losses: str, fits: bool, runs: Runs
@@ -342,6 +349,7 @@ def test_a_core_without_load_gets_no_logarithmic_axis(runs: Runs) -> None:
     assert drawn("core_load", one).axes[0].get_yscale() == "linear"
 
 
+@pytest.mark.thorough
 def test_each_panel_of_the_choice_ranks_its_own_cost(runs: Runs) -> None:
     """Plumtree is slower than the flood, but needs far fewer copies."""
     settings = ("protocol=plumtree,hyparview,push", "nodes=16", "access_delay_ms=5", "repeats=2")
@@ -357,6 +365,7 @@ def test_the_curve_under_churn_names_the_protocols_that_it_lacks(runs: Runs) -> 
     assert "pull" in text
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "name", ["overview", "dissemination_time", "infection_curve", "network_map"]
 )
@@ -372,6 +381,7 @@ def test_footnotes_state_an_option_in_which_protocols_differ(runs: Runs, name: s
     assert "fan_out =" not in drawn(name, runs("latency", *small)).get_supxlabel()
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("name", ["overview", "dissemination_time", "infection_curve"])
 def test_legends_call_a_cell_as_the_table_does(runs: Runs, name: str) -> None:
     tables = runs("latency", "nodes=8,12,16", "repeats=3", "protocol.push.fan_out=1,2")
@@ -409,6 +419,7 @@ def test_no_load_is_predicted_for_messages_of_several_packets(runs: Runs) -> Non
     assert [*loads["predicted"].notna()] == [True, True, False]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("name", "column", "protocols"),
     [
@@ -431,6 +442,7 @@ def test_each_row_of_a_csv_file_has_its_own_clock(
     assert clocks == [{"real"}, {"skip"}, {""}][: len(protocols)]
 
 
+@pytest.mark.thorough
 def test_the_names_of_all_protocols_fit_into_the_plot_of_the_choice(runs: Runs) -> None:
     tables = runs(
         "third_approach",

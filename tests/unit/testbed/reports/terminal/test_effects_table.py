@@ -15,6 +15,8 @@ from testbed.verdicts.verdict import BOUND, INCONCLUSIVE, REFUTED, SUPPORTED
 from tests.unit.testbed.reports.terminal.test_outcome import verdict
 from tests.unit.testbed.summary.answer.test_headline import row
 
+pytestmark = pytest.mark.long
+
 
 def grid(name: str = "pull", residue: float = 0) -> list[dict]:
     return [

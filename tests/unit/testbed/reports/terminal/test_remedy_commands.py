@@ -184,6 +184,7 @@ def folder(tmp_path, monkeypatch):
     Path("resync.py").write_text(RESYNC)
 
 
+@pytest.mark.ci_cases(2)
 @pytest.mark.parametrize(("line", "claim", "part", "status", "ratio"), CASES.values(), ids=CASES)
 def test_the_suggested_command_gets_the_known_answer(line, claim, part, status, ratio, capfd):
     def run(command):
@@ -205,6 +206,7 @@ def test_sequential_runs_decide_a_claim_on_runs_that_shared_their_faults(monkeyp
     test_the_suggested_command_gets_the_known_answer(*case, capfd)
 
 
+@pytest.mark.thorough
 def test_virtual_time_decides_a_claim_on_runs_that_were_late(monkeypatch, capfd):
     def make_rows(runs, tables, index):
         rows = arm_rows(runs, tables, index)
@@ -223,6 +225,7 @@ def test_a_suggestion_says_if_it_replaces_bytes_with_packets():
         assert ("different claim" in action) == differs
 
 
+@pytest.mark.thorough
 def test_python_gets_the_stopping_rule_as_a_keyword_and_the_verdict_names_it():
     def simulate(**keywords):
         keywords |= {"protocols": ["./star.py", "push"], "expect": "traffic < push", "seed": 1}

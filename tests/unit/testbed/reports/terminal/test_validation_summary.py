@@ -18,6 +18,8 @@ from testbed.verdicts.verdict import INCONCLUSIVE, NOT_RUN, REFUTED, VERIFIED, V
 from tests import chromium
 from tests.unit.testbed.reports.terminal.test_validation_screen import everything, verdict
 
+pytestmark = pytest.mark.long
+
 HEALTH = {"ok": True, "reasons": [], "unexplained": []}
 CONDITIONS = {"topology": "two_subnets", "fan_out": 2, "loss_ratio": 0.0}
 

@@ -9,8 +9,9 @@ import pytest
 import testbed
 from testbed import cli
 
+pytestmark = pytest.mark.long
 
-@pytest.mark.long
+
 def test_a_mean_has_its_unit_and_a_shared_command_appears_once(tmp_path, monkeypatch, capfd):
     monkeypatch.chdir(tmp_path)
     command = "simulate latency --protocol centralized --protocol push --set nodes=8 --repeats 8"
@@ -61,7 +62,6 @@ def test_a_mean_has_its_interval_and_the_title_has_what_all_lines_share(result, 
     ]
 
 
-@pytest.mark.long
 def test_of_many_configurations_only_the_failures_are_listed(tmp_path, capsys):
     many = testbed.simulate(
         "latency", protocols="push", nodes=14, fan_out=[1, *range(4, 13)], repeats=8, seed=1,
@@ -73,7 +73,7 @@ def test_of_many_configurations_only_the_failures_are_listed(tmp_path, capsys):
     assert len(show_blocks(many, capsys, "median rounds_to_all <= 2.5", details=True)) == 11
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_each_trial_of_a_sweep_gets_its_own_reason(tmp_path, monkeypatch, capfd):
     monkeypatch.chdir(tmp_path)
     command = "sweep latency --simulate --protocol push --set nodes=16 --repeats 6 --no-plots"
@@ -83,7 +83,6 @@ def test_each_trial_of_a_sweep_gets_its_own_reason(tmp_path, monkeypatch, capfd)
     assert re.search(r"horizon_rounds = 30 holds [\d.]+±", text), text
 
 
-@pytest.mark.long
 def test_a_count_is_a_limit_if_some_runs_ended_too_early_to_tell(tmp_path, capsys):
     settings = {"nodes": 8, "fan_out": 1, "timing": "sync", "horizon_rounds": 6, "repeats": 40}
     cut = testbed.simulate(
@@ -95,7 +94,7 @@ def test_a_count_is_a_limit_if_some_runs_ended_too_early_to_tell(tmp_path, capsy
     assert line == f"  push  holds    met by at least {finished} of 40 runs"
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_details_say_once_what_a_growth_rate_that_holds_has_excluded(tmp_path, capsys):
     settings = {"nodes": [8, 16, 32, 64, 128], "repeats": 10, "seed": 1, "plots": False}
     runs = testbed.simulate(

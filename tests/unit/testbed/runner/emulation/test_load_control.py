@@ -20,6 +20,8 @@ from testbed.runner.emulation.load_control import (
     LoadController,
 )
 
+pytestmark = pytest.mark.long
+
 ON_TIME, JUST, LATE = 0.01, 0.06, MAX_LATE_SHARE
 
 

@@ -32,6 +32,7 @@ def contents(archive: bytes) -> dict[str, bytes]:
         return {entry.name: files.extractfile(entry).read() for entry in files}
 
 
+@pytest.mark.thorough
 def test_a_wheel_and_a_clone_pack_the_same_archive(tmp_path: Path) -> None:
     build = [sys.executable, "setup.py", "-q", "build", "--build-base", tmp_path / "build"]
     subprocess.run([*build, "--build-lib", tmp_path], cwd=ROOT, check=True, capture_output=True)

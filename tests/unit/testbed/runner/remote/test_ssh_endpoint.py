@@ -19,6 +19,8 @@ import pytest
 from testbed.emulator.kernel import namespaces
 from testbed.runner.remote import ssh_endpoint
 
+pytestmark = pytest.mark.long
+
 JOB = """\
 import os, signal, sys
 

@@ -28,6 +28,7 @@ def summary(folder: Path, name: str, *settings: str, **more: Any) -> list[dict[s
     return cell_summary.summarize_cells(run_directory.load(path))
 
 
+@pytest.mark.thorough
 def test_times_are_within_a_fifth_of_those_that_waku_published_for_10_kb(tmp_path: Path) -> None:
     (row,) = summary(tmp_path, str(WAKU))
     ours = [150 + 1e3 * row[f"seconds_to_{name}"]["mean"] for name in ("arrival", "p95")]

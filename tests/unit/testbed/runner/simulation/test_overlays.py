@@ -58,18 +58,21 @@ def test_the_seed_of_a_run_decides_its_overlay(protocol: str, view: str) -> None
     assert 18 <= sum(node < 15 for node in served_first) <= 42  # of 60, whatever the subnet
 
 
+@pytest.mark.thorough
 def test_each_degree_of_the_mesh_costs_a_copy_for_each_node(tmp_path: Path) -> None:
     tables = simulated(tmp_path, "nodes=100", "degree=3,4,5,7", "low=2", "repeats=1")
     copies = metrics.per_run(tables)["data_per_message"].tolist()
     assert copies == pytest.approx([201, 301, 401, 601], rel=0.06)  # some edges are drawn twice
 
 
+@pytest.mark.thorough
 def test_the_load_of_the_core_varies_with_the_overlay(tmp_path: Path) -> None:
     tables = simulated(tmp_path, "nodes=34", "repeats=40", "access_delay_ms=25")
     load = metrics.per_batch(tables)["core_data_per_message"]
     assert (load.mean(), load.std()) == (pytest.approx(82, abs=4), pytest.approx(8, abs=3))
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("protocol", ["gossipsub", "hyparview"])
 def test_a_flood_keeps_to_an_edge_list(tmp_path: Path, protocol: str) -> None:
     (tmp_path / "squares.edges").write_text(TWO_SQUARES)

@@ -16,6 +16,8 @@ from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner import simulation
 
+pytestmark = pytest.mark.long
+
 SYNC = ("timing=sync", "nodes=32", "repeats=300", "fan_out=1")
 
 
@@ -34,7 +36,7 @@ def runs(
     return metrics.per_run(tables)
 
 
-@pytest.mark.long
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("protocol", ["push", "pull", "push_pull", "topology_aware"])
 def test_the_engines_agree_with_the_event_engine(protocol: str, tmp_path: Path) -> None:
     events = runs(tmp_path, "event", protocol, *SYNC)
@@ -46,7 +48,7 @@ def test_the_engines_agree_with_the_event_engine(protocol: str, tmp_path: Path) 
         assert drawn["traffic"].isna().all(), "what an engine has not is missing, not zero"
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_both_engines_give_the_same_residue_under_infect_and_die(tmp_path: Path) -> None:
     settings = (*SYNC, "retention=infect_and_die", "fan_out=2", "linger_rounds=3")
     event, rounds = (runs(tmp_path, engine, "push", *settings) for engine in ("event", "rounds"))
@@ -68,7 +70,6 @@ def test_counts_reach_every_ipv4_address(tmp_path: Path) -> None:
     assert drawn["rounds_to_all"].between(30, 36).all()
 
 
-@pytest.mark.long
 def test_the_same_seed_gives_the_same_runs(tmp_path: Path) -> None:
     one, other = (runs(tmp_path / each, "rounds", "push", *SYNC) for each in "ab")
     assert list(one["rounds_to_all"]) == list(other["rounds_to_all"])

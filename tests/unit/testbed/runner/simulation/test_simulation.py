@@ -126,6 +126,7 @@ def test_seeds_and_sources_are_those_of_an_emulated_run(tmp_path: Path) -> None:
     assert (first["host"], first["time_ns"], first["parent"]) == (source, 0, -1)
 
 
+@pytest.mark.thorough
 def test_an_edited_cell_leaves_the_draws_of_the_others_alone(tmp_path: Path) -> None:
     one = simulate(small(tmp_path), tmp_path / "a")
     other = simulate(small(tmp_path, "loss_ratio=0.0,0.4"), tmp_path / "b")
@@ -136,6 +137,7 @@ def test_an_edited_cell_leaves_the_draws_of_the_others_alone(tmp_path: Path) -> 
     pd.testing.assert_frame_equal(mine, theirs)
 
 
+@pytest.mark.thorough
 def test_a_dissemination_ends_with_its_last_infection_or_at_its_horizon(tmp_path: Path) -> None:
     tables = simulate(small(tmp_path), tmp_path)
     last = tables.deliveries.groupby("run")["time_ns"].max()
@@ -225,6 +227,7 @@ def test_a_protocol_that_fails_voids_its_runs(tmp_path: Path) -> None:
     assert "the agent of h4 failed: RuntimeError: tired" in tables.runs["reasons"].iloc[0]
 
 
+@pytest.mark.thorough
 @pytest.mark.usefixtures("no_plots")
 def test_simulated_evidence_alone_is_verified_at_best(tmp_path: Path) -> None:
     settings = ["nodes=8,16,32,64,128", "repeats=60"]

@@ -34,6 +34,7 @@ def extend(**more):
     return testbed.simulate("", extend="latest", **more, **QUIET)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("key", "old", "new"),
     [
@@ -59,6 +60,7 @@ def test_the_error_for_a_field_of_one_link_names_the_setting_that_varies_it():
     assert [*simulate(topology="star", links=links).runs["links.r4.loss_ratio"]] == [0, 0, 0.4, 0.4]
 
 
+@pytest.mark.thorough
 def test_each_addition_is_combined_with_all_earlier_values():
     simulate(nodes=4, settings={"protocol.push.fan_out": 3})
     extend(nodes=6)
@@ -71,6 +73,7 @@ def test_each_addition_is_combined_with_all_earlier_values():
         extend(settings={"k_counters": 3})
 
 
+@pytest.mark.thorough
 def test_a_new_protocol_does_not_take_the_message_numbers_of_a_stored_one():
     Path("mine.py").write_text(PUSH)
     simulate()
@@ -84,6 +87,7 @@ def test_a_new_protocol_does_not_take_the_message_numbers_of_a_stored_one():
     assert (whole.run_dir / "sources/mine.py").exists()
 
 
+@pytest.mark.thorough
 def test_a_new_value_of_an_option_may_read_another_file():
     Path("mine.py").write_text(
         "from pathlib import Path\nfrom agents.protocols.push import Push\n"
@@ -101,6 +105,7 @@ def count_runs(result, *columns):
     return dict(result.runs[[*columns]].value_counts())
 
 
+@pytest.mark.thorough
 def test_values_that_are_added_together_complete_the_table():
     Path("mine.py").write_text(PUSH)
     simulate(nodes=4, repeats=1, protocols="./mine.py")
@@ -112,6 +117,7 @@ def test_values_that_are_added_together_complete_the_table():
     assert count_runs(whole, *grid) == dict.fromkeys(product(*grid.values()), 2)
 
 
+@pytest.mark.thorough
 def test_a_stored_value_restricts_an_extension_and_a_new_protocol_keeps_its_option():
     simulate(nodes=[4, 6], repeats=1)
     whole = extend(protocols="pull", nodes=4, settings={"protocol.pull.fan_out": 3})

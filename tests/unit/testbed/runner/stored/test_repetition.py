@@ -171,7 +171,7 @@ def test_more_repeats_give_the_runs_of_a_longer_experiment():
     assert whole.manifest["experiment"]["cells"][0]["run"]["repeats"] == 5
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_new_size_stands_in_its_series_and_no_two_runs_share_a_seed():
     both = {"protocols": ["push", "pull"]}
     simulate(repeats=2, nodes=[4, 16], **both)
@@ -184,7 +184,7 @@ def test_a_new_size_stands_in_its_series_and_no_two_runs_share_a_seed():
     assert whole.runs["seed"].is_unique
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_saturated_run_grows_by_rounds_and_warns_of_the_second_look():
     simulate("core_load", rounds=40)
     result = testbed.simulate("core_load", **SMALL, extend="latest", rounds=200)
@@ -194,6 +194,7 @@ def test_a_saturated_run_grows_by_rounds_and_warns_of_the_second_look():
     assert "up to 10%" in " ".join(result.notes)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("change", "named"),
@@ -213,6 +214,7 @@ def test_changed_conditions_are_refused_by_name(change, named):
         simulate(extend="latest", **change)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("name", "text", "key"), [("mine.py", PUSH, "protocols"), ("campus.csv", NETWORK, "topology")]
@@ -234,7 +236,7 @@ def test_other_code_under_the_same_name_is_refused(stored, typed):
         extend(repeats=2, protocols=typed)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_an_extension_imports_the_stored_copy_of_a_protocols_module():
     Path("helper.py").write_text("")
     Path("mine.py").write_text(f"{PUSH}\nimport helper\n")
@@ -247,7 +249,7 @@ def test_an_extension_imports_the_stored_copy_of_a_protocols_module():
     assert len(whole.runs) == 2 and "helper.py" in whole.manifest["sources"]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_the_command_of_a_sweep_needs_only_its_folder(folder):
     Path("campus.csv").write_text(NETWORK)
     given = "latency --simulate --over nodes=4,6 --set=topology=./campus.csv --repeats 2 --no-plots"
@@ -295,7 +297,7 @@ def test_a_result_keeps_the_files_that_its_code_opened_and_repeats_from_them(fol
     assert_same_runs(repeat("moved run"), first)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_files_opened_in_the_runs_keep_their_places_beside_the_code(folder):
     reads = "import os\ndef read(name):\n    open(f'{os.path.dirname(__file__)}/{name}').close()\n"
     draws = f"{reads}from agents.protocols.push import Push\nimport tools\nclass Own(Push):\n"
@@ -319,7 +321,7 @@ def test_files_count_that_only_a_worker_process_has_opened(monkeypatch):
     assert "code/late.txt" in simulate(protocols="./code/tuned.py", repeats=2).manifest["opened"]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_an_extension_reads_the_stored_data_and_refuses_edited_originals():
     write(STUDY)
     longer = simulate(**OWN | {"repeats": 3})
@@ -332,7 +334,7 @@ def test_an_extension_reads_the_stored_data_and_refuses_edited_originals():
     assert times_by_seed(whole) == times_by_seed(longer)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize("name", ["net.ini", "data/keep.txt", "code/late.txt"])
 def test_a_repeat_refuses_an_edited_copy_by_name(name, folder):
     write(STUDY)
@@ -343,7 +345,7 @@ def test_a_repeat_refuses_an_edited_copy_by_name(name, folder):
         repeat()
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_repeat_refuses_another_network_also_of_an_earlier_version(folder):
     write(STUDY)
     simulate(topology="./nets/net.py", repeats=1)
@@ -369,7 +371,7 @@ def test_a_command_is_a_new_experiment_if_this_version_chooses_other_groups(fold
         assert "repeats" not in repeat().manifest
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_command_is_a_new_experiment_if_this_version_orders_the_cells_otherwise(folder):
     simulate(fan_out=[1, 2], repeats=1)
     move_away(folder)
@@ -391,7 +393,7 @@ def test_a_maelstrom_command_keeps_the_files_that_its_node_names(folder):
     )
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_another_version_excuses_another_network_only_if_all_files_are_known(folder):
     write(STUDY)
     simulate(topology="./nets/net.py", repeats=1)
@@ -465,7 +467,7 @@ def test_a_file_above_the_working_directory_is_left_alone(folder):
     assert [*first.manifest["not_copied"]] == [str(folder.with_name("keep.txt"))]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_an_extension_uses_the_copies_if_an_original_was_edited(folder):
     outside = folder.with_name("keep.txt")
     write({"tuned.py": TUNED.replace("data/keep.txt", str(outside)), outside: "1"})
@@ -475,7 +477,7 @@ def test_an_extension_uses_the_copies_if_an_original_was_edited(folder):
     assert len(whole.runs) == 2
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_the_owner_of_private_modules_repeats_by_the_stored_command():
     write({"helper.py": "", "mine.py": f"{PUSH}\nimport helper\nopen('log.txt', 'a+').close()\n"})
     write({"log.txt": "an output"})
@@ -516,7 +518,7 @@ def read_tree(folder):
     return {path: path.is_file() and path.read_bytes() for path in folder.rglob("*")}
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "choice",
     [
@@ -549,7 +551,7 @@ def test_runs_that_saw_other_files_in_a_folder_are_not_pooled(folder):
         repeat()
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_repeat_runs_without_listed_files_that_it_does_not_need(folder):
     write_profiles("max(glob.glob('profiles/*'))")
     first = simulate(protocols="./own.py", repeats=1)
@@ -582,7 +584,7 @@ def test_an_extension_refuses_a_file_that_was_not_there_before():
         extend_as_stored(repeats=2)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_repeat_has_the_folders_that_a_script_writes_into_and_does_not_make(folder):
     writes = "import os\nopen('notes/a', 'w').close()\nif not os.path.isdir('own'):\n"
     writes += "    os.makedirs('own/deep')\nopen('own/deep/b', 'w').close()\n"

@@ -46,6 +46,7 @@ class Here:
             yield Answer(trial, self._work(trial), 1.0, 1)
 
 
+@pytest.mark.thorough
 def test_whole_trials_are_neither_done_again_nor_counted_twice(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

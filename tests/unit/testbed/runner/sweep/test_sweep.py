@@ -73,6 +73,7 @@ def test_each_trial_is_a_run_directory_and_a_row(tmp_path: Path) -> None:
     assert len(pd.read_csv(found.folder / "trials.csv")) == 4
 
 
+@pytest.mark.thorough
 def test_the_order_is_shuffled_and_the_answers_do_not_depend_on_it(tmp_path: Path) -> None:
     plan = planned("fan_out=1,2,3,4", "loss_ratio=0,0.1,0.2")
     assert [trial.index for trial in plan.trials] != list(range(12))
@@ -96,6 +97,7 @@ def test_a_resumed_sweep_skips_its_finished_trials(tmp_path: Path) -> None:
     assert not list(second.folder.glob(f"**/{PARTIAL}*"))
 
 
+@pytest.mark.thorough
 def test_a_trial_that_is_there_twice_counts_once(tmp_path: Path) -> None:
     first = swept(tmp_path)
     again = planned().trials[0]
@@ -127,6 +129,7 @@ def test_the_code_hash_changes_with_a_users_file(tmp_path: Path) -> None:
     assert codes[0] == provenance.code_hash()
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     "changes",
     [{"seed": 2}, {"repeats": 4}, {"settings": ("nodes=10", "protocol=push")}],
@@ -203,6 +206,7 @@ def test_trials_that_disturb_each_other_are_done_again_by_fewer_workers(
     assert [row["trial"] for row in found.rows] == [0, 1, 2, 3]
 
 
+@pytest.mark.thorough
 def test_a_late_trial_that_had_the_machine_for_itself_is_kept(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -221,6 +225,7 @@ def test_a_late_trial_that_a_kill_has_left_is_done_again(
     assert len(whole) == 4 and not set(left) & set(whole)
 
 
+@pytest.mark.thorough
 def test_a_late_trial_of_a_sweep_that_has_ended_is_kept(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -230,6 +235,7 @@ def test_a_late_trial_of_a_sweep_that_has_ended_is_kept(
     assert (again.resumed, again.rows) == (4, first.rows)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("reason", ["h3 died", f"failed: KeyError; {LATE}"])
 def test_a_trial_voided_by_its_protocol_is_not_blamed_on_parallel_trials(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, reason: str
@@ -237,6 +243,7 @@ def test_a_trial_voided_by_its_protocol_is_not_blamed_on_parallel_trials(
     assert swept(tmp_path, emulated_as(monkeypatch, reason), workers=2).notes == []
 
 
+@pytest.mark.thorough
 def test_a_simulated_trial_is_never_late(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(health, "void_only_for_lateness", lambda *_: True)
     assert swept(tmp_path, workers=2).notes == []
@@ -314,6 +321,7 @@ def mine(tmp_path: Path) -> Path:
     return path
 
 
+@pytest.mark.thorough
 def test_own_and_shipped_protocols_can_be_swept_together(tmp_path: Path, mine: Path) -> None:
     plan = planned(f"protocol=push,{mine}", settings=("nodes=8",))
     found = swept(tmp_path, plan)
@@ -321,6 +329,7 @@ def test_own_and_shipped_protocols_can_be_swept_together(tmp_path: Path, mine: P
     assert swept(tmp_path, plan).resumed == 2
 
 
+@pytest.mark.thorough
 def test_editing_a_users_protocol_prevents_resuming_its_sweep(tmp_path: Path, mine: Path) -> None:
     old = planned(f"protocol=push,{mine}", settings=("nodes=8",))
     first = swept(tmp_path, old)
@@ -347,6 +356,7 @@ def test_editing_a_programs_module_changes_the_code_hash(tmp_path: Path) -> None
     assert codes[0] == codes[1] != codes[2]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", [[1], None, "1"])
 def test_a_trial_whose_seed_is_no_number_is_named(tmp_path: Path, seed: object) -> None:
     file = swept(tmp_path).folder / "latency" / "latest" / "manifest.json"

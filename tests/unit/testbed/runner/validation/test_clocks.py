@@ -22,6 +22,8 @@ from testbed.runner.validation import clocks, plans
 from testbed.summary.answer import differences
 from testbed.summary.rows import cell_summary
 
+pytestmark = pytest.mark.long
+
 
 @pytest.mark.parametrize(
     ("variant", "setting", "clock", "why"),
@@ -63,7 +65,6 @@ def test_a_default_validation_skips_for_counts_and_measures_times_in_real_time()
     assert (names, plan.needs_real_time) == ([], "a link with rate_mbit")
 
 
-@pytest.mark.long
 def test_all_experiments_about_counts_can_skip():
     assert not clocks.find_skipping_obstacle(map(experiment.load, clocks.COUNTING))
 
@@ -78,7 +79,7 @@ def test_twins_compares_records_if_hosts_can_skip(setting, is_compared):
     assert names == ["twins_skip", "twins_skip, simulated"] * is_compared
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_verdicts_cells_and_csv_files_name_the_clock(runs, tmp_path):
     for tables, clock in zip(runs, ("skip", "skip", "real"), strict=True):
         assert set(frames.make_cells_frame(cell_summary.summarize_cells(tables))["clock"]) == {
@@ -121,7 +122,6 @@ def runs(tmp_path_factory):
     return made
 
 
-@pytest.mark.long
 def test_screen_and_footnote_name_the_clock(runs):
     for tables, skips in zip(runs, (True, True, False), strict=True):
         assert bool(clock_lines.describe_runs([tables])) == skips
@@ -131,7 +131,6 @@ def test_screen_and_footnote_name_the_clock(runs):
         ) == skips
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("slower", "heavier", "disagree"),
     [(1, 1, []), (1.03, 1.03, []), (1.1, 1, ["rounds"]), (1, 0.6, ["core load"])],
@@ -182,7 +181,6 @@ def test_a_stored_cell_that_fell_back_to_real_time_is_named(runs):
     )
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(("evidence", "sides"), [("simulated", "A"), ("emulated", "AB")])
 def test_a_comparison_names_the_sides_that_skipped(runs, evidence, sides):
     other = replace(runs[0], manifest={**runs[0].manifest, "evidence": evidence})

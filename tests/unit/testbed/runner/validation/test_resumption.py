@@ -65,6 +65,7 @@ def test_a_resumed_validation_skips_its_finished_experiments(
     assert not list(interrupted.glob("validation/unfinished*"))
 
 
+@pytest.mark.thorough
 def test_a_resumed_validation_has_the_verdicts_of_an_uninterrupted_one(
     interrupted: Path, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
@@ -73,6 +74,7 @@ def test_a_resumed_validation_has_the_verdicts_of_an_uninterrupted_one(
     assert [row.row() for row in resumed.verdicts] == [row.row() for row in whole.verdicts]
 
 
+@pytest.mark.thorough
 def test_a_run_directory_that_is_gone_is_made_again(interrupted: Path, ran: list[str]) -> None:
     (run,) = interrupted.glob("latency/2*")
     run.rename(interrupted / "elsewhere")
@@ -80,6 +82,7 @@ def test_a_run_directory_that_is_gone_is_made_again(interrupted: Path, ran: list
     assert ran == ["latency", "latency", "core_load"]
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("what", "word"),
     [
@@ -281,6 +284,7 @@ def test_the_ledger_is_lines_of_json(interrupted: Path) -> None:
     assert line["experiment"] == "latency"
 
 
+@pytest.mark.thorough
 def test_a_resumed_validation_notes_experiments_that_an_earlier_version_ran_twice(
     tmp_path: Path, ran: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -301,6 +305,7 @@ def _interrupt(*_: Any) -> None:
     raise KeyboardInterrupt
 
 
+@pytest.mark.thorough
 def test_a_full_validation_ends_when_its_family_is_decided(tmp_path: Path, ran: list[str]) -> None:
     """The first of three looks has 75 rounds a size, which are enough for O(N)."""
     settings = ("protocol=push", "nodes=16,32,64,128,256", "rounds=250")

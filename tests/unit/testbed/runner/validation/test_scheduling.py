@@ -66,6 +66,7 @@ def judged(folder: Path, **more: Any) -> Outcome:
     return validate(["C1", "C11"], folder=folder, variant="quick", seed=5, **given)
 
 
+@pytest.mark.thorough
 @pytest.mark.usefixtures("no_plots")
 def test_one_and_two_processors_give_the_same_verdicts(
     tmp_path: Path, hosts: Hosts, monkeypatch: pytest.MonkeyPatch
@@ -111,6 +112,7 @@ def test_the_first_verdict_and_its_plot_wait_for_no_other_experiment_and_survive
     assert hosts.log.count("+latency") == 1
 
 
+@pytest.mark.thorough
 @pytest.mark.usefixtures("no_plots")
 def test_an_experiment_that_ended_out_of_turn_is_kept(
     tmp_path: Path, hosts: Hosts, monkeypatch: pytest.MonkeyPatch
@@ -152,6 +154,7 @@ def test_runs_that_can_be_late_wait_until_the_queue_is_idle(tmp_path: Path, host
     assert begun.is_set()
 
 
+@pytest.mark.thorough
 def test_added_sizes_are_named_first_and_a_simulation_shows_its_progress(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

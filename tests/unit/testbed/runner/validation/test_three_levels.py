@@ -42,7 +42,7 @@ def test_a_named_c22_is_judged_under_other_conditions_too() -> None:
     assert [step.experiment.name for step in plan.steps] == ["nested_subnets"]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.filterwarnings("ignore")
 def test_screen_and_page_say_why_the_network_is_left_out(tmp_path: Path, capsys) -> None:
     settings = ["--set=topology=star", "--set=subnets=2", "--set=nodes=4", "--set=rounds=100"]
@@ -82,7 +82,7 @@ def test_a_skipped_hierarchy_changes_no_other_experiment_or_error_rate(settings,
     assert (default.families, default.checks) == (without.families, without.checks)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_the_hierarchy_has_four_verdicts_with_the_calculated_loads_and_two_plots(tmp_path) -> None:
     result = testbed.validate(
         "hierarchy", variant="quick", simulate=True, seed=1, results=tmp_path, repeats=10, rounds=60

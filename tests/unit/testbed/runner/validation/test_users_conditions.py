@@ -13,6 +13,8 @@ from testbed.errors import Notice
 from testbed.runner.simulation.costs import count_runs
 from testbed.runner.validation import plans
 
+pytestmark = pytest.mark.long
+
 
 def planned_sizes(*settings: str) -> list[int]:
     (step,) = plans.make(["C1"], "quick", settings, {}, hosts=False).steps
@@ -50,7 +52,7 @@ def test_no_model_is_sampled_under_other_conditions(setting: str, unmodelled: st
     assert plans.make(["C1"], "quick", [setting], {}, hosts=False).unmodelled == unmodelled
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
 @pytest.mark.parametrize(
     ("setting", "status", "standing", "said"),
@@ -78,7 +80,6 @@ def test_all_outputs_have_one_standing(setting, status, standing, said, tmp_path
     assert (case[0].tag, case[0].text) == ("error" if status else "skipped", claim["line"])
 
 
-@pytest.mark.long
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
 @pytest.mark.usefixtures("no_plots")
 def test_a_shipped_replacement_does_not_speak_for_the_claim(tmp_path) -> None:
@@ -87,7 +88,6 @@ def test_a_shipped_replacement_does_not_speak_for_the_claim(tmp_path) -> None:
     assert [*found.claims] == ["C1 pull"]
 
 
-@pytest.mark.long
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("claim", ["C1", "C11"])
 def test_settings_that_cannot_run_are_the_reason_for_no_verdict(claim, tmp_path, capsys) -> None:
@@ -99,7 +99,6 @@ def test_settings_that_cannot_run_are_the_reason_for_no_verdict(claim, tmp_path,
     assert "Without --quick" not in screen and "needs longer" not in screen
 
 
-@pytest.mark.long
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.usefixtures("no_plots")
 def test_no_nodes_are_advised_if_the_networks_parameters_set_its_size(tmp_path) -> None:

@@ -60,7 +60,7 @@ def test_the_manifest_lists_the_engines_that_were_sampled(tmp_path: Path) -> Non
     assert [row["claim"] for row in written].count("C13") == 1
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.usefixtures("no_plots")
 def test_the_same_seed_gives_the_same_numbers(tmp_path: Path) -> None:
     rows = [[row.row() for row in judged(tmp_path, seed).verdicts] for seed in (3, 3, 4)]
@@ -98,7 +98,7 @@ def test_parts_left_to_a_longer_validation_are_marked_not_run() -> None:
     assert found == load | dict.fromkeys(longer, NOT_RUN)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_claim_sees_the_runs_of_its_own_experiments_alone() -> None:
     own, other = (
         dataclasses.replace(
@@ -118,7 +118,7 @@ def test_progress_completes_exactly_the_expected_work(tmp_path: Path) -> None:
     assert counted.done == counted.expected > 0
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.usefixtures("no_plots")
 def test_without_hosts_claims_are_verified_by_simulation_only(tmp_path: Path) -> None:
     outcome = validate(
@@ -135,7 +135,7 @@ def test_without_hosts_claims_are_verified_by_simulation_only(tmp_path: Path) ->
     assert SUPPORTED not in {row.verdict for row in outcome.verdicts}
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.usefixtures("no_plots")
 def test_the_page_of_a_validation_reuses_its_analysis(tmp_path: Path, monkeypatch) -> None:
     options = {"variant": "quick", "settings": ["nodes=8,16"], "seed": 1, "hosts": False}
@@ -180,7 +180,7 @@ def simulated(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], RunTa
     return tables_of
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize(("name", "of"), needed())
 @pytest.mark.filterwarnings("error::testbed.errors.PluginWarning")
 def test_a_claim_finds_the_same_without_the_other_protocols(
@@ -222,7 +222,7 @@ def test_an_experiment_left_open_by_chance_runs_again_with_new_seeds(
     assert outcome.notes[0].endswith("runs were added to: core_load")
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.usefixtures("no_plots")
 def test_simulations_get_a_second_look_too(tmp_path: Path) -> None:
     settings = ("nodes=16,24,32,48,64", "rounds=4")
@@ -242,7 +242,7 @@ def test_simulations_get_a_second_look_too(tmp_path: Path) -> None:
     assert outcome.notes[0].endswith("runs were added to: core_load")
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.usefixtures("no_plots")
 def test_a_family_that_registers_no_looks_gets_a_second_one(tmp_path: Path, ran: list[str]) -> None:
     """90 runs cannot show at the family's level that 95% reach everybody, but 180 can."""
@@ -362,7 +362,7 @@ def test_a_quick_validation_loses_packets_and_kills_hosts() -> None:
     assert {fault.kind for cell in cells for fault in cell.faults} == {"kill"}
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.usefixtures("no_plots")
 def test_an_open_claim_about_dead_hosts_gets_a_second_look(tmp_path: Path, ran: list[str]) -> None:
     """20 runs cannot show that 95% reach every survivor."""
@@ -379,7 +379,7 @@ def test_an_open_claim_about_dead_hosts_gets_a_second_look(tmp_path: Path, ran: 
     assert reach.runs == 40
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_quick_validation_takes_lossless_runs_from_latency_at_both_looks(
     tmp_path: Path, ran: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

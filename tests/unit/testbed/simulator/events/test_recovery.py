@@ -77,6 +77,7 @@ def srm_star_of(nodes: int, c2: float, seeds: int) -> dict[str, tuple[Estimate, 
     }
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(("nodes", "c2"), [(8, 2.0), (24, 2.0), (24, 6.0)])
 def test_the_requests_and_the_delay_of_a_star_are_those_of_the_formulas(
     nodes: int, c2: float

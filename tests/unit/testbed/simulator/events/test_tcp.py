@@ -99,7 +99,7 @@ def test_slow_start_ends_before_it_overflows_a_long_queue() -> None:
     assert run.crossings[1].packets[0] < 300  # after a gap, each segment would get an ACK
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_times_under_loss_are_those_of_linux(tmp_path: Path) -> None:
     route = benchmark.Route(rtt_ms=160, loss_ratio=0.03, rate_mbit=20)
     times_s = benchmark.simulated(route.write_regions(str(tmp_path)), route, 300_000, 100)

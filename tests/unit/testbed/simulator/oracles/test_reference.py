@@ -17,6 +17,8 @@ from testbed.simulator.oracles.reference import sample
 from tests.formulas import sd_sends
 from tests.plain_epidemic import Epidemic, draw
 
+pytestmark = pytest.mark.long
+
 
 def many(
     runs: int, nodes: int, fan_out: int = 1, seed: int = 1, **options: object
@@ -25,7 +27,6 @@ def many(
     return [draw(nodes, fan_out, rng=rng, **options) for _ in range(runs)]  # type: ignore[arg-type]
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(("fan_out", "loss"), [(1, 0.0), (2, 0.0), (3, 0.5)])
 def test_sends_to_the_last_infection_are_a_coupon_collectors(fan_out: int, loss: float) -> None:
     sends = sample(32, fan_out, runs=1500, loss_ratio=loss).sends
@@ -123,6 +124,7 @@ def test_the_same_arguments_draw_the_same_epidemics() -> None:
     assert not (sample(16, 2, runs=20, seed=2).rounds_to_all == first).all()
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     "conditions",
     [

@@ -91,6 +91,7 @@ def test_times_to_all_and_to_half_have_their_exact_distributions(
     assert min(p_values) > FAMILY / len(p_values)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("protocol", list(CHAINS))
 def test_the_engines_agree_at_a_size_that_no_chain_reaches(protocol: str) -> None:
     p_values = []
@@ -137,6 +138,7 @@ def test_infect_and_die_goes_extinct_as_a_branching_process(engine: str) -> None
     assert survived.mean() == pytest.approx(reach(4, 0.5), abs=0.002)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("engine", list(ENGINES))
 def test_crashes_end_it_as_a_branching_process(engine: str) -> None:
     mixing = EpidemicParameters(nodes=8000, fan_out=2, crash_ratio=0.2)
@@ -189,6 +191,7 @@ def test_more_runs_of_the_counts_engine_begin_with_the_same_runs() -> None:
     assert (few.rounds_to_all == more.rounds_to_all[:3]).all()
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("protocol", list(CHAINS))
 @pytest.mark.parametrize("setting", [{"fan_out": 4}, {"fan_out": 2, "crash_ratio": 0.01}], ids=str)
 def test_a_group_needs_no_more_memory_than_was_checked(

@@ -33,6 +33,7 @@ def transmissions(seed: int) -> int:
     )
 
 
+@pytest.mark.thorough
 def test_the_engine_sends_as_much_as_the_protocol() -> None:
     agents = np.array([transmissions(seed) for seed in range(RUNS)]) / NODES
     engine = spread(NODES, 400, seed=1).transmissions / NODES

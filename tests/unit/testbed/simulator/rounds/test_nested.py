@@ -17,6 +17,8 @@ from testbed.simulator.rounds import nested, uniform
 from testbed.simulator.rounds.nested import NestedParameters, two_subnets
 from testbed.simulator.rounds.parameters import EpidemicParameters
 
+pytestmark = pytest.mark.long
+
 
 def choices(levels: tuple[tuple[int, ...], ...], aware: bool) -> np.ndarray:
     """P[me, target], by the rule: outside every group of g members with probability 1/g."""

@@ -8,6 +8,8 @@ import pytest
 import testbed
 from testbed.summary.answer.changed_settings import describe_changed_settings
 
+pytestmark = pytest.mark.long
+
 OLD = Path(__file__).parents[4] / "data" / "format2"
 
 
@@ -87,7 +89,7 @@ def test_the_screen_names_the_settings_that_the_table_does_not(tmp_path, capsys)
     assert f"version: {testbed.__version__}" in details
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_users_file_is_compared_with_the_defaults(tmp_path, capsys):
     file = tmp_path / "mine.toml"
     file.write_text(
@@ -101,7 +103,7 @@ def test_a_users_file_is_compared_with_the_defaults(tmp_path, capsys):
     assert expected in show(result, capsys)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_sweep_from_python_stores_its_settings(tmp_path):
     sweep = testbed.sweep(
         "latency", {"fan_out": [1, 2]}, simulate=True, nodes=4, repeats=2, c=3, results=tmp_path

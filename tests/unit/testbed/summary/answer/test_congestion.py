@@ -41,18 +41,19 @@ def test_the_slow_link_is_named_with_its_offered_load(tmp_path: Path) -> None:
     assert select_lines(result) == select_lines(testbed.load(result.run_dir)) == [line]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("links", ["rate_mbit=1", "rate_mbit=0.6,loss_ratio=0.5", "delay_ms=1"])
 def test_a_link_that_keeps_up_is_not_named(tmp_path: Path, links: str) -> None:
     assert select_lines(simulate(tmp_path, f"r0-r1 {links}")) == []
 
 
-@pytest.mark.short
 def test_lost_packets_are_not_offered_to_the_link(tmp_path: Path) -> None:
     tables = simulate(tmp_path, "r0-r1 rate_mbit=0.2,loss_ratio=0.5").tables
     (overload,) = congestion.find_overloads(tables)
     assert overload.offered_mbit == pytest.approx(float(OFFERED) / 2, rel=0.01)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(("rate_mbit", "lines"), [(1, 0), (0.001, 1)])
 def test_an_overload_is_named_only_if_it_lasts_a_round(
     tmp_path: Path, rate_mbit: float, lines: int
@@ -67,6 +68,7 @@ def test_an_overload_is_named_only_if_it_lasts_a_round(
     assert len(select_lines(result)) == lines
 
 
+@pytest.mark.thorough
 def test_a_sweep_names_its_worst_cell(tmp_path: Path) -> None:
     links = [f"r0-r1 rate_mbit={rate}" for rate in (0.4, 0.1, 5)]
     path = write_experiment(tmp_path, links[0])
@@ -78,6 +80,7 @@ def test_a_sweep_names_its_worst_cell(tmp_path: Path) -> None:
         assert line.startswith("congestion in 2 of 3 cells") and line.endswith("is 0.1 Mbit/s")
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("links", "place"),
     [
@@ -96,6 +99,7 @@ def test_counts_from_before_a_full_queue_are_called_offered(
     assert [place in line for line in lines] == ([True] if place else [])
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("links", "is_inflated"),
     [

@@ -64,6 +64,7 @@ def test_a_duration_is_the_same_for_all_periods_or_is_refused() -> None:
         experiment.load("latency", settings=["duration_s=5"])
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(("duration_s", "verdict"), [(2, "inconclusive"), (5, "refuted")])
 def test_a_report_that_is_missing_keeps_no_bound(tmp_path, duration_s, verdict) -> None:
     (file := tmp_path / "slow.toml").write_text(

@@ -42,6 +42,7 @@ def test_runs_that_take_twice_as_long_are_higher_at_each_size() -> None:
     assert found.sentence == "b against a: rounds to all higher."
 
 
+@pytest.mark.thorough
 def test_chance_alone_is_a_difference_in_few_comparisons() -> None:
     """Of 40 comparisons with three tests each, 2 are expected; more than 6 are a chance of 0.3%."""
     tables = [drawn(seed) for seed in range(10)]
@@ -85,6 +86,7 @@ def test_a_verdict_follows_from_the_interval(first, second, word) -> None:
     assert differences._classify_difference(interval, float(np.mean(first)), step.rejected) == word
 
 
+@pytest.mark.thorough
 def test_table_and_headline_have_the_same_units_and_each_interval_its_level(tmp_path: Path) -> None:
     one, other = (
         Group(
@@ -121,6 +123,7 @@ def of_protocols(tables: RunTables) -> differences.Comparison:
     )
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("router", ["core", "busiest"])
 def test_the_loads_of_core_and_busiest_link_are_compared(tmp_path, router) -> None:
     regions = tmp_path / "regions.csv"  # a table of regions has no core
@@ -131,6 +134,7 @@ def test_the_loads_of_core_and_busiest_link_are_compared(tmp_path, router) -> No
     assert core.verdict == link.verdict == differences.LOWER
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(("core", "changed"), [("r1", {"core": ("r0", "r1")}), ("r0", {})])
 def test_a_default_core_is_compared_by_its_routers(tmp_path, core, changed) -> None:
     given = {"topology": "hierarchy", "protocols": ["push"]}
@@ -146,6 +150,7 @@ def pool_batches(tables):
     return tables.batches.groupby("cell").agg(columns).reset_index(drop=True)
 
 
+@pytest.mark.thorough
 def test_one_count_for_all_runs_is_shown_without_a_test(tmp_path: Path) -> None:
     tables = simulated(tmp_path)
     together = pool_batches(tables)
@@ -157,6 +162,7 @@ def test_one_count_for_all_runs_is_shown_without_a_test(tmp_path: Path) -> None:
     assert "or one packet count" in text_tables.list_comparison_notes(comparison)[0]
 
 
+@pytest.mark.thorough
 def test_the_headline_speaks_of_each_network(tmp_path: Path) -> None:
     tables = simulated(tmp_path, hosts_per_subnet=[[16, 16], [24, 8]])
     together = pool_batches(tables)
@@ -165,6 +171,7 @@ def test_the_headline_speaks_of_each_network(tmp_path: Path) -> None:
         assert f"against push, with hosts_per_subnet = {network}: " in comparison.headline
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", first_seeds(2, of=4))
 def test_a_comparison_agrees_with_the_headline_of_its_run(seed: int, tmp_path: Path) -> None:
     """With these runs, the difference in time is near the border of the test."""
@@ -211,7 +218,6 @@ def test_the_interval_of_a_ratio_covers_it_and_agrees_with_that_of_the_differenc
     assert binom.ppf(0.001, trials, 0.95) <= covered <= binom.ppf(0.999, trials, 0.95)
 
 
-@pytest.mark.short
 def test_a_time_that_omits_missed_hosts_is_not_tested() -> None:
     push = {"push": synthetic.push_for_one_round}
     early = synthetic.latency((8, 16, 32), 12, protocols=push, seed=2)
@@ -221,7 +227,6 @@ def test_a_time_that_omits_missed_hosts_is_not_tested() -> None:
     assert "rounds to last: no test where runs missed hosts" in notes
 
 
-@pytest.mark.short
 def test_a_count_that_was_cut_short_on_one_side_is_not_tested(tmp_path: Path) -> None:
     common: dict[str, Any] = {"protocols": "push", "nodes": 16, "repeats": 5, "seed": 1}
     whole, cut = (

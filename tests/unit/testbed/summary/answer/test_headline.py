@@ -152,7 +152,7 @@ def death(tables: RunTables) -> str:
 CHECKS = (push_or_pull, growth, half_dead, loss, fan_out, choice, core, death)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize("place", range(len(CHECKS)), ids=[each.__name__ for each in CHECKS])
 def test_the_first_line_answers_the_question(place, tmp_path, capfd, monkeypatch) -> None:
     monkeypatch.setattr(plots, "sketches", lambda *_, **__: ())
@@ -223,7 +223,7 @@ def test_chance_does_not_choose_the_cheapest(half: float, said: str) -> None:
     assert entries(rows)["c against a"] == [f"5.3 vs 5.1, {said}"] * 2
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize(("rivals", "runs"), [(2, 2), further(2, 10), (3, 3), further(6, 5)])
 def test_equal_protocols_seldom_have_a_winner(rivals: int, runs: int) -> None:
     """Times are whole rounds, so the few runs of a protocol often agree."""
@@ -506,7 +506,7 @@ def test_replicas_that_agree_on_outdated_data_do_not_seem_to_disagree() -> None:
     assert "agreed" not in headline.make_headline([apart])
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_protocols_behind_a_failed_core_do_not_seem_idle(tmp_path: Path) -> None:
     fault = FAULT.format("link_down", 'link = "r0-r1"\nat_s = 0')
     grid = 'protocol = ["push", "pull"]\ntopology = "hierarchy"'
@@ -641,6 +641,7 @@ FOR_TEN_ROUNDS = 'horizon_rounds = 10\n[protocol.push]\nretention = "forever"'
 FAULT = '[[faults]]\nkind = "{}"\n{}'
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("fault", "state", "count"),
@@ -711,6 +712,7 @@ def test_links_are_not_called_lossy_if_a_weather_may_clear_them() -> None:
     assert "lossy links" not in headline.make_headline([lossy | {"fault_kinds": ["weather"]}])
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize("horizon", [40, 80])
 @pytest.mark.parametrize("direction", ["push_pull", "pull"])

@@ -60,6 +60,7 @@ def test_the_ranges_are_those_of_all_pairs(graph):
             assert compute_path_range(graph, quantity) == pytest.approx((min(values), max(values)))
 
 
+@pytest.mark.thorough
 def test_a_result_has_one_line_for_all_its_cells(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     links = {"access_delay_ms": 1, "core": "delay_ms=10,rate_mbit=5", "loss_ratio": [0, 0.5]}

@@ -21,6 +21,8 @@ from testbed.summary.answer import differences, groups, save_lines
 from testbed.summary.rows import cell_summary, row_settings
 from testbed.verdicts import selection
 
+pytestmark = pytest.mark.long
+
 REPEATS = 8
 KILL = {"kind": "kill", "at_round": 0, "nodes": [3]}
 
@@ -46,7 +48,6 @@ def as_script(tables: RunTables, *cells: dict[str, Any], runs_before=(0, REPEATS
     return replace(tables, manifest=manifest, runs=runs, batches=batches)
 
 
-@pytest.mark.long
 def test_saves_that_differ_in_one_row_get_a_line(simulated: RunTables) -> None:
     (line,) = save_lines.describe_saves(as_script(simulated, {}, runs_before=(0, REPEATS, REPEATS)))
     assert line.startswith(
@@ -66,7 +67,6 @@ def test_the_only_label_gets_a_line(simulated: RunTables) -> None:
     assert [*save_lines.describe_saves(tables)] == ["label:   idle"]
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("names", [("idle", "congested"), ("[a],b", "#123456"), (0, 2.5)])
 def test_a_label_works_in_comparisons_claims_and_plot_axes(simulated: RunTables, names) -> None:
     tables = as_script(simulated, *({"label": name} for name in names))

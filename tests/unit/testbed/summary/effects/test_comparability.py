@@ -25,7 +25,7 @@ run = { kind = "saturated", rounds = { push = 90, default = 20 } }
 """
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("experiment", "metric"),
     [

@@ -131,6 +131,7 @@ def test_the_screen_begins_with_the_verdicts(folder, run_command):
     assert "most_sends" in Path("results/own/latest/table.csv").read_text()
 
 
+@pytest.mark.thorough
 def test_the_command_of_an_open_verdict_decides_it(folder, run_command):
     first = run_command(
         f"testbed simulate ./own.toml --protocol tree --set access_delay_ms=1 --expect '{TIME}' "
@@ -144,6 +145,7 @@ def test_the_command_of_an_open_verdict_decides_it(folder, run_command):
     assert TIME in testbed.load(results="other").tables.manifest["repeat"][0]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("key", ["testbed_code", "python"])
 def test_no_extension_is_suggested_for_a_result_of_another_version(folder, run_command, key):
     def show_latest():
@@ -155,6 +157,7 @@ def test_no_extension_is_suggested_for_a_result_of_another_version(folder, run_c
     assert "Add sizes: run it again with --set nodes=4,8,16,32,64,256,1024" in show_latest()
 
 
+@pytest.mark.thorough
 def test_further_sizes_come_with_more_runs_only_if_these_are_too_few(folder):
     assert "nodes=[256, 1024])" in simulate(expect=TIME).verdicts[0].remedy
     result = simulate(expect=TIME, repeats=5)
@@ -163,6 +166,7 @@ def test_further_sizes_come_with_more_runs_only_if_these_are_too_few(folder):
     assert growth_claims.judge_laws(rows)[0].remedy.endswith("and repeat each size 20 times")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("arguments", "change"),
     [
@@ -185,6 +189,7 @@ def test_the_command_against_an_obstacle_removes_it(folder, run_command, argumen
     assert verdict["verdict"] == "verified (model)" or verdict["needed_runs"]
 
 
+@pytest.mark.thorough
 def test_no_load_holds_by_runs_that_the_user_made_short(folder):
     result = simulate(
         "core_load",
@@ -198,6 +203,7 @@ def test_no_load_holds_by_runs_that_the_user_made_short(folder):
     assert wording.word(verdict) == "open" and "rounds=100" in verdict.remedy
 
 
+@pytest.mark.thorough
 def test_a_command_replaces_only_the_open_claim(folder, run_command):
     line = "testbed simulate ./own.toml --set fan_out=1 --set c=2 --metric traffic"
     done = run_command(f"{line} --seed 1 --expect 'rounds_to_all = N' --expect 'traffic <= 0.5'")
@@ -221,6 +227,7 @@ def test_a_new_claim_alone_extends_nothing(folder):
         simulate(extend=simulate(repeats=1), expect="traffic = O(N)")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("experiment", "metric", "advice"),
     [
@@ -236,6 +243,7 @@ def test_a_missing_metric_names_its_replacement(folder, experiment, metric, advi
     assert wording.word(verdict) == "open" and advice in verdict.remedy
 
 
+@pytest.mark.thorough
 def test_a_sweep_judges_each_point(folder, run_command):
     done = run_command(
         "testbed sweep ./own.toml --simulate --protocol centralized --over core_delay_ms=1,2 "
@@ -246,6 +254,7 @@ def test_a_sweep_judges_each_point(folder, run_command):
     assert list_words(testbed.load(stored).verdicts) == [("refuted", "O(N) holds")] * 2
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("keywords", "reason", "remedy"),
     [
@@ -272,6 +281,7 @@ def test_no_load_holds_before_a_timer_has_fired(folder):
     assert cost.details[0]["window"] == "counted until the last host received it"
 
 
+@pytest.mark.thorough
 def test_a_time_without_rounds_needs_delays_and_one_length_of_round(folder):
     keywords = {"protocols": "centralized", "expect": "rounds_to_all = O(1)"}
     [(word, reason)] = list_words(simulate(**keywords).verdicts)
@@ -282,6 +292,7 @@ def test_a_time_without_rounds_needs_delays_and_one_length_of_round(folder):
     assert "round_s=9" in growth_claims.judge_laws(rows)[0].remedy
 
 
+@pytest.mark.thorough
 def test_a_full_link_does_not_make_a_load_constant(folder):
     result = simulate(
         "core_load",
@@ -297,6 +308,7 @@ def test_a_full_link_does_not_make_a_load_constant(folder):
     assert "round_s=" in next(filter(user_claims.is_law_or_comparison, result.verdicts)).remedy
 
 
+@pytest.mark.thorough
 def test_nothing_holds_by_void_runs(folder):
     Path("failing.py").write_text(
         "from agents.protocols.push import Push\n"
@@ -327,7 +339,7 @@ def test_each_bound_on_one_metric_is_shown(folder, capsys):
     assert "traffic at least 99" in table and "traffic at most 77" in table
 
 
-@pytest.mark.seeds
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("protocol", "claim", "words"),
     [
@@ -341,6 +353,7 @@ def test_the_quick_experiment_decides(folder, protocol, claim, words):
     assert list_words(result.verdicts) == [words]
 
 
+@pytest.mark.thorough
 def test_a_refuted_time_states_its_unit_and_the_slower_rate_that_is_open(folder, run_command):
     """The time is linear, but the constant delay hides the slope at the small sizes."""
     done = run_command(

@@ -59,7 +59,7 @@ def test_an_option_named_label_keeps_its_column_unless_a_script_gives_a_label() 
     assert labelled[["label", "protocol.label"]].to_numpy().tolist() == [["idle", 2]]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_sweep_over_the_names_of_fields_keeps_its_values_and_its_claim(tmp_path: Path) -> None:
     file, over = tmp_path / "mine.py", ["laws=1,2", "slow_timer=3", "live=1"]
     options = (f"    {key.partition('=')[0]}: int = option(1)" for key in over)

@@ -97,6 +97,7 @@ def test_push_costs_its_fan_out_times_its_rounds(tmp_path: Path) -> None:
     assert "traffic*" in table(cell_summary.summarize_cells(older))
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("linger", "words"),
     [
@@ -152,6 +153,7 @@ def test_a_total_is_not_ranked_against_a_partial_cost(tmp_path: Path) -> None:
     assert [row["protocol"] for row in best] == ["pull", "centralized"]
 
 
+@pytest.mark.thorough
 def test_the_csv_files_of_plots_mark_partial_costs(tmp_path: Path) -> None:
     protocols = ["push", "pull", "centralized"]
     folder = simulate(tmp_path, protocols=protocols, kind="stream", plots=True).run_dir / "plots"
@@ -165,6 +167,7 @@ def test_the_csv_files_of_plots_mark_partial_costs(tmp_path: Path) -> None:
     }
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("linger", [0, 2])
 def test_bytes_that_still_wait_for_a_link_forbid_a_ranking(linger: int, tmp_path: Path) -> None:
     slow = 'topology.default.access = "rate_mbit=25,delay_ms=10"'
@@ -186,6 +189,7 @@ def test_a_run_that_missed_hosts_has_no_last_host(tmp_path: Path) -> None:
     assert figures.figure("traffic_to_last").counted(result.summary) == "until the last delivery"
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("code", "is_total"),
     [
@@ -268,6 +272,7 @@ def test_push_that_stops_does_not_load_the_core_more_than_endless_push(tmp_path:
     ]
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("kind", ["dissemination", "stream"])
 def test_a_sender_that_still_retries_runs_to_its_end(kind: str, tmp_path: Path) -> None:
     """Its ten tries for each of three receivers take 55 s, and the first horizon is 20 s."""
@@ -276,6 +281,7 @@ def test_a_sender_that_still_retries_runs_to_its_end(kind: str, tmp_path: Path) 
     assert (row["traffic"]["mean"], row["cost_until"], row["stopped_runs"]) == (30 / 4, "", 0)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(("complete", "is_chance"), [(7, False), (8, True)])
 def test_coverage_differs_if_far_fewer_runs_reach_all(
     complete: int, is_chance: bool, tmp_path: Path
@@ -311,12 +317,14 @@ def test_a_rounding_error_is_no_difference() -> None:
     assert differences._estimate_difference(one, other).value == 0
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("name", ["push", "swim"])
 def test_a_subclass_with_other_options_has_a_partial_cost(name: str, tmp_path: Path) -> None:
     (file := tmp_path / "fixed.py").write_text(WITHOUT_OPTIONS.format(name=name, base=name.title()))
     assert simulate(tmp_path, protocols=[str(file)]).summary[0]["cost_until"] == STORED_UNTIL
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("rival", "is_fair"), [("pull", False), ("topology_aware", True)])
 def test_bytes_per_second_are_ranked_only_over_equal_windows(
     rival: str, is_fair: bool, tmp_path: Path

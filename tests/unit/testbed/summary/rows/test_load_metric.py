@@ -63,6 +63,7 @@ def test_traces_are_the_load_only_if_the_core_counted_them(tmp_path: Path) -> No
     assert load_metric.choose_core_load(rows).metric == "core_packets_per_round"
 
 
+@pytest.mark.thorough
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
 def test_a_router_that_carries_more_than_the_chosen_core_is_named(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -87,6 +88,7 @@ def test_a_router_that_carries_more_than_the_chosen_core_is_named(
 TWO_TRIANGLES = "d1,d2 c,d3 c,d4 d3,d4 d3,a5 d3,a6 d4,a7 d4,a8"
 
 
+@pytest.mark.ci_cases(4)
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
 @pytest.mark.parametrize(
     ("more_links", "weights", "nodes", "rival"),
@@ -112,6 +114,7 @@ def test_a_busier_router_or_ring_is_named_unless_the_branches_are_equal(
     assert ("may be wrong" in "".join(load_metric.explain_busiest_router(rows))) == bool(rival)
 
 
+@pytest.mark.thorough
 @pytest.mark.filterwarnings("ignore::testbed.errors.Notice")
 def test_a_protocol_that_spares_the_core_does_not_put_it_in_doubt(tmp_path: Path) -> None:
     """Six floors send 12 packets a round through their building. Only 6 cross the hub."""

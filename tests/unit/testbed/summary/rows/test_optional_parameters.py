@@ -23,6 +23,7 @@ def simulate(folder: Path, **settings):
     return result, run_directory.load(folder / "latency" / "latest")
 
 
+@pytest.mark.thorough
 def test_a_field_of_a_level_is_a_number_in_table_frame_and_plot(tmp_path: Path) -> None:
     losses = [0, 0.00001, 0.5]
     result, tables = simulate(tmp_path, level1={"loss_ratio": losses}, level2="loss_ratio=0.1")
@@ -35,6 +36,7 @@ def test_a_field_of_a_level_is_a_number_in_table_frame_and_plot(tmp_path: Path) 
     assert labels.describe_setting("level1.loss_ratio") == ("loss on the links of level 1", "%")
 
 
+@pytest.mark.thorough
 def test_cells_without_a_level_or_branches_are_told_from_those_with_them(tmp_path: Path) -> None:
     _, tables = simulate(tmp_path, level2=["", "delay_ms=1"], branches=["", "2x3"])
     expected = {(level, tree) for level in ("", "delay_ms=1") for tree in ("2x2", "2x3")}
@@ -46,6 +48,7 @@ def test_cells_without_a_level_or_branches_are_told_from_those_with_them(tmp_pat
         assert {(own["level2"], own["branches"]) for own in settings} == expected
 
 
+@pytest.mark.thorough
 def test_a_sweep_of_a_field_begins_at_0_without_a_warning(tmp_path: Path) -> None:
     with warnings.catch_warnings():
         warnings.simplefilter("error", Notice)

@@ -10,6 +10,8 @@ import pytest
 import testbed
 from testbed.reports.plots import plotted_values
 
+pytestmark = pytest.mark.long
+
 NAMES = {"p50": 0.5, "p95": 0.95, "p99": 0.99, "p99.9": 0.999}
 
 
@@ -90,6 +92,7 @@ def test_dead_hosts_do_not_count(tmp_path):
     check_against_pandas(simulate(tmp_path, dead_ratio=0.25))
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("stream", [{}, {"kind": "stream", "messages": 2, "interval_s": 0.1}])
 def test_a_cut_off_run_gives_the_true_value_or_a_lower_bound(tmp_path, stream):
     (whole,) = simulate(tmp_path, nodes=16, **stream).summary

@@ -16,6 +16,8 @@ from testbed.summary.answer import headline
 from testbed.summary.rows import cell_summary, row_settings
 from tests.unit.testbed.summary.answer.test_headline import row, simulated, table
 
+pytestmark = pytest.mark.long
+
 
 def names(*settings: dict, **fields: list) -> list[str]:
     rows = [row(each.get("protocol", "push")) | {"settings": each} for each in settings]

@@ -10,6 +10,8 @@ from testbed.reports.terminal import effects_table
 from testbed.summary.answer import assembly
 from testbed.summary.expect import claim_text
 
+pytestmark = pytest.mark.long
+
 LOAD = "core_packets_per_round"
 SMALL: dict[str, Any] = {"nodes": 16, "repeats": 4, "seed": 1, "plots": False}
 PERIODS = [
@@ -26,6 +28,7 @@ def in_own_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("experiment", "settings", "period"), PERIODS)
 def test_the_table_the_plot_and_the_verdict_name_the_same_period(
     experiment: str, settings: dict[str, Any], period: str
@@ -63,6 +66,7 @@ def test_a_comparison_of_chosen_metrics_names_the_period_of_a_load() -> None:
     assert "core packets per round: averaged while the message spreads" in page
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("experiment", "settings"),
     [

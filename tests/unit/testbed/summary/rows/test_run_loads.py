@@ -35,7 +35,7 @@ def result(tmp_path_factory: pytest.TempPathFactory) -> testbed.Result:
     return simulate(tmp_path_factory.mktemp("runs"), "nodes=8", "repeats=30")
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_run_has_the_packets_that_its_hosts_sent_to_the_other_subnet(
     result: testbed.Result,
 ) -> None:
@@ -46,6 +46,7 @@ def test_a_run_has_the_packets_that_its_hosts_sent_to_the_other_subnet(
     assert [*runs[LOAD]] == pytest.approx([*crossed / runs["window_rounds"].clip(lower=1)])
 
 
+@pytest.mark.thorough
 def test_a_void_run_takes_only_itself_away(result: testbed.Result) -> None:
     runs = result.tables.runs.assign(voided=result.tables.runs["run"] == 1)
     batches = mark_void_batches(result.tables.batches, runs)
@@ -78,7 +79,7 @@ def test_each_saturated_run_has_the_mean_of_its_rounds(tmp_path: Path) -> None:
     assert [*runs[LOAD]] == pytest.approx([*runs["core_packets"] / 4])
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_core_with_many_links_is_read_less_often_and_misses_nothing(tmp_path: Path) -> None:
     settings = "topology=star", "subnets=16", "nodes=16", "repeats=5", "run.rounds=100"
     result = simulate(tmp_path, *settings, experiment="core_load")
@@ -87,7 +88,7 @@ def test_a_core_with_many_links_is_read_less_often_and_misses_nothing(tmp_path: 
     assert result.routers["packets_per_round"].max() == pytest.approx(2 * 16)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_cores_side_by_side_add_up(tmp_path: Path) -> None:
     result = simulate(tmp_path, "topology=leaf_spine", "nodes=8", "repeats=5")
     spines = result.routers[result.routers["router"].str.startswith("spine")]
@@ -95,7 +96,7 @@ def test_cores_side_by_side_add_up(tmp_path: Path) -> None:
     assert result.summary[0][LOAD]["mean"] == pytest.approx(spines["packets_per_round"].sum())
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_packet_through_two_cores_counts_once(tmp_path: Path) -> None:
     (tmp_path / "in_series.py").write_text(CHAIN)
     result = simulate(tmp_path, f"topology={tmp_path}/in_series.py", "nodes=8", "repeats=5")

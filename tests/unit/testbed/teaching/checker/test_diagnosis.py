@@ -44,7 +44,7 @@ def test_there_are_thirty_wrong_solutions_of_ten_kinds_and_five_right_ones_of_pu
     assert sum("kind" not in each for each in SOLUTIONS["push"]) >= 5
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize(("name", "kind", "code"), CASES)
 def test_the_first_finding_names_the_mistake(
     tmp_path: Path, name: str, kind: str | None, code: str, request: pytest.FixtureRequest

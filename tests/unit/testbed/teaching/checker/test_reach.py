@@ -10,6 +10,8 @@ from testbed.teaching import grading
 from testbed.teaching.checker import reach, target_choice
 from testbed.teaching.checker.task import run_schedule
 
+pytestmark = pytest.mark.long
+
 CORRECT = """
 from dataclasses import dataclass
 
@@ -67,7 +69,6 @@ def check(tmp_path, capsys):
     return check
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("old", "new", "cause"),
     [
@@ -103,7 +104,7 @@ def test_each_built_in_protocol_reaches_a_host_in_the_long_run(name):
     assert not [*reach.check_reach(run_schedule(registry.load(name), target_choice.MANY, 0))]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize("callback", ["on_round", "on_tick"])
 def test_a_run_that_reaches_nobody_suggests_the_check(callback, tmp_path, monkeypatch, capfd):
     monkeypatch.chdir(tmp_path)

@@ -38,6 +38,7 @@ def checked(folder, **parts):
     return report.check(str(folder / "mine.py"), 5, 1, Progress())
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("parts", "named"),

@@ -141,6 +141,7 @@ def test_every_chapter_and_the_editor_answer_as_the_command_does(page: Page) -> 
     assert page.do(OVERFLOWING_CHAPTERS) == []
 
 
+@pytest.mark.thorough
 @pytest.mark.browser
 def test_an_endless_loop_can_be_stopped_and_an_error_selects_its_line(page: Page) -> None:
     press(page, "own")
@@ -175,6 +176,7 @@ def test_the_worker_cannot_connect_to_another_server(page: Page, tmp_path: Path)
     assert outcome == "blocked"
 
 
+@pytest.mark.thorough
 @pytest.mark.browser
 def test_a_screen_reader_finds_a_name_for_everything_that_can_be_used(page: Page) -> None:
     page.do("document.querySelectorAll('details').forEach((each) => { each.open = true; });")

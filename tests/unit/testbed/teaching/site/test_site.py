@@ -153,6 +153,7 @@ def test_each_assignment_has_its_text_and_begins_unsolved(
         assert found["wrong"] and "What to fix" in found["html"], begun.name
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize("name", assignment.names())
 def test_a_solved_assignment_has_nothing_to_mend(name: str, tmp_path: Path) -> None:
@@ -247,7 +248,7 @@ def test_a_missing_or_other_pyodide_is_named_with_the_remedy(
     assert not (tmp_path / "site").exists()
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_single_file_page_embeds_all_files_of_the_site(
     site: Path, pyodide: Path, tmp_path: Path
 ) -> None:

@@ -2,12 +2,15 @@
 
 import json
 import shutil
+from functools import cache
 from pathlib import Path
 
 import pandas as pd
 import pytest
 
 import testbed
+
+pytestmark = pytest.mark.long
 
 LOAD = "core_packets_per_round"
 HOLDS = "verified (model)"
@@ -53,31 +56,42 @@ def join(folder: Path, *parts: Path, labels=(), uncounted=()) -> testbed.Result:
     return testbed.load(joined)
 
 
+@pytest.fixture(scope="module")
+def joined(runs, tmp_path_factory):
+    """Returns the result that has the named `runs`. Tests share it, because loading is slow."""
+
+    @cache
+    def join_named(*names: str, **options) -> testbed.Result:
+        return join(tmp_path_factory.mktemp("joined"), *map(runs.get, names), **options)
+
+    return join_named
+
+
 def judge(result: testbed.Result, limit: str) -> dict[int, str]:
     return {row.details[0]["cell"]: row.verdict for row in result.expect(limit).verdicts}
 
 
 @pytest.mark.parametrize("limit", [f"{LOAD} < 14", f"mean {LOAD} < 14"])
-def test_a_light_spread_does_not_hide_a_heavy_load(runs, tmp_path, limit):
+def test_a_light_spread_does_not_hide_a_heavy_load(joined, limit):
     # Saturated push sends 16 * 2 * 8/15 = 17 packets across, and a spread about half as many.
-    result = join(tmp_path, runs["spread"], runs["load"])
+    result = joined("spread", "load")
     assert judge(result, limit) == {0: HOLDS, 1: "refuted"}
 
 
 @pytest.mark.parametrize(
     "limit", [f"{LOAD} < 99", "core_peak_mbit_per_second < 99", "mean core_bytes_per_round < 1e9"]
 )
-def test_a_rumor_that_prepared_a_load_gets_no_verdict_on_it(runs, tmp_path, limit):
-    assert judge(join(tmp_path, runs["rumor"], runs["load"]), limit) == {1: HOLDS}
+def test_a_rumor_that_prepared_a_load_gets_no_verdict_on_it(joined, limit):
+    assert judge(joined("rumor", "load"), limit) == {1: HOLDS}
 
 
 @pytest.mark.parametrize("limit", ["traffic < 99", "most_early_sends < 99"])
-def test_a_single_rumor_keeps_the_verdict_on_its_own_cost(runs, tmp_path, limit):
-    assert judge(join(tmp_path, runs["rumor"], runs["load"]), limit)[0] == "inconclusive"
+def test_a_single_rumor_keeps_the_verdict_on_its_own_cost(joined, limit):
+    assert judge(joined("rumor", "load"), limit)[0] == "inconclusive"
 
 
-def test_a_light_load_does_not_hide_the_peak_of_a_single_stream(runs, tmp_path):
-    result = join(tmp_path, runs["stream"], runs["load"])
+def test_a_light_load_does_not_hide_the_peak_of_a_single_stream(joined):
+    result = joined("stream", "load")
     assert judge(result, "core_peak_mbit_per_second < 0.1") == {0: "inconclusive", 1: HOLDS}
 
 
@@ -91,25 +105,25 @@ def test_a_void_load_leaves_its_limit_open(runs, tmp_path, metric, void_tables):
     assert sorted(row.verdict for row in verdicts) == ["inconclusive", HOLDS]
 
 
-def test_a_stream_gets_no_verdict_on_a_rate_that_it_lacks(runs, tmp_path):
-    assert judge(join(tmp_path, runs["stream"], runs["load"]), f"{LOAD} < 30") == {1: HOLDS}
+def test_a_stream_gets_no_verdict_on_a_rate_that_it_lacks(joined):
+    assert judge(joined("stream", "load"), f"{LOAD} < 30") == {1: HOLDS}
 
 
 @pytest.mark.parametrize("place", ["core", "router", "busiest_router", "busiest_link"])
-def test_a_saturated_load_gets_no_verdict_on_packets_per_multicast(runs, tmp_path, place):
-    result = join(tmp_path, runs["spread"], runs["load"])
+def test_a_saturated_load_gets_no_verdict_on_packets_per_multicast(joined, place):
+    result = joined("spread", "load")
     assert [*judge(result, f"mean {place}_packets_per_multicast < 500")] == [0]
 
 
-def test_a_spread_without_router_counts_gets_no_verdict_on_the_load(runs, tmp_path):
-    result = join(tmp_path, runs["spread"], runs["load"], uncounted=[0])
+def test_a_spread_without_router_counts_gets_no_verdict_on_the_load(joined):
+    result = joined("spread", "load", uncounted=(0,))
     assert judge(result, f"{LOAD} < 30") == {1: HOLDS}
 
 
 @pytest.mark.parametrize("limit", ["t_last < 99", f"{LOAD} < 99", "mean traffic < 99"])
-def test_the_conditions_of_a_verdict_describe_its_own_runs(runs, tmp_path, limit):
-    parts = runs["spread"], runs["spread"], runs["load"]
-    verdicts = join(tmp_path, *parts, labels=["idle", "busy", "busy"]).expect(limit).verdicts
+def test_the_conditions_of_a_verdict_describe_its_own_runs(joined, limit):
+    result = joined("spread", "spread", "load", labels=("idle", "busy", "busy"))
+    verdicts = result.expect(limit).verdicts
     assert len(verdicts) > 1
     for row in verdicts:
         is_load = row.details[0]["cell"] == 2

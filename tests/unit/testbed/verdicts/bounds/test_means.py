@@ -13,6 +13,8 @@ from testbed.summary.rows import cell_summary, wording
 from testbed.verdicts.bounds import thresholds
 from tests import synthetic
 
+pytestmark = pytest.mark.long
+
 QUIET = {"seed": 1, "plots": False, "progress": False}
 
 
@@ -54,6 +56,7 @@ def test_a_mean_is_decided_only_if_no_rare_run_could_reverse_it(claim, values, w
     assert bool(verdict.needed_runs) == (word == "open")
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("claim", "cap"),
     [
@@ -69,6 +72,7 @@ def test_a_verdict_records_its_cap(claim, cap):
     assert judge(claim, [1.0] * 3).details[0]["cap"] == cap
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("claim", "values", "word", "goal"),
     [
@@ -108,7 +112,7 @@ def test_only_the_detailed_lines_state_the_cap():
     assert texts == ["5.0±0.4", "5.0±0.4; tested with a cap of 40 per run"]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize(("horizon_rounds", "cap_s"), [(20, 20), (100, 50)])
 def test_the_cap_of_a_time_is_the_time_limit_but_at_least_40_rounds(
     horizon_rounds, cap_s, tmp_path

@@ -11,6 +11,8 @@ from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.summary.expect.bound_claims import name_verdict
 from testbed.verdicts.verdict import BOUND
 
+pytestmark = pytest.mark.long
+
 
 def simulate(folder, **settings):
     settings = {"protocol": "push", "nodes": 8, "repeats": 12} | settings
@@ -39,6 +41,7 @@ def test_too_few_runs_are_announced_and_can_only_refute(tmp_path):
     assert judge(result, *claims) == ["refuted", "holds", "holds", "refuted"]
 
 
+@pytest.mark.thorough
 def test_runs_are_announced_and_added_unless_the_user_set_them(tmp_path):
     with pytest.warns(Notice, match="confirming p95 at most 60 s takes at least 71 runs"):
         result = simulate(tmp_path, nodes=4, repeats=None, expect="p95 <= 60 s")

@@ -141,7 +141,7 @@ def test_the_answer_names_the_cheapest_cell_that_keeps_a_bound_on_most_hosts(tmp
         assert mean < peak < 3 * mean
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize("place", ["core", "between_groups"])
 def test_a_truncated_mean_cost_decides_only_bounds_that_it_already_exceeds(tmp_path, place) -> None:
     """Each of 6 hosts sends to all 5 others in 8 rounds, but the runs end after 4 rounds."""
@@ -223,7 +223,7 @@ def test_a_verdict_counts_the_partitioned_hosts_that_it_excludes(tmp_path) -> No
     assert ["excluding 4 partitioned hosts" in text for text in texts] == [True, True, False]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_sweep_has_the_verdicts_and_warnings_of_its_trials(tmp_path, capfd) -> None:
     command = "sweep latency --simulate --no-plots --protocol push --set nodes=8 --repeats 3"
     words = [*command.split(), "--over", "round_s=0.4,0.5", "--results", str(tmp_path)]

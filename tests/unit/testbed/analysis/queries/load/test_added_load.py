@@ -22,6 +22,8 @@ from testbed.summary.rows import cell_summary
 from tests import synthetic
 from tests.unit.testbed.summary.answer.test_headline import with_remarks
 
+pytestmark = pytest.mark.long
+
 LOAD = "added_core_packets"
 
 
@@ -74,7 +76,7 @@ def test_idle_traffic_leaves_its_interval_as_rarely_as_the_level_says() -> None:
     assert 25 < outside < 75
 
 
-@pytest.mark.long
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("idle", "tails", "columns", "remedy"),
     [
@@ -101,7 +103,6 @@ def test_compare_says_once_for_each_side_that_a_load_is_not_measurable() -> None
     assert "not measurable" not in " ".join(text_tables.list_comparison_notes(found))
 
 
-@pytest.mark.long
 def test_plots_say_that_a_load_is_not_measurable() -> None:
     tables = [counted([100] * 5, [300] * 3, sizes=(8, 16))]
     texts = core_traffic.draw(tables).findobj(lambda each: hasattr(each, "get_text"))
@@ -118,7 +119,6 @@ def test_each_network_has_its_own_idle_rate() -> None:
     )
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("is_whole", [True, False])
 def test_only_whole_counts_show_how_the_load_grows(is_whole: bool) -> None:
     tables = counted([0] * 5, [0] * 5, (4, 8, 16, 32, 64), quiet_ns=10**9 if is_whole else -1)

@@ -43,6 +43,7 @@ def as_stored_earlier(tables):
     return replace(tables, links=tables.links.drop(columns=["own_packets", "own_bytes"]))
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("more", "given", "has_transit"),
     [
@@ -81,6 +82,7 @@ def test_load_between_groups_is_omitted_with_a_core_or_a_single_group(simulate, 
     assert TOTAL not in simulate(repeats=2, **given).summary[0]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("given", [{}, {"retention": "forever"}, {"topology": "two_subnets"}])
 def test_the_load_decides_between_equal_costs(simulate, given):
     bound = "[expect]\nresidue = { most = 0.5, share = 0.5 }\n"

@@ -54,7 +54,7 @@ def test_table_bound_claim_and_compare_have_the_scatter_of_runs(tmp_path: Path) 
     assert {each.runs for each in differences.compare(*groups, [LOAD]).rows} == {(10, 10)}
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_the_parts_of_one_rumor_are_a_single_run_and_say_so(tmp_path: Path) -> None:
     assert "applies only to that run" in simulate(tmp_path, BURSTS, repeats=1).remarks[-1]
     tables = simulate(tmp_path, BURSTS, repeats=4).tables
@@ -77,7 +77,7 @@ def test_the_parts_of_one_rumor_are_a_single_run_and_say_so(tmp_path: Path) -> N
     assert "One simulated run of 100 rounds" in assembly.make_answer([row]).caption
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_an_extension_adds_runs_of_the_same_length_with_new_seeds(tmp_path: Path) -> None:
     result = simulate(tmp_path, BURSTS, rounds=20)
     for more, runs in ({"repeats": 15}, 15), ({"rounds": 40}, 20), ({"repeats": 50}, 50):
@@ -94,7 +94,7 @@ def test_the_warm_up_covers_the_delay_or_a_remark_says_that_the_load_changed(tmp
     assert "load changed" in str(simulate(tmp_path, slow, warmup_rounds=1, rounds=10).remarks)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize(("warm_up", "verdict"), [(1, "inconclusive"), (20, VERIFIED)])
 def test_a_load_from_one_source_counts_once_it_has_spread(tmp_path, warm_up, verdict) -> None:
     text = f'{PUSH}kind = "saturated"\nsources = "one"\n[expect]\n{LOAD} = {{ most = 20 }}'
@@ -103,7 +103,7 @@ def test_a_load_from_one_source_counts_once_it_has_spread(tmp_path, warm_up, ver
     assert [bound.verdict for bound in result.verdicts] == [verdict]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_saturated_count_is_not_the_load_while_spreading(tmp_path: Path) -> None:
     text = (
         '[grid]\nnodes = [16, 32]\nprotocol = "topology_aware"\ntopology = "star"\n'
@@ -129,7 +129,7 @@ def test_each_cell_has_its_own_warm_up_which_is_no_varied_setting() -> None:
         assert [*cell_conditions.find_differences([other, far])] == [setting]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_slow_timer_is_measured_or_named_as_left_out(tmp_path: Path) -> None:
     (tmp_path / "slow.py").write_text(SLOW_TIMER)
     text = (

@@ -75,6 +75,7 @@ def test_a_bad_link_shows_although_sources_are_on_both_sides_of_it(tmp_path: Pat
         assert [np.interp(4.9, *line.get_data()) > 0 for line in axes.lines] == [is_reached] * 2
 
 
+@pytest.mark.thorough
 def test_few_misses_are_on_a_linear_axis(tmp_path: Path) -> None:
     settings = {"retention": "age", "c": [1, 2, 3], "nodes": 32, "repeats": 12}
     result = testbed.simulate("latency", results=tmp_path, **settings, **QUIET)

@@ -27,7 +27,7 @@ def read_heights(axes, gid: str) -> list[float]:
     return [line.get_ydata()[0] for line in axes.lines if line.get_gid() == gid]
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_the_last_mean_lies_on_a_true_law_and_above_a_false_one(tmp_path: Path) -> None:
     """The central sender sends N - 1 messages."""
     result = testbed.simulate(
@@ -70,6 +70,7 @@ def bounded(tmp_path_factory: pytest.TempPathFactory) -> testbed.Result:
     )
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize("size", [None, "column"])
 def test_each_bound_has_a_panel_with_its_line_and_verdicts(bounded, size) -> None:
@@ -107,7 +108,7 @@ def test_a_claim_without_a_panel_is_in_the_footnote(bounded) -> None:
     assert re.search(r"14 messages per host[^.]* refuted for k_counter = 16", footnote)
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_comparison_has_a_verdict_but_no_line(tmp_path: Path) -> None:
     """Each host sends twice as much as in the baseline, which is another trial of the sweep."""
     sweep = testbed.sweep(
@@ -127,7 +128,7 @@ def test_a_comparison_has_a_verdict_but_no_line(tmp_path: Path) -> None:
     assert not read_heights(axes, "bound")
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_plot_says_that_a_named_configuration_has_no_runs(tmp_path: Path) -> None:
     common = {"results": tmp_path, **QUIET}
     testbed.simulate("latency", protocol="push", nodes=4, loss_ratio=[0, 0.5], repeats=5, **common)

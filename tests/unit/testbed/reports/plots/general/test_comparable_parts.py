@@ -27,6 +27,7 @@ def mixed(tmp_path_factory: pytest.TempPathFactory) -> testbed.Result:
     return testbed.simulate("latency", results=tmp_path_factory.mktemp("parts"), **grid, **SMALL)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("metric", ["traffic", "core_packets_per_round"])
 def test_totals_and_partial_counts_do_not_share_an_axis(mixed: testbed.Result, metric: str) -> None:
     figure = general.draw(general.cells_of([mixed.tables]), general.View(y=(metric,)))
@@ -83,6 +84,7 @@ def test_the_footnote_counts_the_runs_of_each_panel(mixed: testbed.Result) -> No
     assert "10 runs for traffic, and of 2 runs for core load" in theme.captions[figure]
 
 
+@pytest.mark.thorough
 def test_infection_curves_say_if_their_rounds_differ(mixed: testbed.Result, tmp_path: Path) -> None:
     fast = testbed.simulate("latency", results=tmp_path, round_s=0.1, **SMALL)
     slow = testbed.simulate("latency", results=tmp_path, round_s=1, **SMALL | {"protocols": "pull"})

@@ -41,6 +41,8 @@ from testbed.summary.rows.cell_summary import summarize_values
 from tests.tiers import first_seeds
 from tests.unit.testbed.reports.plots import legibility
 
+pytestmark = pytest.mark.long
+
 QUIET: dict[str, Any] = {"seed": 1, "progress": False}
 TIME = "rounds_to_all"
 SETTINGS: dict[str, list[Any]] = {
@@ -90,7 +92,7 @@ def generated_grid(model: PlotCell, seed: int) -> list[PlotCell]:
     return cells
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", first_seeds(4, of=12))
 def test_every_cell_of_a_grid_is_drawn_and_all_text_can_be_read(cell: PlotCell, seed: int) -> None:
     cells = generated_grid(cell, seed)
@@ -118,7 +120,6 @@ def test_every_cell_of_a_grid_is_drawn_and_all_text_can_be_read(cell: PlotCell, 
     assert legibility.faults(figure) == []
 
 
-@pytest.mark.long
 def test_hosts_that_are_dead_or_cut_off_are_not_hidden(tmp_path: Path) -> None:
     file = tmp_path / "split.toml"
     file.write_text(
@@ -142,6 +143,7 @@ def test_unreadable_text_is_noticed() -> None:
     assert legibility.faults(figure) == ["outside: 'three'", "'one' over 'two'"]
 
 
+@pytest.mark.thorough
 def test_means_and_intervals_are_those_of_the_table(result: testbed.Result) -> None:
     figure, table = result.plot(y=TIME), result.cells.dropna(subset=f"{TIME}_mean")
     assert drawn(figure) == [*zip(table["loss_ratio"], table[f"{TIME}_mean"], strict=True)]
@@ -150,7 +152,6 @@ def test_means_and_intervals_are_those_of_the_table(result: testbed.Result) -> N
     assert figure.axes[0].get_xlabel() == "packet loss (%)"
 
 
-@pytest.mark.long
 def test_stopped_runs_are_a_lower_bound_and_no_mean(result: testbed.Result) -> None:
     figure = result.plot("overview")
     bounds = [20, 20, *result.cells.query("loss_ratio == 0.99")["traffic_mean"]]
@@ -195,7 +196,6 @@ def test_an_axis_is_logarithmic_if_its_values_are(values: Sequence[float], log: 
     assert scales.choose_setting_scale(values, percent=False, random=False).log is log
 
 
-@pytest.mark.long
 def test_a_number_inside_an_impairment_is_an_axis(tmp_path: Path) -> None:
     grid = {"nodes": 4, "repeats": 1, "core": ["loss_ratio=0.1", "loss_ratio=0.2"]}
     result = testbed.simulate("latency", results=tmp_path, plots=False, **grid, **QUIET)
@@ -235,7 +235,6 @@ def test_the_callers_axes_keep_their_sizes(result: testbed.Result) -> None:
     assert axes.get_position().width > 0.75
 
 
-@pytest.mark.long
 def test_a_pdf_for_one_column_has_its_fonts_and_its_numbers(result: testbed.Result) -> None:
     options = ["--y", "traffic", "--format", "pdf", "--size", "column"]
     assert main(["plot", str(result.run_dir), *options]) == 0
@@ -247,7 +246,7 @@ def test_a_pdf_for_one_column_has_its_fonts_and_its_numbers(result: testbed.Resu
     assert "Means of 4 runs" in file.with_suffix(".txt").read_text()
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("over", "random", "line"), [("0..0.4/2", None, "-"), ("0..0.4", 2, "None")]
 )
@@ -296,7 +295,6 @@ def test_rare_misses_have_a_logarithmic_axis(cell: PlotCell, means: Sequence[flo
     assert axes.get_yscale() == "symlog" and 0.001 in axes.get_yticks()
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("lines", [3, 9])
 def test_counts_at_one_place_are_stacked_or_said_to_be_left_out(cell: PlotCell, lines: int) -> None:
     cells = [
@@ -376,7 +374,7 @@ def test_each_line_of_fan_outs_has_its_own_answer(cell: PlotCell) -> None:
     )
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_points_that_are_moved_aside_have_their_true_size_in_the_table(tmp_path) -> None:
     settings = {"nodes": [4, 8, 16], "repeats": 3, "results": tmp_path}
     result = testbed.simulate("latency", protocols=["push"], **settings, **QUIET)
@@ -384,6 +382,7 @@ def test_points_that_are_moved_aside_have_their_true_size_in_the_table(tmp_path)
     assert [*rows.dropna(subset="low")["nodes"]] == [4, 8, 16]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("metric", "settings", "remark"),
     [

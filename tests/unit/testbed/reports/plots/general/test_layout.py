@@ -21,7 +21,7 @@ def result(tmp_path_factory: pytest.TempPathFactory) -> testbed.Result:
     )
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_the_x_axis_is_the_setting_that_the_size_follows_from(result: testbed.Result) -> None:
     figure = result.plot("overview")
     footnote = figure.get_supxlabel().replace("\n", " ")

@@ -9,6 +9,8 @@ from testbed.errors import UsageError
 from testbed.reports.plots import plotted_values
 from tests.unit.testbed.records.test_load_series import OUTAGE, STREAM, simulate
 
+pytestmark = pytest.mark.long
+
 
 def read_shades(figure) -> list[tuple[str, float, float]]:
     patches = figure.axes[0].patches
@@ -34,7 +36,7 @@ def test_the_line_and_the_band_are_the_mean_and_its_interval(tmp_path) -> None:
         result.plot(x="time", hue="router")
 
 
-@pytest.mark.long
+@pytest.mark.ci_cases(4)
 @pytest.mark.parametrize(
     ("faults", "shades"),
     [

@@ -93,6 +93,7 @@ def test_axes_that_cannot_be_drawn_are_refused(runs, view, words):
         overview.draw([runs(*LOSSES)], view)
 
 
+@pytest.mark.thorough
 def test_the_choice_plot_begins_with_the_core_and_greys_cells_beaten_in_all_panels(runs):
     """Push with fan-out 4 is faster than pull with 1, and cheaper at the core and at the hosts.
     Topology-aware gossip costs the hosts more than push, but spares the core."""

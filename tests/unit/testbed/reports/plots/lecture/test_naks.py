@@ -22,6 +22,7 @@ def reports() -> RunTables:
     return joined(parts)
 
 
+@pytest.mark.thorough
 def test_requests_lie_beside_their_formula(tmp_path) -> None:
     settings = "nodes=6,12", "repeats=1", "concurrent=1", "suppression=true,false"
     figure = nak_implosion.draw([Runs(tmp_path)("nak_implosion", *settings)])

@@ -57,6 +57,7 @@ def test_variants_of_a_protocol_are_lines_of_their_own(shown: RunTables) -> None
     assert looks["srm", "adaptive"].colour == looks["srm", "fixed"].colour
 
 
+@pytest.mark.thorough
 def test_control_traffic_after_the_last_multicast_does_not_change_the_comparison(
     shown: RunTables,
 ) -> None:
@@ -79,6 +80,7 @@ def test_the_comparison_has_a_line_for_each_way_to_mend_a_tree() -> None:
     assert {cell.options["repair"] for cell in trees} == {"ack", "nak"}
 
 
+@pytest.mark.thorough
 def test_the_comparison_notes_differences_only_of_the_protocols_shown(shown: RunTables) -> None:
     words = " ".join(map(words_of, figures_of([shown]).values()))
     assert "SRM's session messages share 64 kbit/s" in words
@@ -122,6 +124,7 @@ def test_simulated_points_are_hollow_and_those_of_hosts_are_not(shown: RunTables
     assert faces.count("white") == len(faces) / 2 == 3
 
 
+@pytest.mark.thorough
 def test_a_cell_of_which_no_run_could_be_judged_is_named(shown: RunTables) -> None:
     assert "No usable runs" not in words_of(figures_of([shown])[""])
     runs = shown.runs.assign(

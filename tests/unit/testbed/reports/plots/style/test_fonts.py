@@ -51,6 +51,7 @@ def test_letters_that_no_font_has_get_one_notice() -> None:
     assert notice.category is Notice and "characters 日本語, so" in str(notice.message)
 
 
+@pytest.mark.thorough
 @pytest.mark.filterwarnings("always")
 def test_a_command_that_draws_several_plots_prints_one_line(
     tmp_path: Path, capfd: pytest.CaptureFixture[str]

@@ -52,6 +52,7 @@ def test_a_plot_says_how_many_runs_its_means_have():
     assert theme.describe_run_counts([1, 1], 0.95) == "Single runs"
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.parametrize("ticks", [2, 10, 30])
 @pytest.mark.parametrize("along", ["x", "y"])

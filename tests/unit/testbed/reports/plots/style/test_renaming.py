@@ -42,7 +42,7 @@ def test_a_label_replaces_whole_parts_once(labels: dict[str, str], name: str, re
     assert renaming.rename(name) == name
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize("value", [0.2, "20%", "loss_ratio=0.20"])
 def test_a_value_has_its_label_however_a_plot_words_it(result: testbed.Result, value: Any) -> None:
     labels = {"topology_aware": "Ours", value: "lossy"}
