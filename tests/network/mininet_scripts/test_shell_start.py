@@ -6,6 +6,7 @@ import errno
 import gc
 import multiprocessing
 import os
+import signal
 import subprocess
 import sys
 import threading
@@ -33,6 +34,10 @@ def forbid_threads() -> None:
         raise RuntimeError("can't start new thread")
 
     threading.Thread.start = refuse  # the lab ends with the test
+
+
+def list_open_files() -> list[str]:
+    return [path.resolve().name for path in Path("/proc/self/fd").iterdir()]
 
 
 def read_mounts() -> str:
@@ -77,6 +82,39 @@ def test_a_file_that_becomes_garbage_while_a_shell_starts_is_closed(monkeypatch)
         assert gc.isenabled()
         gc.collect()
         assert os.read(reader, 1) == b""
+
+
+@pytest.mark.filterwarnings("ignore::ResourceWarning")
+def test_the_pipes_of_an_abandoned_child_are_closed() -> None:
+    with single() as net:
+        child = subprocess.Popen(["sleep", "600"], stdout=subprocess.PIPE)
+        pid, pipe = child.pid, f"pipe:[{os.fstat(child.stdout.fileno()).st_ino}]"
+        del child
+        os.kill(pid, signal.SIGKILL)
+        os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT)
+        assert pipe in list_open_files()
+        net["h1"].cmd("true")
+        assert pipe not in list_open_files()
+
+
+def test_the_collector_stays_off_while_any_thread_starts_a_shell(monkeypatch) -> None:
+    states, first_is_starting, second_is_starting = [], threading.Event(), threading.Event()
+
+    def watch() -> None:
+        if not first_is_starting.is_set():
+            first_is_starting.set()
+            second_is_starting.wait(0.3)
+        else:
+            second_is_starting.set()
+            first.result()
+        states.append(gc.isenabled())
+
+    with single() as net, ThreadPoolExecutor(1) as pool:
+        monkeypatch.setattr(shell_start, "mount_sys", watch)
+        first = pool.submit(net["h1"].cmd, "true")
+        assert first_is_starting.wait(60)
+        net["h2"].cmd("true")
+        assert states == [False, False] and gc.isenabled()
 
 
 def test_a_shell_inherits_no_descriptor_on_a_kernel_without_close_range(monkeypatch) -> None:
