@@ -23,15 +23,15 @@ from agents.address_table import PORT
 from testbed.emulator import shaping
 from testbed.emulator.counters.routers import Counters
 from testbed.emulator.kernel import bridge_hooks
-from testbed.emulator.kernel.namespaces import in_netns
+from testbed.emulator.kernel.namespaces import in_netns, new_netns
 from testbed.emulator.kernel.netlink import NetlinkSocket
-from testbed.emulator.kernel.nft import Nft
+from testbed.emulator.kernel.nft import Nft, NftError
 from testbed.emulator.kernel.rtnetlink import get_link
 from testbed.emulator.network import Network
 from testbed.emulator.shaping import backend_choice
 from testbed.emulator.shaping.netem import LIMIT_PACKETS, make_replace_request
 from testbed.emulator.shaping.nfqueue import Nfqueue
-from testbed.emulator.shaping.nftables import TABLE
+from testbed.emulator.shaping.nftables import TABLE, Nftables
 from testbed.errors import ShapingError
 from tests.lateness import assert_in_time
 from tests.network.traffic import Sockets, plausible, two_subnets
@@ -571,3 +571,13 @@ def unsent_bytes(sender: socket.socket) -> int:
     """The memory of the packets that still count against a socket: SK_MEMINFO_WMEM_ALLOC."""
     so_meminfo = 55
     return int(struct.unpack("=3I", sender.getsockopt(socket.SOL_SOCKET, so_meminfo, 12))[2])
+
+
+def test_a_loss_table_that_is_gone_is_an_error_and_an_empty_one_is_not() -> None:
+    backend, netns = Nftables(), new_netns()
+    backend.clear(netns)
+    assert backend.counted(netns) == {}
+    with closing(Nft(netns)) as nft:
+        nft.change("flush ruleset")
+    with pytest.raises(NftError, match=TABLE):
+        backend.counted(netns)
