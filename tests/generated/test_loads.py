@@ -29,7 +29,7 @@ pytestmark = pytest.mark.long
 
 PROTOCOLS = ["push", "push_pull"]
 TOPOLOGIES = ("two_subnets", "star", "hierarchy", "./cities.gml")
-"""Each kind of fault gets one of the last three, and on request also the first one."""
+"""Each kind of fault gets one of the last three, and also the first one."""
 LOAD = re.compile(r"\b(?:load|core|busiest|between groups)\b|Mbit/s")
 CLAUSE = re.compile(
     rf"((?:busiest )?\w+'s load|core load|load between groups)[a-z ]+({NUMBER}(?: [a-z]+ "

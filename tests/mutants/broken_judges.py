@@ -48,8 +48,9 @@ def run_tests(claim: str, change: str) -> pytest.ExitCode:
     name = "judge" if hasattr(module, "judge") else "model"
     judge = getattr(module, name)
     setattr(module, name, lambda *arguments: CHANGES[change](judge(*arguments)))
+    options = ["-x", "-p", "no:cacheprovider", "-m", "thorough or not thorough"]
     with redirect_stdout(io.StringIO()):
-        return pytest.ExitCode(pytest.main(["-x", "-p", "no:cacheprovider", *selection(claim)]))
+        return pytest.ExitCode(pytest.main([*options, *selection(claim)]))
 
 
 def main(names: Sequence[str]) -> int:

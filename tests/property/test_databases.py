@@ -78,7 +78,6 @@ def test_all_replicas_converge_on_the_last_update_of_a_live_node(
     assert final_state(name, schedule) == alone(name, last)
 
 
-@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("name", [n for n in DATABASES if registry.load(n).protocol.RELIABLE])
 @settings(max_examples=25)
 @given(schedule=schedules, crashes=st.lists(crashes(), min_size=1, max_size=4))

@@ -43,7 +43,7 @@ def test_page(): pass
         ("--tier=long", "long[1] quiet browser seed[0]", "", ""),
         ("--tier=thorough", "seed[1] page", "", ""),
         ("-mvm", "vm", "", ""),
-        ("-mthorough", "seed[1]", "page", ""),
+        ("-mthorough", "seed[1] page", "", ""),
         ("-q", "plain package long[0] long[1] quiet seed[0]", "browser vm seed[1] page", ""),
     ],
 )

@@ -136,7 +136,6 @@ def test_cells_of_unfinished_networks_are_kept_and_resumed(tmp_path, monkeypatch
     assert deliveries_by_seed(emulate(loaded, tmp_path, resume=True)) == deliveries_by_seed(serial)
 
 
-@pytest.mark.thorough
 def test_an_error_of_the_disk_ends_all_networks(tmp_path, monkeypatch):
     def fail(*_, **__):
         raise errors.TestbedError("the disk is full")

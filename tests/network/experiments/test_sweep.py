@@ -131,7 +131,6 @@ def test_emulated_trials_at_once_have_networks_of_their_own(tmp_path: Path) -> N
     assert [health["unexplained"] for health in unexplained] == [[], [], []]
 
 
-@pytest.mark.thorough
 def test_an_interrupted_sweep_keeps_finished_trials_and_no_partial_ones(tmp_path: Path) -> None:
     process = subprocess.Popen(
         command(tmp_path, "--workers", "2", "--repeats", "500"),

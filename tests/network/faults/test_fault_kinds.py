@@ -19,7 +19,6 @@ from tests.network.faulty import FILE, busy, fault, heard, run, signalled, span,
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
 
 
-@pytest.mark.thorough
 def test_restart_resume_link_up_and_heal_end_earlier_faults(tmp_path: Path) -> None:
     """Rounds of 0.4 s: all that begins at 0.4 s ends at 2 s, the partition at 2.8 s."""
     begin = [
@@ -103,7 +102,6 @@ def test_faults_follow_the_infected_share_the_rate_per_round_and_the_subnet(tmp_
             assert 0 <= pause["at_ns"] - each_ns < 0.4e9, "within a round"
 
 
-@pytest.mark.thorough
 def test_faults_of_routers_mean_the_same_on_hosts_and_in_the_simulator(tmp_path: Path) -> None:
     """Four routers in a line, a subnet each: r0 loses all, the link from r2 to r1 is down."""
     path = tmp_path / "mine.toml"

@@ -56,7 +56,7 @@ def test_a_node_that_starts_again_gets_the_multicast_again(tmp_path: Path) -> No
     assert not voided_for(tables, [1]), list(tables.runs["reasons"])
 
 
-@pytest.mark.thorough
+@pytest.mark.long
 def test_a_stopped_agent_is_silent_and_its_lateness_is_excused(tmp_path: Path) -> None:
     tables = run(tmp_path, fault(kind="pause", at_round=3, nodes=[1], for_rounds=3), linger=8)
     assert tables.health["unexplained"] == []
@@ -67,7 +67,7 @@ def test_a_stopped_agent_is_silent_and_its_lateness_is_excused(tmp_path: Path) -
     assert not voided_for(tables, [1]), list(tables.runs["reasons"])
 
 
-@pytest.mark.thorough
+@pytest.mark.long
 def test_a_slow_node_is_stopped_most_of_the_time(tmp_path: Path) -> None:
     slow = fault(kind="slow", at_s=0, nodes=[1], share=0.25, period_s=0.2)
     tables = run(tmp_path, slow, linger=5)
@@ -147,7 +147,7 @@ def test_a_router_s_link_parts_two_subnets(tmp_path: Path) -> None:
         assert len({host // 4 for host in mine["host"]}) == 1
 
 
-@pytest.mark.thorough
+@pytest.mark.long
 def test_links_change_with_the_weather(tmp_path: Path) -> None:
     (tmp_path / "day.csv").write_text("time_s,link,loss_ratio\n0,h2,1\n1.6,h2,0\n")
     tables = run(tmp_path, fault(kind="weather", at_round=1, profile="day.csv"), linger=9)
@@ -197,7 +197,8 @@ def test_a_partition_holds_until_it_is_healed(tmp_path: Path) -> None:
     assert (tables.runs["survivors"] == 8).all()
 
 
-@pytest.mark.thorough
+@pytest.mark.ci_cases(1)
+@pytest.mark.long
 @pytest.mark.parametrize("where", [{"router": "r0"}, {"nodes": "s2"}], ids=["router", "subnet"])
 def test_a_loss_fault_achieves_its_loss_ratio(tmp_path: Path, where: dict[str, str]) -> None:
     lossy = fault(kind="loss", at_round=0, loss_ratio=0.5, **where)
@@ -246,7 +247,7 @@ class Watcher(Push):
 '''
 
 
-@pytest.mark.thorough
+@pytest.mark.long
 def test_a_clock_that_is_stepped_is_seen_by_the_protocol_alone(tmp_path: Path) -> None:
     mine = tmp_path / "push.py"
     mine.write_text(CLOCK)

@@ -182,7 +182,6 @@ def emulated(folder: Path) -> Path:
     return emulation.emulate(small, seed=1, folder=folder, progress=Progress())
 
 
-@pytest.mark.ci_cases(2)
 @pytest.mark.parametrize(
     ("room", "words"),
     [

@@ -58,7 +58,6 @@ def test_without_namespaces_grading_needs_a_flag(course: Path) -> None:
     assert "ValueError: 5" in graded["feedback"][0]  # all but the variable
 
 
-@pytest.mark.thorough
 def test_under_sudo_the_teachers_private_files_are_in_reach_but_hidden(course: Path) -> None:
     """Ubuntu keeps other users out of a home directory, and needs sudo for namespaces."""
     course.chmod(0o700)

@@ -68,7 +68,6 @@ def test_bursts(backend: str) -> None:
     measure(backend, lambda run: weather.of_bursts(run, 10_000, PER_S[backend], TESTS))
 
 
-@pytest.mark.ci_cases(2)
 @pytest.mark.quiet
 @delaying
 @pytest.mark.parametrize("distribution", ["uniform", "normal", "pareto"])

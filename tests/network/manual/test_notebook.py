@@ -13,7 +13,6 @@ pytestmark = [pytest.mark.long, pytest.mark.network]
 NOTEBOOK = Path(__file__).parents[3] / "docs" / "guides" / "notebook.ipynb"
 
 
-@pytest.mark.thorough
 def test_the_notebook_runs_and_shows_its_results(tmp_path: Path) -> None:
     notebook = nbformat.read(NOTEBOOK, 4)
     notebook.cells.append(nbformat.v4.new_code_cell("testbed.in_lab(lambda: print('in a lab'))"))

@@ -107,7 +107,6 @@ def node(folder: Path, source: str) -> Path:
     return file
 
 
-@pytest.mark.thorough
 @pytest.mark.parametrize("name", [pytest.param("gossip", marks=pytest.mark.short), "shell"])
 def test_an_example_of_the_docs_reaches_everybody(tmp_path: Path, name: str) -> None:
     if name == "shell":

@@ -69,7 +69,6 @@ def test_a_run_survives_its_connection_and_the_command_that_asked_for_it(
     assert not list(jobs.iterdir()), "what has arrived is removed there"
 
 
-@pytest.mark.thorough
 def test_a_run_that_is_stopped_ends_the_command_that_waits_for_it(
     sshd: Path, tmp_path: Path
 ) -> None:
@@ -124,7 +123,6 @@ def test_a_program_of_two_files_is_interrupted_and_resumed(sshd: Path, tmp_path:
     assert not [*home.glob("jobs/*"), *home.glob("interrupted/*")]
 
 
-@pytest.mark.thorough
 def test_a_protocols_data_travel_and_private_files_stay(sshd: Path, tmp_path: Path) -> None:
     machine = added(sshd, tmp_path)
     for name, text in {

@@ -186,7 +186,8 @@ def _mn(topo: str, *more: str, cwd: str = "/") -> Any:
     return _run([*command, "--switch", "lxbr", "--controller", "none", *more], cwd=cwd)
 
 
-@pytest.mark.thorough
+@pytest.mark.ci_cases(1)
+@pytest.mark.long
 @needs_stock
 @pytest.mark.in_lab
 @pytest.mark.parametrize(

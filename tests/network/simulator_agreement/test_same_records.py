@@ -126,6 +126,12 @@ def test_each_fault_equals_the_simulator(tmp_path, fault, settings):
     assert not compare(on_ring(tmp_path, *settings, faults=(fault,)), tmp_path).differences
 
 
+def test_a_drop_fault_ends_with_its_run(tmp_path):
+    fault = 'kind = "drop"\nnodes = 4\nat_round = 1'
+    settings = "concurrent=1", "repeats=2", "horizon_rounds=6"
+    assert not compare(on_ring(tmp_path, *settings, faults=(fault,)), tmp_path).differences
+
+
 OUTAGE = "at_s = 0.25\nfor_s = 0.3"
 PLUG_IN = 'kind = "link_up"\nnodes = "all"\nat_s = 1'
 MULTICAST = ("protocol=srm", "topology=two_subnets", "core_delay_ms=40", *STREAM)

@@ -86,3 +86,9 @@ def test_a_multicast_goes_on_at_once_or_when_all_are_awake(p: float) -> None:
     assert len(at_once) == p
     assert all(sent(node.on_timer(timer.name, timer.at)) for timer in at_once)
     assert len(sent(node.on_timer("send", 1.05))) == 1 - p
+
+
+def test_an_immediate_broadcast_waits_access_s_on_average() -> None:
+    node = sleeper(p=1.0, access_s=0.2)
+    waits_s = [node.on_message(PbbfData(0, number), 1, 0.0)[-1].at for number in range(2000)]
+    assert sum(waits_s) / 2000 == pytest.approx(0.2, rel=0.07)  # five standard errors

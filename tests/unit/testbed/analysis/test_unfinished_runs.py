@@ -192,7 +192,6 @@ def test_a_large_backlog_is_named(simulate: Simulate) -> None:
     assert "kB per host was still queued at the end" in result.headline
 
 
-@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("faults", "bound", "settings", "verdict"),
     [

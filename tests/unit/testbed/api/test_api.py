@@ -11,6 +11,7 @@ import sys
 from importlib import metadata
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import matplotlib
 import numpy as np
@@ -26,7 +27,7 @@ from testbed.emulator import lab
 from testbed.errors import UsageError
 from testbed.experiment import experiment_file
 from testbed.records.checkpoints import Checkpoints
-from testbed.runner import emulation, simulation
+from testbed.runner import emulation, simulation, tasks
 
 ROOT = Path(__file__).parents[4]
 SMALL = ("nodes=8", "protocol=push")
@@ -130,6 +131,14 @@ def test_one_claim_is_validated_and_loaded(tmp_path: Path) -> None:
     assert set(found.verdict_table["claim"]) == {"C4"}
     assert testbed.load("validation", results=tmp_path).headline == found.headline
     assert "C4" in found._repr_html_()
+
+
+@pytest.mark.parametrize(("simulate", "hosts"), [(None, None), (False, True), (True, False)])
+def test_a_validation_falls_back_to_simulation_only_by_default(monkeypatch, simulate, hosts):
+    monkeypatch.setattr(tasks, "validate", validate := Mock(side_effect=UsageError("stop")))
+    with pytest.raises(UsageError, match="stop"):
+        testbed.validate("C4", simulate=simulate)
+    assert validate.call_args.kwargs["hosts"] is hosts
 
 
 @pytest.mark.long

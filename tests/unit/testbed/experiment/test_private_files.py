@@ -90,7 +90,6 @@ def study(tmp_path, monkeypatch):
     sys.modules.pop("site_values", None)
 
 
-@pytest.mark.thorough
 def test_a_result_has_no_secret_and_no_hash_of_one_but_an_edit_is_noticed(study, monkeypatch):
     monkeypatch.setattr(sys, "argv", ["study.py", URL])
     options = {"protocols": "./mine.py", "nodes": 4, "plots": False, "progress": False}

@@ -53,7 +53,7 @@ def interrupt_after_storing(results, monkeypatch):
     return max(results.glob("latency/[0-9]*")), caught.value.__notes__[0]
 
 
-@pytest.mark.thorough
+@pytest.mark.long
 def test_the_advised_command_completes_a_stored_run(tmp_path, monkeypatch):
     run_dir, advice = interrupt_after_storing(tmp_path, monkeypatch)
     assert cli.main(shlex.split(advice.partition(": testbed ")[2])) == 0

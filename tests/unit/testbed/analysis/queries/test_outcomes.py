@@ -240,3 +240,10 @@ def test_the_pause_of_a_timer_does_not_end_the_window(tmp_path: Path) -> None:
     ).summary
     assert row["window_rounds"]["mean"] == pytest.approx(30)
     assert row["core_packets_per_round"]["mean"] == pytest.approx(2 * 4 * 2 / 30)
+
+
+def test_the_busiest_link_carries_only_the_copies_for_the_other_subnet(simulate: Simulate) -> None:
+    """The source sends 15 copies through its router, and 8 of them cross a link between routers."""
+    rest = '[protocol.centralized]\nmode = "fire_and_forget"\n'
+    row = row_of(simulate(rest=rest, grid='protocol = "centralized"'))
+    assert row["busiest_link_packets_per_multicast"]["mean"] == 8

@@ -168,3 +168,12 @@ def test_a_wrong_run_refutes_its_part(part: str) -> None:
     rows = verdict.decide(WRONG[part](), {})
     found = {f"{row.claim} {row.part}": row.verdict for row in rows}
     assert found[part.removesuffix(" at once")] == REFUTED
+
+
+def test_too_many_messages_in_a_small_group_refute_c3() -> None:
+    """The largest group sends the most messages, but stays within its higher bound."""
+    given = counted(1.0)
+    is_smallest = given.rows["nodes"] == min(SIZES)
+    rows = given.rows.assign(most_early_sends=given.rows["most_early_sends"] + is_smallest)
+    finding = push_load.assess(push_load.WITHIN, replace(given, rows=rows), 1.0)
+    assert [row.verdict for row in verdict.decide([finding], {})] == [REFUTED]

@@ -240,7 +240,6 @@ def test_a_click_shows_a_plot_in_its_full_size(home: ResultsServer) -> None:
     assert small == again < large == full
 
 
-@pytest.mark.thorough
 def test_text_of_users_stays_text(home: ResultsServer) -> None:
     run_directory.store_headline(home.folder / RUN, EVIL)
     (home.folder / RUN).rename(home.folder / "latency" / "<img src=x onerror=alert(1)>")

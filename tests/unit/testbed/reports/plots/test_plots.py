@@ -22,6 +22,7 @@ from testbed.reports.plots.studies import beliefs
 from testbed.reports.plots.style import named_lines, renaming, theme
 from tests import synthetic
 from tests.plain_epidemic import draw
+from tests.tiers import further
 from tests.unit.testbed.claims import test_naks as naks
 from tests.unit.testbed.reports.plots import legibility
 from tests.unit.testbed.reports.plots.small_runs import Runs, on_hosts
@@ -198,7 +199,13 @@ def test_the_curve_of_a_single_run_names_no_band_and_no_median() -> None:
     assert "80%" not in words and "median" not in words and "1 runs" not in words
 
 
-@pytest.fixture(scope="module", params=plots.names())
+WRITTEN_IN_CI = ("core_load", "dissemination_time", "overview", "arrival_times", "network_map")
+
+
+@pytest.fixture(
+    scope="module",
+    params=[name if name in WRITTEN_IN_CI else further(name) for name in plots.names()],
+)
 def drawn(
     request: pytest.FixtureRequest,
     tables: list[RunTables],
@@ -219,7 +226,6 @@ def drawn(
     return dict(zip(files, figures, strict=True))
 
 
-@pytest.mark.ci_cases(3)
 def test_plots_are_written_as_png_and_svg_and_all_text_can_be_read(
     drawn: dict[Path, Figure],
 ) -> None:

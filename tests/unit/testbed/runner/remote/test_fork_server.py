@@ -93,7 +93,6 @@ def test_a_starter_is_replaced_if_the_code_has_changed(tmp_path, monkeypatch):
     assert not os.path.exists(f"/proc/{first}")
 
 
-@pytest.mark.thorough
 def test_a_starter_that_is_killed_ends_its_job_and_is_replaced(tmp_path):
     folder, begun = waiting(tmp_path)
     with ThreadPoolExecutor() as threads:
@@ -106,7 +105,6 @@ def test_a_starter_that_is_killed_ends_its_job_and_is_replaced(tmp_path):
     assert parent(tmp_path) != first
 
 
-@pytest.mark.thorough
 def test_a_job_and_its_starter_end_with_their_worker(tmp_path):
     folder, begun = waiting(tmp_path)
     with subprocess.Popen([sys.executable, "-c", WORKER, folder]) as worker:

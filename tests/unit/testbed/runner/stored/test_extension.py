@@ -34,7 +34,7 @@ def extend(**more):
     return testbed.simulate("", extend="latest", **more, **QUIET)
 
 
-@pytest.mark.thorough
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
     ("key", "old", "new"),
     [
@@ -138,3 +138,10 @@ def test_a_second_extension_waits_and_extends_the_result_of_the_first():
     assert "waiting for another command that extends base" in said and second.returncode == 0
     cells = testbed.load("base").cells
     assert dict(zip(cells["protocol"], cells["runs"], strict=True)) == {"push": 4, "pull": 4}
+
+
+def test_the_faults_of_added_runs_name_these_runs():
+    simulate(dead_ratio=0.25)
+    tables = extend(repeats=4).tables
+    named = [run for timeline in tables.manifest["timelines"] for run in timeline["runs"]]
+    assert sorted(named) == [*tables.runs["run"]]

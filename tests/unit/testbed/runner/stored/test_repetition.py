@@ -611,3 +611,9 @@ def test_a_repeat_is_refused_if_a_shorter_listing_changes_its_deliveries(folder)
     move_away(folder)
     with pytest.warns(Notice), pytest.raises(UsageError, match="matched 24 files"):
         repeat()
+
+
+@pytest.mark.long
+def test_the_command_keeps_the_repeats_of_a_variant():
+    words = shlex.split(simulate(variant="quick", repeats=3).manifest["command"])
+    assert "--quick" in words and words[words.index("--repeats") + 1] == "3"

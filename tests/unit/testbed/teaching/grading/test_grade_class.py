@@ -131,7 +131,6 @@ def test_ctrl_c_loses_no_grade(tmp_path: Path) -> None:
     assert "ValueError: ran to its end" in (output / "grades.csv").read_text(encoding="utf-8")
 
 
-@pytest.mark.thorough
 @pytest.mark.parametrize("name", ["INT", "TERM", "HUP"])
 def test_an_interrupted_solution_is_graded_again(tmp_path: Path, monkeypatch, name: str) -> None:
     """Ctrl-C also reaches a new process that has not yet left the terminal's session."""
@@ -164,7 +163,6 @@ def test_a_folder_without_solutions_is_refused(tmp_path: Path) -> None:
         grade_class.choose_assignment(tmp_path / "missing")
 
 
-@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("name", [short_if(name == "push", name) for name in assignment.names()])
 def test_a_skeleton_runs_at_once_and_earns_less_than_everything(tmp_path: Path, name: str) -> None:
     chosen = assignment.load(name)

@@ -71,7 +71,7 @@ def test_without_npm_and_a_registry_both_are_named(
         fetch_pyodide.fetch(tmp_path / "pyodide")
 
 
-@pytest.mark.thorough
+@pytest.mark.long
 @pytest.mark.browser
 def test_make_site_writes_the_page_with_the_real_pyodide(tmp_path: Path) -> None:
     if shutil.which("npm") is None:
