@@ -4,6 +4,8 @@ import pytest
 
 import testbed
 
+pytestmark = pytest.mark.long
+
 DEAD = [0, 0, 0.25, 0.25]
 
 

@@ -16,6 +16,8 @@ from testbed.errors import Notice, UsageError
 from testbed.experiment import Experiment, experiment_file
 from testbed.experiment.settings import AUTO_ROUND_S, check_type
 
+pytestmark = pytest.mark.long
+
 MINE = """
 [experiment]
 description = "two protocols on three sizes"
@@ -66,7 +68,6 @@ def refusal(name: str | Path, *settings: str) -> str:
     return line
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("variant", ["quick", "full"])
 @pytest.mark.parametrize("name", experiment.names())
 def test_every_experiment_shipped_loads(name: str, variant: str) -> None:
@@ -293,7 +294,6 @@ def bad_values(info: OptionInfo) -> list[str]:
     return ['"nobody"', "[]", *outside, *(["inf"] if info.kind in (int, float) else [])]
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("protocol", registry.names())
 def test_a_bad_option_of_any_protocol_is_refused_with_its_domain_and_default(
     protocol: str, tmp_path: Path

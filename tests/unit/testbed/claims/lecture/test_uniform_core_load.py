@@ -10,6 +10,8 @@ from testbed import claims
 from testbed.verdicts.verdict import Verdict
 from tests import synthetic
 
+pytestmark = pytest.mark.long
+
 
 def judged(rounds: int = 100, **given: object) -> dict[str, Verdict]:
     tables = synthetic.core_load(rounds=rounds, **given)  # type: ignore[arg-type]

@@ -19,6 +19,8 @@ from testbed.simulator.events.unicast_paths import Network
 from topologies import catalog
 from topologies.graph import Graph
 
+pytestmark = pytest.mark.long
+
 PIECE, FRAME = 1348, 1442
 """Bytes of payload in a full packet, and its bytes on a link."""
 BYTE_A_US = "rate_mbit=8"
@@ -142,7 +144,6 @@ def test_routers_do_not_count_packets_that_still_wait() -> None:
     assert at_core(run) == 4
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("link", ["loss_ratio=0.01", "corrupt_ratio=0.01,rate_mbit=1000"])
 def test_one_bad_packet_loses_a_large_message(link: str) -> None:
     run = start(net(access_up=link), payload_bytes=70 * PIECE, messages=300)

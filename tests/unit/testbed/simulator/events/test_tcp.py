@@ -15,6 +15,8 @@ from testbed.simulator.events.cubic import Cubic
 from testbed.simulator.events.engine import Simulation
 from tests.unit.testbed.simulator.events.test_queues import ToAll, events, net, start
 
+pytestmark = pytest.mark.long
+
 RTT_100_MS = "delay_ms=25"
 SECOND = 10**9
 

@@ -12,6 +12,8 @@ from testbed.runner.run_tables import mark_void_batches
 from testbed.summary.rows import cell_summary
 from testbed.summary.rows.run_values import tabulate_runs_with_loads
 
+pytestmark = pytest.mark.long
+
 LOAD = "core_packets_per_round"
 CHAIN = """
 from topologies.graph import Edge, Mesh, Router, Site, topology
@@ -71,7 +73,6 @@ def test_runs_that_were_counted_together_have_only_the_load_of_their_cell(
     assert cell_summary.summarize_cells(tables)[0][LOAD]["mean"] == 5
 
 
-@pytest.mark.long
 def test_each_saturated_run_has_the_mean_of_its_rounds(tmp_path: Path) -> None:
     settings = "nodes=8", "repeats=3", "run.rounds=12"
     runs = simulate(tmp_path, *settings, experiment="core_load").runs
