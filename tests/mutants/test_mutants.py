@@ -26,7 +26,7 @@ def test_a_check_is_silent_where_nothing_is_wrong(
     assert CHECKS[name].run() == ""
 
 
-@pytest.mark.ci_cases(3)
+@pytest.mark.thorough
 @pytest.mark.parametrize("mutant", MUTANTS, ids=lambda mutant: mutant.says)
 def test_a_mutant_is_noticed(mutant: Mutant, monkeypatch: pytest.MonkeyPatch) -> None:
     mutant.patch(monkeypatch)

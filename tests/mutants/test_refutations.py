@@ -187,10 +187,7 @@ def judge(case: Case, mistake: str, folder: Path) -> list[Verdict]:
 
 @pytest.mark.parametrize(
     "case",
-    [
-        case if {"C1", "C11", "C12", "hierarchy"} & {*case.refuted} else further(case)
-        for case in CASES
-    ],
+    [case if {"C12", "hierarchy"} & {*case.refuted} else further(case) for case in CASES],
     ids=lambda case: " ".join(case.refuted),
 )
 def test_a_mutant_is_refuted_and_the_right_protocol_is_not(case: Case, tmp_path: Path) -> None:

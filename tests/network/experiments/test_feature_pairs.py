@@ -227,6 +227,7 @@ def test_each_feature_has_a_table_in_the_simulator(case: Case) -> None:
     simulate_case(case, seed=1)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.long
 @pytest.mark.network
 @pytest.mark.parametrize("case", [*SHORT_CASES, *map(further, LONG_CASES)], ids="-".join)

@@ -120,6 +120,7 @@ def whole(folder: Path) -> set[Path]:
     }
 
 
+@pytest.mark.thorough
 def test_emulated_trials_at_once_have_networks_of_their_own(tmp_path: Path) -> None:
     found = sweep(tmp_path, "--workers", "2", "--repeats", "1", "--set", "round_s=0.2")
     assert [row["fan_out"] for row in found["rows"]] == [1, 2, 3]

@@ -70,7 +70,7 @@ def mark_case(name: str) -> Any:
     return pytest.param(name, marks=[pytest.mark.network] * has_hosts)
 
 
-@pytest.mark.ci_cases(12)
+@pytest.mark.ci_cases(6)
 @pytest.mark.parametrize("name", [*map(mark_case, CASES)])
 def test_a_users_file_keeps_its_result(name: str, tmp_path: Path) -> None:
     case = CASES[name]

@@ -104,6 +104,7 @@ def test_a_run_inside_a_container_whose_proc_is_whole(tmp_path: Path) -> None:
     explained(json.loads(done.stdout))
 
 
+@pytest.mark.thorough
 @pytest.mark.skipif(os.geteuid() != 0, reason="runc without root wants a user with sub-ids")
 def test_a_container_without_privileges_judges_by_simulation(tmp_path: Path) -> None:
     """As plain `docker run`."""

@@ -208,7 +208,7 @@ def test_a_link_between_two_hosts_has_a_row_for_each_direction() -> None:
     assert ends == [["h1", "h2"], ["h2", "h1"]]
 
 
-@pytest.mark.ci_cases(1)
+@pytest.mark.thorough
 @pytest.mark.in_lab
 @pytest.mark.parametrize("late_attempts", [0, 2])
 def test_saved_runs_count_each_drop_once_at_its_own_loss(

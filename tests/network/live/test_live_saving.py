@@ -577,6 +577,7 @@ def test_a_claim_is_stored_but_printed_only_if_a_save_names_it(start_network, ca
     assert unjudged == (["C5"] if claims else [])
 
 
+@pytest.mark.thorough
 def test_rumors_begin_at_the_first_or_at_random_live_hosts(start_network) -> None:
     gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=ROUND_S, seed=1)
     gossip.kill("h1")

@@ -105,6 +105,7 @@ def test_each_kind_of_run_equals_the_simulator(tmp_path, settings):
     assert not compare(on_ring(tmp_path, *settings), tmp_path).differences
 
 
+@pytest.mark.ci_cases(3)
 @pytest.mark.parametrize(
     ("fault", "settings"),
     [

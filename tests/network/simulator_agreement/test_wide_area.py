@@ -43,6 +43,7 @@ def both(folder: Path, text: str) -> list[RunTables]:
     return [run_directory.load(outcome.run_dir) for outcome in outcomes]
 
 
+@pytest.mark.thorough
 def test_hosts_have_the_overlays_of_the_simulator_and_drop_as_it_does(tmp_path: Path) -> None:
     (tmp_path / "ring.edges").write_text("".join(f"{n} {(n + 1) % 8}\n" for n in range(8)))
     on_hosts, simulated = both(tmp_path, OVERLAYS)

@@ -159,6 +159,7 @@ def test_a_result_with_added_runs_and_sizes_can_be_repeated_and_extended(tmp_pat
     assert extended.runs["nodes"].value_counts().to_dict() == {16: len(grown.runs), 8: 60}
 
 
+@pytest.mark.thorough
 def test_a_growth_rate_gets_runs_at_the_tested_sizes_until_its_last_look(monkeypatch):
     monkeypatch.setattr("testbed.runner.added_runs.LOOKS", 2)
     claim = "core_packets_per_round = O(N)"

@@ -159,7 +159,7 @@ def test_a_table_names_no_law_beside_an_open_verdict():
     assert growth_tests.choose_law_for_table(means, is_claimed=True) == ""
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_the_rule_keeps_its_error_rates():
     series = known_curves.draw_curves(known_curves.CURVES, range(1))
     true, slower = known_curves.count_verdicts(series)["all"]

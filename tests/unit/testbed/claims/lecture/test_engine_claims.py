@@ -159,11 +159,13 @@ def test_a_right_sample_gets_the_registered_verdict(name: str, right: ModelSampl
             assert row.verdict == (VERIFIED if row.expected == SUPPORTED else row.expected), row
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("claim", "part", "wrong"), MUTANTS, ids=lambda x: getattr(x, "id", None))
 def test_a_wrong_sample_refutes_the_part(claim: str, part: str, wrong: ModelSampler) -> None:
     assert "refuted" in verdicts(claim, wrong)[part]
 
 
+@pytest.mark.thorough
 def test_every_part_meets_a_wrong_sample(right: ModelSampler) -> None:
     """But those that are refuted as it is; trees have tests of their own."""
     judged = claims.judge([name for name in MODELLED if name != "tree_shape"], [], None, right)

@@ -81,8 +81,7 @@ def find_row(limit: Limit, verdicts: Sequence[Verdict]) -> LimitResult:
     return next(row for row in summarize_limits(verdicts).rows if row.limit == limit)
 
 
-@pytest.mark.ci_cases(1)
-@pytest.mark.long
+@pytest.mark.thorough
 @pytest.mark.parametrize("name", BY_NAME)
 def test_a_limit_is_not_reproduced_without_its_condition(name: str, simulate: Simulate) -> None:
     limit = BY_NAME[name]
@@ -123,7 +122,7 @@ def test_a_limit_is_not_reproduced_if_its_control_fails_too(simulate: Simulate) 
     assert status == claim_standing.FAILED
 
 
-@pytest.mark.long
+@pytest.mark.thorough
 def test_a_failure_of_another_size_is_not_reproduced(simulate: Simulate) -> None:
     limit = BY_NAME["burst_loss"]
     condition, control = limit.experiments

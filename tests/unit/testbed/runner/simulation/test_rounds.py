@@ -36,7 +36,7 @@ def runs(
     return metrics.per_run(tables)
 
 
-@pytest.mark.ci_cases(1)
+@pytest.mark.thorough
 @pytest.mark.parametrize("protocol", ["push", "pull", "push_pull", "topology_aware"])
 def test_the_engines_agree_with_the_event_engine(protocol: str, tmp_path: Path) -> None:
     events = runs(tmp_path, "event", protocol, *SYNC)

@@ -365,6 +365,7 @@ def test_a_trial_whose_seed_is_no_number_is_named(tmp_path: Path, seed: object) 
         swept(tmp_path)
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(("most", "status"), [(1, 3), (100, 0)])
 def test_the_thresholds_of_a_file_decide_the_exit_status(tmp_path, most, status) -> None:
     file = tmp_path / "bound.toml"

@@ -95,6 +95,7 @@ def test_a_light_load_does_not_hide_the_peak_of_a_single_stream(joined):
     assert judge(result, "core_peak_mbit_per_second < 0.1") == {0: "inconclusive", 1: HOLDS}
 
 
+@pytest.mark.ci_cases(1)
 @pytest.mark.parametrize("metric", [LOAD, "busiest_link_packets_per_round"])
 @pytest.mark.parametrize("void_tables", [["batches"], ["batches", "runs"]])
 def test_a_void_load_leaves_its_limit_open(runs, tmp_path, metric, void_tables):
