@@ -68,6 +68,8 @@ class Checkpoints:
         ones, read-only if `reads` is true. Without a folder, uses temporary files that end with
         this object."""
         self.folder = folder
+        self._spare_folder: Path | None = None
+        """The temporary folder into which `folder` was moved because its disk was full."""
         self._flags = os.O_RDONLY if reads else os.O_RDWR | os.O_CREAT
         self._open_files: dict[str, FileIO] = {}
         self._last_sync_s = time.monotonic()
@@ -321,6 +323,18 @@ class Checkpoints:
         except (ValueError, LookupError, TypeError, AttributeError, RecursionError) as error:
             raise RunError(f"{path}: damaged; remove its folder, and run again") from error
 
+    def remove(self) -> None:
+        """Removes the folder of the checkpoints."""
+        if self.folder is not None:
+            self._remove(self.folder)
+
+    def _remove(self, folder: Path) -> None:
+        shutil.rmtree(folder, ignore_errors=True)
+        if self._spare_folder is not None:
+            with suppress(OSError):  # someone has put other files there
+                folder.parent.rmdir()
+                self._spare_folder.rmdir()
+
     def _write_or_move(self, write: Callable[[], None]) -> None:
         """Calls `write`. If the disk is full, moves all checkpoints to another disk, and calls it
         again."""
@@ -343,7 +357,8 @@ class Checkpoints:
                 write()
                 for file in files.values():
                     file.close()
-                shutil.rmtree(old, ignore_errors=True)
+                self._remove(old)
+                self._spare_folder = spare
                 return True
             shutil.rmtree(spare, ignore_errors=True)
         self.folder, self._open_files = old, files

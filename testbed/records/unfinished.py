@@ -14,7 +14,6 @@ import fcntl
 import json
 import os
 import shlex
-import shutil
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager
 from dataclasses import replace
@@ -77,7 +76,7 @@ def open_checkpoints(
             yield run
     except BaseException as error:
         if run.folder is not None and _is_stored(run.folder):
-            remove(run)
+            run.remove()
             error.add_note(completion_hint(_get_final_path(run.folder)))
         elif len(run) and run.folder is not None and is_unfinished(run.folder):
             place = run.folder.parent.parent
@@ -85,7 +84,7 @@ def open_checkpoints(
         raise
     finally:
         if not len(run):
-            remove(run)
+            run.remove()
         run.close()
         os.close(lock)
 
@@ -94,12 +93,6 @@ def final_name(run: Checkpoints) -> str | None:
     """Returns the name that the run's directory gets when it is complete; None for temporary
     checkpoints."""
     return None if run.folder is None else run.folder.name.removeprefix(PREFIX)
-
-
-def remove(run: Checkpoints) -> None:
-    """Removes the folder of a run that is complete, or that has finished nothing."""
-    if run.folder is not None:
-        shutil.rmtree(run.folder, ignore_errors=True)
 
 
 def find_seed(folder: Path, plan: Mapping[str, Any], seed: int | None) -> int:

@@ -47,7 +47,7 @@ def write_run_directory(checkpoints: Checkpoints, folder: Path, experiment: Expe
         sources = _complete_sources(experiment, checkpoints)
     except UsageError:
         # The runs read the wrong files, so they must not be resumed.
-        unfinished.remove(checkpoints)
+        checkpoints.remove()
         raise
     _warn_of_edited_data(sources, checkpoints)
     manifest = unfinished.build_manifest(checkpoints) | sources.describe()
@@ -74,9 +74,9 @@ def write_run_directory(checkpoints: Checkpoints, folder: Path, experiment: Expe
         try:
             run_dir = run_directory.write_run(new_directory, write_files)
         except KeptElsewhere:
-            unfinished.remove(checkpoints)
+            checkpoints.remove()
             raise
-    unfinished.remove(checkpoints)
+    checkpoints.remove()
     return run_dir
 
 

@@ -151,6 +151,8 @@ def test_on_a_full_disk_all_parts_move_to_another(
     found = Checkpoints(moved, reads=True)
     assert list(found.table("runs")["run"]) == [*range(1, 10)]
     assert (found.files / "logs" / "h1.log").read_bytes() == b"one"
+    made.remove()
+    assert not any((tmp_path / "spare").iterdir())
 
 
 def test_without_a_disk_that_has_room_the_finished_parts_stay(
