@@ -379,4 +379,8 @@ def _describe_range(cells: Sequence[PlotCell], name: str) -> str:
     if all(map(is_number, setting_values)):
         ends = map(round_for_label, (setting_values[0], setting_values[-1]))
         return " to ".join(format_value(name, end) for end in ends)
-    return " or ".join(format_value(name, value) for value in setting_values)
+    texts = []
+    for value in setting_values:
+        is_list = str(value).startswith("[")  # without brackets, the lists would run together
+        texts.append(str(value) if is_list else format_value(name, value))
+    return " or ".join(texts)
