@@ -73,6 +73,18 @@ class Traits:
         )
 
 
+def fit_metric(name: str, kinds: Collection[str]) -> str:
+    """Returns the equivalent of a metric for these kinds of run, such as `delivery_ratio` for
+    `coverage` in a stream. Most metrics stay as they are."""
+    spreading = {*kinds} & CORE_TOTALS.keys()
+    if len(spreading) != 1:
+        return name
+    [kind] = spreading
+    if name in CORE_TOTALS.values():
+        return CORE_TOTALS[kind]
+    return "delivery_ratio" if (name, kind) == ("coverage", "stream") else name
+
+
 def make_traits(
     unit: str,
     kind: Kind | None = None,

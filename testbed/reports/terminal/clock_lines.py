@@ -6,10 +6,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from decimal import ROUND_CEILING, Context
 from typing import Any
 
-from testbed import spelling
 from testbed.analysis.queries import cell_conditions
 from testbed.records.tables import RunTables
-from testbed.verdicts.assumptions import NEGLIGIBLE
 
 
 def describe_runs(tables: Sequence[RunTables]) -> list[str]:
@@ -49,13 +47,7 @@ def describe_omitted_limits(health: Iterable[Mapping[str, Any]]) -> list[str]:
         ]
     findings.append("no queue would overflow")
     scope = "in the valid runs, " if any(each.get("voided") for each in health) else ""
-    line = f"clock = skip ignored {names}: {scope}{', '.join(findings)}"
-    if any(cell["neglected_ms"] > 1000 * NEGLIGIBLE * cell["round_s"] for cell in cells):
-        line += (
-            f". The ignored delay can exceed {NEGLIGIBLE:.0%} of a round, so measure times with "
-            f"{spelling.spell_setting('clock', 'real')}"
-        )
-    return [line]
+    return [f"clock = skip ignored {names}: {scope}{', '.join(findings)}"]
 
 
 def _round_up(bound: float) -> str:

@@ -7,7 +7,10 @@ from typing import NamedTuple
 
 MORE_THAN, NOT_YET = ">", "not yet"
 """The marks for a time that is unknown because runs ended before the event."""
+AT_LEAST = ">="
+"""The mark for a time that lacks the delay of ignored rates."""
 _MEANINGS = {
+    AT_LEAST: "marks a lower bound",
     MORE_THAN: "marks a lower bound: runs were stopped at that point",
     NOT_YET: "means that runs ended before it happened",
 }

@@ -152,7 +152,7 @@ def compare_groups(one: Group, other: Group, metrics: Sequence[str] = ()) -> Com
         for row in cell_summary.summarize_cells(group.tables)
         if group.has(row["cell"])
     ]
-    has_chosen_metrics = bool(metrics)
+    has_chosen_metrics, metrics = bool(metrics), cell_summary.fit_metrics(metrics, rows)
     chosen_metrics.check_same_quantity([one.tables, other.tables], metrics)
     if not metrics:
         shown, loads = (
@@ -494,8 +494,9 @@ def _format_finite_entry(figure: Figure, row: Row, decimals: int) -> TableEntry:
     shown = _format_mean(entry | {"is_asymmetric": estimate.is_asymmetric}, decimals)
     has_backlog = equal_terms.omits_backlog(figure.metric, row)
     if has_backlog or equal_terms.is_lower_bound(figure.metric, row):
-        text = entry_marks.MORE_THAN + figures.number(estimate.value).replace(",", "")
-        shown = TableEntry(text, sign=entry_marks.MORE_THAN)
+        omits_delay = equal_terms.omits_delay(figure.metric, row)
+        sign = entry_marks.AT_LEAST if omits_delay else entry_marks.MORE_THAN
+        shown = TableEntry(sign + figures.number(estimate.value).replace(",", ""), sign=sign)
     lacks_runs = estimate.runs < figures.healthy(row) and measures.load(figure.metric).OF == "run"
     return shown._replace(text=f"{shown.text} (n={estimate.runs})") if lacks_runs else shown
 

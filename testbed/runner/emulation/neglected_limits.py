@@ -38,12 +38,7 @@ def check_spare_capacity(
         neglected_ms = link_use.transmission_ms + link_utilization.estimate_longest_wait_ms(
             sends, graph
         )
-        figures = {
-            "busy_ratio": link_use.busy_ratio,
-            "neglected_ms": neglected_ms,
-            "round_s": round_s,
-        }
-        return [{"limits": limits, **figures}]
+        return [{"limits": limits, "busy_ratio": link_use.busy_ratio, "neglected_ms": neglected_ms}]
     assert SPARE_CAPACITY.instead is not None
     reason = (
         f"clock = skip ignored {' and '.join(limits)}, but {SPARE_CAPACITY.instead(conditions)}"

@@ -21,8 +21,8 @@ from testbed.summary.effects import (
     comparability,
     compared_measures,
     contrasts,
-    polled_times,
     result_words,
+    shifted_times,
 )
 from testbed.summary.effects.axes import RIVALS, Grid, TableCell, describe_axis_values
 from testbed.summary.effects.comparability import Mismatch
@@ -510,7 +510,7 @@ class _Writer:
         if any(each.measure.figure.metric == "traffic_to_last" for each in effects):
             yield from map(Caveat, self._describe_totals())
         yield from chosen_metrics.describe_missing(self.rows, self.measures)
-        yield from polled_times.list_warnings(self.rows, [each.figure for each in self.measures])
+        yield from shifted_times.list_warnings(self.rows, [each.figure for each in self.measures])
         yield from map(Caveat, _explain_missing_tests(lines))
         if any(measure.kind == compared_measures.LOAD for measure in self.measures):
             yield from (

@@ -536,6 +536,8 @@ def _assess_comparability(
     the metric was counted."""
     if metric in outcomes.ARRIVAL_TIMES and any(figures.hosts("missed", row) for row in pair):
         return {"note": "runs missed hosts", "comparable": False}
+    if any(equal_terms.omits_delay(metric, row) for row in pair):
+        return {"note": Mismatch.IGNORED_RATES.value, "comparable": False}
     if is_cut_short or any(equal_terms.is_lower_bound(metric, row) for row in pair):
         return {"note": "horizon_rounds cut the count short", "comparable": False}
     words = figures.figure(metric).counted(pair)

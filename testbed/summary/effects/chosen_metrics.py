@@ -181,6 +181,8 @@ def describe_means(row: Row, chosen: Sequence[Measure]) -> Iterator[str]:
             if interval:
                 amount = amount.replace(figures.number(mean.value), number, 1) + interval
             amount = f"about {amount}" if mean.is_rough else amount
+            if equal_terms.omits_delay(name, row):
+                amount = amount.replace(">", "at least ", 1)
             omission = describe_omission(measure, row)
             subject = f"{name} of all deliveries" if name in PERCENTILES else f"the mean of {name}"
             yield f"{subject} was {amount}" + (f", which {omission}" if omission else "")
@@ -191,6 +193,8 @@ def describe_omission(measure: Measure, row: Row) -> str:
     """Returns a remark if a time is too short because hosts were missed; otherwise ""."""
     is_partial = measure.kind == TIME and not measure.applies(row)
     is_partial &= measure.figure.metric not in PERCENTILES
+    if equal_terms.omits_delay(measure.figure.metric, row):
+        is_partial = result_words.has_failed(row, measure.shown)
     return "excludes missing deliveries" if is_partial else ""
 
 

@@ -13,7 +13,7 @@ from itertools import combinations
 
 from testbed.analysis.metrics.registry import traits
 from testbed.experiment.faults.kinds import KINDS
-from testbed.summary.effects import polled_times
+from testbed.summary.effects import shifted_times
 from testbed.summary.rows import cell_row, equal_terms, figures, load_metric
 from testbed.summary.rows.cell_row import Row
 from testbed.summary.rows.cell_summary import forwards_on_receipt
@@ -40,6 +40,7 @@ class Mismatch(StrEnum):
     ROUND_LENGTHS = "the figures depend on round lengths, which differ"
     RUN_LENGTHS = "the costs come from saturated runs of different lengths"
     POLLING = "the times include polling delay"
+    IGNORED_RATES = "virtual time ignores the links' rates"
     FAULTS = "faults came too late or had unequal effects"
     CHOSEN_ROUND = (
         "only one side depends on a round length that the testbed chose; set round_s, or period_s "
@@ -72,8 +73,10 @@ def find_mismatches(
         yield Mismatch.HOST_SHARES
     if equal_terms.mixes_lengths(metric, rows):
         yield Mismatch.RUN_LENGTHS
-    if polled_times.depends_on_polling(figures.figure(metric), rows, ALIKE, alpha / 2):
+    if shifted_times.depends_on_polling(figures.figure(metric), rows, ALIKE, alpha / 2):
         yield Mismatch.POLLING
+    if shifted_times.depends_on_rates(figures.figure(metric), rows, alpha / 2):
+        yield Mismatch.IGNORED_RATES
     if faults_distort(rows, shown or figures.of(rows)):
         yield Mismatch.FAULTS
     short = metric in _COSTS_TO_LAST and len(rows) == 2 and find_lower_coverage(rows)

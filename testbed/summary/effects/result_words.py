@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from testbed.summary.effects.compared_measures import COST, LOAD, MISTAKES, Measure
-from testbed.summary.rows import cell_row, figures, load_metric, wording
+from testbed.summary.rows import cell_row, equal_terms, figures, load_metric, wording
 from testbed.summary.rows.cell_row import Row
 from testbed.summary.rows.figures import Figure, Figures, healthy, part_of
 
@@ -277,6 +277,8 @@ def _describe_time(row: Row, shown: Figures) -> str:
         return ""
     value, interval = format_with_interval(mean)
     time = shown.time.say(value) + interval
+    if equal_terms.omits_delay(shown.time.metric, row):
+        time = f"at least {time}"
     return f" {'in a mean of' if healthy(row) > 1 else shown.topic.took} {time}"
 
 

@@ -16,8 +16,8 @@ from testbed.summary.effects import chosen_metrics, compared_measures
 from testbed.summary.effects.comparability import ALIKE, Mismatch, find_mismatches
 from testbed.summary.rows import figures, percentile_entries
 from testbed.summary.rows.cell_row import Row
-from testbed.summary.rows.equal_terms import is_in_seconds
-from testbed.verdicts.bounds.cell_obstacles import Change, Obstacle
+from testbed.summary.rows.equal_terms import is_in_seconds, omits_delay
+from testbed.verdicts.bounds.cell_obstacles import IGNORED_RATES, Change, Obstacle
 from testbed.verdicts.bounds.reliability import BEFORE_FAULT, explain_unfired_timer
 
 _DETAILS = (
@@ -123,6 +123,8 @@ def _check_early_end(
             f"runs {where} missed hosts, and reached no new host in their last rounds; "
             "a longer horizon_rounds may help"
         )
+    if omits_delay(bound.metric, row):
+        yield IGNORED_RATES
     is_cut = measure.is_lower_bound(row) or (
         row.get("runs_cut_short") and measure.mixes_counts(rows)
     )
@@ -194,7 +196,10 @@ def _check_timers(cells: Sequence[Evidence], bound: Bound) -> Iterator[Obstacle]
 def _check_comparability(rows: Sequence[Row], bound: Bound) -> Iterator[Obstacle]:
     """Yields the reasons why the means of the rows are not comparable."""
     longest_s = max(row["round_s"] or 0 for row in rows)
-    changes = {Mismatch.ROUND_LENGTHS: Change("Use the same round length", {"round_s": longest_s})}
+    changes = {
+        Mismatch.ROUND_LENGTHS: Change("Use the same round length", {"round_s": longest_s}),
+        Mismatch.IGNORED_RATES: IGNORED_RATES.change,
+    }
     for mismatch in find_mismatches(bound.metric, rows):
         if not (bound.baseline and mismatch in _OF_ONE_SIDE):
             yield Obstacle(str(mismatch), changes.get(mismatch))

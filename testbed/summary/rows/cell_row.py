@@ -18,7 +18,8 @@ class Entry(TypedDict, total=False):
     mean: float | None
     """None if some value is infinite. For a metric such as `p99`, it is that percentile."""
     is_lower_bound: bool
-    """Only there if a percentile depends on deliveries that runs did not wait for."""
+    """Only there if a percentile depends on deliveries that runs did not wait for, or if the rates
+    that virtual time ignores may raise a time by over 5%."""
     sd: float | None
     low: float | None
     high: float | None
@@ -114,6 +115,8 @@ class Row(TypedDict, total=False):
     load_not_measurable: str
     late_by_polling: dict[str, float]
     ask_s: float
+    omitted_delay: dict[str, float]
+    """By how much each time may be too short, because virtual time ignores the links' rates."""
     receive_p99_s: float
 
     # What the user asked

@@ -14,7 +14,7 @@ import numpy as np
 import pandas as pd
 
 from agents.parts.membership_notes import FAILED
-from testbed.analysis import metrics
+from testbed.analysis import metrics, omitted_delay
 from testbed.analysis.queries import (
     cell_conditions,
     fault_draws,
@@ -41,6 +41,7 @@ from testbed.analysis.queries.protocols import membership
 from testbed.analysis.queries.spread import select_correct_nodes
 from testbed.analysis.stats import estimates
 from testbed.experiment.expect.bound import Bound, read_bounds
+from testbed.experiment.expect.metric_traits import fit_metric
 from testbed.records import computed, planned_runs
 from testbed.records.tables import CELL, RunTables, cached_frame
 from testbed.summary.rows import intervals, percentile_entries, row_settings, run_values
@@ -50,6 +51,8 @@ from testbed.verdicts.bounds import cell_evidence, censoring, means, thresholds
 LEVEL = 0.95
 """The confidence level of the intervals."""
 _MTU = 1500
+MAX_OMITTED = 0.05
+"""A time is shown as a lower bound if ignored rates may raise it by more than this fraction."""
 
 
 def summarize_cells(tables: RunTables) -> list[Row]:
@@ -113,8 +116,6 @@ def _summarize_runs(tables: RunTables) -> list[Row]:
         samples |= _add_metrics(row, tables, batches, "batch")
         row |= percentiles.get(row["cell"], {})
         _add_load_fields(row, tables, batches, conditions)
-        if chosen := tables.manifest.get("metrics"):
-            row["chosen_metrics"] = [*chosen]
         _add_polling_delays(row, tables, waits.loc[valid_runs["run"]])
         row["about_load"] = added_load.is_load_experiment(tables)
         row["load_not_measurable"] = added_load.get_unmeasurable_reason(tables, row["cell"])
@@ -132,6 +133,7 @@ def _summarize_runs(tables: RunTables) -> list[Row]:
                 row.setdefault("reach_shares", {})[bound.metric] = bound.hosts
         for name, values in samples.items():
             row[name] = intervals.fit_interval(name, row, values, LEVEL)
+        _add_omitted_delays(row, tables, valid_runs["run"])
         row["bounds"] = []
         for entry in cell_evidence.list_laws(
             tables, row["cell"], forwards_at_once=forwards_on_receipt(row)
@@ -142,7 +144,20 @@ def _summarize_runs(tables: RunTables) -> list[Row]:
         row["missed_pattern"] = missed_patterns.get(row["cell"])
         _add_receive_lag(row, tables, valid_runs)
         summaries.append(cast(Row, row))
+    if chosen := fit_metrics(tables.manifest.get("metrics", ()), summaries):
+        for summary in summaries:
+            summary["chosen_metrics"] = [*chosen]
     return summaries
+
+
+def fit_metrics(names: Iterable[str], rows: Sequence[Row]) -> list[str]:
+    """Returns the metrics that a user named. One that no row has is replaced by its equivalent for
+    the rows' kind of run."""
+    kinds = {row.get("settings", {}).get("kind", "") for row in rows}
+    fitted = (
+        name if any(name in row for row in rows) else fit_metric(name, kinds) for name in names
+    )
+    return [*dict.fromkeys(fitted)]
 
 
 def _start_row(index: int, runs: pd.DataFrame, cell: Mapping[str, Any]) -> dict[str, Any]:
@@ -234,6 +249,19 @@ def _add_polling_delays(row: dict[str, Any], tables: RunTables, waits: pd.DataFr
     if late := {name: float(x) for name, x in mean_waits.items() if x > 0 and name in row}:
         row["late_by_polling"] = late
         row["ask_s"] = program_runs.get_programs(tables)[row["protocol"]]["ask_s"]
+
+
+def _add_omitted_delays(row: dict[str, Any], tables: RunTables, runs: pd.Series[int]) -> None:
+    """Adds by how much each time may be too short, because virtual time ignores the links' rates.
+    Marks the times that this makes lower bounds."""
+    if not omitted_delay.compute_omitted_seconds(tables)[runs].any():
+        return
+    for name in filter(row.__contains__, metrics.names()):
+        omitted = float(omitted_delay.find_omitted_delays(tables, name, runs).mean())
+        if omitted and row[name]["mean"] is not None:
+            row.setdefault("omitted_delay", {})[name] = omitted
+            if omitted > MAX_OMITTED * row[name]["mean"]:
+                row[name] |= {"is_lower_bound": True, "low": None, "high": None}
 
 
 def _remove_false_rate_scatter(row: dict[str, Any]) -> None:

@@ -32,13 +32,22 @@ def describe_count_end(metric: str, row: Row) -> str:
 
 
 def is_lower_bound(metric: str, row: Row) -> bool:
-    """Returns whether the horizon cut a cost short in some run, or left a percentile unknown."""
+    """Returns whether the horizon cut a cost short in some run or left a percentile unknown, or
+    whether a time `omits_delay`."""
     if cell_row.get_entry(row, metric).get("is_lower_bound"):
         return True
     if metric == "traffic_to_last":
         return bool(row.get("stopped_runs"))
     is_cut_short = describe_count_end(metric, row) and row.get("runs_cut_short")
     return bool(is_cut_short and cell_row.get_entry(row, metric)["mean"])
+
+
+def omits_delay(metric: str, row: Row) -> bool:
+    """Returns whether a time is only a lower bound, because virtual time ignores the links'
+    rates."""
+    return row.get("omitted_delay", {}).get(metric, 0) > cell_summary.MAX_OMITTED * _get_mean(
+        row, metric
+    )
 
 
 def omits_backlog(metric: str, row: Row) -> bool:

@@ -51,6 +51,12 @@ class Obstacle(NamedTuple):
     change: Change | None = None
 
 
+IGNORED_RATES = Obstacle(
+    "virtual time ignores the links' rates, and their delay may change the verdict",
+    Change("Use real time", {"clock": "real"}),
+)
+
+
 def serialize_change(change: Change | None) -> dict[str, Any] | None:
     """Returns a change as the plain values that rows and verdicts store."""
     if change is None:

@@ -104,7 +104,7 @@ def judge_mean(
     extremes: Interval | None = None,
 ) -> tuple[Finding, Change | None]:
     """Adds the test's result to a finding, and returns the change that would decide it if it is
-    open. `values` are finite, and the testbed's own delay may have raised each by up to `late`.
+    open. `values` are finite, and the true ones may be lower by up to `late`.
     `extremes` is their range, if they are not values of the bound's metric."""
     draws = np.array(fault_draws.label_runs(tables, values.index))
     highest: Floats = np.asarray(values.groupby(draws).mean(), float)

@@ -12,6 +12,7 @@ from dataclasses import replace
 import numpy as np
 import pandas as pd
 
+from testbed.analysis import omitted_delay
 from testbed.analysis.queries import arrival_times, polling
 from testbed.analysis.stats.estimates import Estimate, Interval
 from testbed.analysis.stats.percentiles import compute_percentile
@@ -19,7 +20,7 @@ from testbed.experiment.expect.bound import Bound, list_limits
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.records.tables import RunTables
 from testbed.verdicts.bounds import means
-from testbed.verdicts.bounds.cell_obstacles import Change
+from testbed.verdicts.bounds.cell_obstacles import IGNORED_RATES, Change
 from testbed.verdicts.selection import Arm
 from testbed.verdicts.verdict import ALPHA, Finding
 
@@ -37,7 +38,9 @@ def judge_percentile(
     allowed = fraction if bound.most is None else round(1 - fraction, 9)
     # Each latency lies between these ends, and a verdict must hold for both.
     earliest_s = latencies["at_least_s"] - polling.find_waits(tables, bound.metric, runs)
-    if_early, if_late = (_flag_violations(bound, s) for s in (earliest_s, latencies["seconds"]))
+    omitted_s = omitted_delay.find_omitted_delays(tables, bound.metric, runs)
+    latest_s = latencies["seconds"] + omitted_s
+    if_early, if_late = (_flag_violations(bound, s) for s in (earliest_s, latest_s))
     most, least = (
         flags.astype(float).groupby(runs).mean()
         for flags in (if_early | if_late, if_early & if_late)
@@ -58,8 +61,12 @@ def judge_percentile(
     is_unknown = least.mean() < most.mean() and least.mean() <= allowed <= most.mean()
     if tested.p_refute <= ALPHA or not is_unknown:
         return tested, change
-    reason, longer = _explain_unknown(bound, cell, latencies[if_early != if_late])
-    return replace(tested, blocks=(reason,), doubts=(), needed_runs=0), longer
+    unknown = latencies[if_early != if_late]
+    if omitted_s.any() and np.isfinite(unknown["seconds"]).all():
+        reason, change = IGNORED_RATES
+    else:
+        reason, change = _explain_unknown(bound, cell, unknown)
+    return replace(tested, blocks=(reason,), doubts=(), needed_runs=0), change
 
 
 def _flag_violations(bound: Bound, seconds: pd.Series[float]) -> pd.Series[bool]:

@@ -21,7 +21,7 @@ from weakref import WeakKeyDictionary
 
 import pandas as pd
 
-from testbed.analysis import metrics
+from testbed.analysis import metrics, omitted_delay
 from testbed.analysis.metrics.registry import display, traits
 from testbed.analysis.queries import (
     cell_choice,
@@ -297,6 +297,8 @@ def _judge_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
         undecided = censoring.flag_undecided_runs(bound, valued, tables)
         late_s = _find_decisive_lateness(bound, valued[~undecided], tables)
         undecided = undecided | valued.index.isin(late_s.index)
+        too_fast = ~undecided & _may_cross_with_rates(bound, valued, tables)
+        undecided = undecided | too_fast
         known, trials = valued[bound.metric][~undecided].tolist(), len(valued)
     without_value = censoring.count_unfinished_without_value(bound.metric, healthy)
     trials += without_value
@@ -318,7 +320,10 @@ def _judge_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
     if stopped and min(p_support, p_refute) > ALPHA:
         blocks += tuple(f.reason for f in reliability.check_unfinished_runs(bound.metric, healthy))
         blocks += tuple(flaw.reason for flaw in reliability.check_abandoned_runs(rows))
-        if short := stopped - len(late_s) - without_value - abandoned:
+        if too_fast.any():
+            blocks += (cell_obstacles.IGNORED_RATES.reason,)
+            change = cell_obstacles.IGNORED_RATES.change
+        if short := stopped - len(late_s) - too_fast.sum() - without_value - abandoned:
             reason, change = _explain_early_end(bound, valued[undecided], short, trials, tables)
             blocks += (reason,)
         if len(late_s):
@@ -501,11 +506,22 @@ def _find_decisive_lateness(
     """Returns the delay that the testbed added, for each run in which that delay may have moved the
     value across the bound."""
     measured, late = rows[bound.metric], _find_lateness(bound.metric, rows, tables)
-    earliest = measured - late
-    crosses = measured.map(bound.keeps) != earliest.map(bound.keeps)
+    return late[_spans_limit(bound, measured - late, measured)]
+
+
+def _may_cross_with_rates(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[bool]:
+    """Returns for each run whether the rates that virtual time ignores may move its value across
+    the bound."""
+    omitted = omitted_delay.find_omitted_delays(tables, bound.metric, rows["run"])
+    return _spans_limit(bound, rows[bound.metric], rows[bound.metric] + omitted)
+
+
+def _spans_limit(bound: Bound, low: pd.Series[float], high: pd.Series[float]) -> pd.Series[bool]:
+    """Returns for each range whether some of its values meet the bound, and others do not."""
+    spans = low.map(bound.keeps) != high.map(bound.keeps)
     if bound.least is not None and bound.most is not None:
-        crosses |= (earliest < bound.least) & (measured > bound.most)
-    return late[crosses]
+        spans |= (low < bound.least) & (high > bound.most)
+    return spans
 
 
 def _start_mean_finding(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Interval]:
@@ -540,7 +556,10 @@ def _judge_mean(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
         late = late_s.set_axis(cell.healthy["run"])[values.index]
     measured = estimates.Estimate(mean, math.nan)
     finding = replace(finding, measured=measured, refutation=f"the mean was {mean:.4g}")
-    tested, change = means.judge_mean(finding, bound, cell, tables, values, late)
+    omitted = omitted_delay.find_omitted_delays(tables, bound.metric, values.index.to_series())
+    tested, change = means.judge_mean(
+        finding, bound, cell, tables, values + omitted, late + omitted
+    )
     if tested.p_refute <= ALPHA:
         return tested, None
     if blocks := _check_receivers(cell):
@@ -548,6 +567,9 @@ def _judge_mean(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
     if tested.p_support > ALPHA and bound.keeps(mean) != bound.keeps(mean - late.mean()):
         reason = _explain_lateness(bound, late_s[late_s > 0], cell.healthy, tables)
         return replace(finding, blocks=(reason,)), None
+    if tested.p_support > ALPHA and bound.keeps(mean) != bound.keeps(mean + omitted.mean()):
+        reason, change = cell_obstacles.IGNORED_RATES
+        return replace(finding, blocks=(reason,)), change
     return tested, change
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+import testbed
 from testbed import experiment
 from testbed.analysis.queries.load import backlog
 from testbed.progress import Progress
@@ -11,6 +12,7 @@ from testbed.records import run_directory
 from testbed.records.tables import COLUMNS
 from testbed.reports.terminal import clock_lines
 from testbed.runner import emulation, simulation
+from testbed.summary.rows import cell_summary
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab, pytest.mark.long]
 
@@ -87,3 +89,42 @@ def test_runs_that_come_near_a_limit_are_void_and_need_real_time(tmp_path, limit
     assert tables.runs["voided"].all() and len(clock_lines.describe_runs([tables])) == 1
     assert f"ignored {limit.partition('=')[0]}, but" in reason and words in reason
     assert reason.endswith("the remedy is real time (--set clock=real)")
+
+
+def test_verdicts_on_times_allow_for_the_delay_of_ignored_rates(tmp_path):
+    """Fifteen frames of 1,260 bytes leave the source at 1 Mbit/s, which takes over 150 ms."""
+    expected = {
+        "median seconds_to_all <= 0.05": "inconclusive",
+        "mean seconds_to_all <= 0.05": "inconclusive",
+        "p50 <= 0.05": "inconclusive",
+        "median seconds_to_all >= 0.1": "inconclusive",
+        "median seconds_to_all <= 1": "supported",
+        "median seconds_to_all >= 1": "refuted",
+        "median traffic <= 5": "supported",
+    }
+    result = testbed.run(
+        "latency",
+        protocol="centralized",
+        nodes=16,
+        access="rate_mbit=1",
+        payload_bytes=1200,
+        clock="skip",
+        repeats=6,
+        expect=[*expected],
+        results=tmp_path,
+        plots=False,
+        progress=False,
+    )
+    assert [each.verdict for each in result.verdicts] == [*expected.values()]
+    assert "in a mean of at least 0 ms" in result.headline
+    [row] = cell_summary.summarize_cells(run_directory.load(result.run_dir))
+    assert row["seconds_to_all"]["is_lower_bound"] and "is_lower_bound" not in row["traffic"]
+    assert 0.165 < row["omitted_delay"]["seconds_to_all"] < 0.5
+
+
+@pytest.mark.thorough
+def test_a_fast_link_leaves_the_times_of_rounds_exact(tmp_path):
+    settings = "protocol=push", "nodes=16", "repeats=6", "clock=skip", "access=rate_mbit=100"
+    [row] = cell_summary.summarize_cells(run(emulation.emulate, tmp_path, "latency", *settings))
+    assert "is_lower_bound" not in row["rounds_to_all"]
+    assert 0 < row["omitted_delay"]["rounds_to_all"] < 0.01

@@ -792,8 +792,10 @@ class Plot:
             yield "A load that was counted once for all runs has no interval."
 
     def _explain_lower_bounds(self) -> Iterator[str]:
-        """Yields sentences on the arrows at points whose runs did not all finish."""
-        all_points = self.points.values()
+        """Yields sentences on the arrows at points that are only lower bounds."""
+        all_points = [point for point in self.points.values() if not point.omits_delay]
+        if len(all_points) < len(self.points):
+            yield "Arrows: times omit the delay of the ignored rates."
         if any(point.unfinished and math.isfinite(point.value) for point in all_points):
             has_counts = self.layout.kind in ("lines", "dots") and any(
                 point.unfinished and not point.is_stopped for point in all_points

@@ -254,7 +254,7 @@ class Pen:
         censored_points = [
             entry
             for entry in zip(finite_points, data_xy, panel_xy, strict=True)
-            if entry[0][1].unfinished
+            if entry[0][1].unfinished and not entry[0][1].omits_delay
         ]
         if not self.sideways:
             occupied_areas += [(x, y + 0.7, 0.3) for *_, (x, y) in censored_points]  # the arrows

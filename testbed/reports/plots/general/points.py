@@ -17,7 +17,7 @@ from testbed.analysis.queries import host_clock
 from testbed.analysis.queries.load.cost_period import encode_count_end
 from testbed.reports.plots.general import labels, predictions
 from testbed.reports.plots.general.cells import PlotCell
-from testbed.summary.rows import figures
+from testbed.summary.rows import equal_terms, figures
 
 
 @dataclass(frozen=True)
@@ -56,6 +56,11 @@ class Point:
     @property
     def is_share(self) -> bool:
         return labels.describe_metric(self.metric)[1] == "%" and 0 <= self.value <= 1
+
+    @property
+    def omits_delay(self) -> bool:
+        """Returns whether the point is censored because virtual time ignores the links' rates."""
+        return equal_terms.omits_delay(self.metric, self.cell.row)
 
     @property
     def is_stopped(self) -> bool:
@@ -104,7 +109,7 @@ def make_table(points: Iterable[Point], settings: Sequence[str]) -> pd.DataFrame
             "low": point.mean.low,
             "high": point.mean.high,
             "n": 0 if math.isnan(point.value) else point.mean.runs,
-            "unfinished": point.unfinished,
+            "unfinished": 0 if point.omits_delay else point.unfinished,
             "at_least": point.value if point.unfinished else math.nan,
             "predicted": point.predicted,
             "cost_until": encode_count_end(figures.figure(point.metric).counted([point.cell.row])),
