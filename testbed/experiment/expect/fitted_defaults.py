@@ -11,7 +11,7 @@ from testbed.errors import Notice
 from testbed.experiment.cells import Cell
 from testbed.experiment.expect import metric_names
 from testbed.experiment.expect.bound import Bound, count_needed_runs
-from testbed.experiment.expect.metric_traits import CORE_TOTALS
+from testbed.experiment.expect.metric_traits import fit_metric
 from testbed.experiment.expect.round_length import depends_on_round
 
 MAX_REPEATS = 100
@@ -53,13 +53,7 @@ def resolve_auto_round(cells: Sequence[Cell], bounds: Sequence[Bound]) -> tuple[
 
 
 def fit_metrics(bounds: Sequence[Bound], cells: Sequence[Cell]) -> tuple[Bound, ...]:
-    """Returns the bounds with each metric replaced by its equivalent for the cells' kind of run,
-    such as `delivery_ratio` for `coverage` in a stream."""
-    kinds = {cell.run.kind for cell in cells} - {"saturated"}
-    if len(kinds) != 1:
-        return tuple(bounds)
-    [kind] = kinds
-    names = dict.fromkeys(CORE_TOTALS.values(), CORE_TOTALS[kind])
-    names |= {"coverage": "delivery_ratio"} if kind == "stream" else {}
-    fitted = (replace(bound, metric=names.get(bound.metric, bound.metric)) for bound in bounds)
+    """Returns the bounds with each metric replaced by its equivalent for the cells' kind of run."""
+    kinds = {cell.run.kind for cell in cells}
+    fitted = (replace(bound, metric=fit_metric(bound.metric, kinds)) for bound in bounds)
     return tuple(dict.fromkeys(fitted))

@@ -23,9 +23,7 @@ def parse_names(typed: Sequence[str], place: str = "") -> tuple[str, ...]:
     name; `place` begins its message."""
     texts = (name.strip() for text in typed for name in text.split(","))
     origin = place.removesuffix(": ") or "metric"
-    names = tuple(
-        dict.fromkeys((" " in text and find_metric(text, origin)) or text for text in texts)
-    )
+    names = tuple(dict.fromkeys(find_metric(text, origin) or text for text in texts))
     known = [entry["name"] for entry in plugin_index.list_entries("metrics")] if names else []
     for name in names:
         if name not in known:

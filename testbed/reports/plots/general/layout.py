@@ -29,7 +29,7 @@ from testbed.reports.plots.view import View
 from testbed.spelling import choose_spelling, spell_option
 from testbed.summary.answer.save_lines import advise_label
 from testbed.summary.effects import chosen_metrics, result_words
-from testbed.summary.rows import cell_row, equal_terms, figures, load_metric
+from testbed.summary.rows import cell_row, cell_summary, equal_terms, figures, load_metric
 from testbed.summary.rows.cell_row import Row
 
 MAX_LINES = 36
@@ -497,7 +497,8 @@ def resolve_setting(cells: Sequence[PlotCell], role: str, name: str) -> str:
 
 
 def resolve_metric(cells: Sequence[PlotCell], name: str, role: str = "y") -> str:
-    """Returns the name if some cell has this metric, and otherwise raises `UsageError`."""
+    """Returns the metric, or its equivalent in these cells. Raises `UsageError` if they lack it."""
+    [name] = cell_summary.fit_metrics([name], [cell.row for cell in cells])
     measured_metrics = [
         metric for metric in metrics.names() if any(metric in cell.row for cell in cells)
     ]

@@ -2,6 +2,7 @@
 
 import pytest
 
+import testbed
 from testbed.summary.answer import assembly
 from tests.unit.testbed.summary.answer.test_headline import row
 
@@ -44,3 +45,16 @@ def test_the_headline_says_that_a_chosen_mean_omits_missed_deliveries() -> None:
     cell["last_hop"] |= {"low": -1, "high": 5}
     headline = assembly.make_answer([cell | {"chosen_metrics": ["t_last", "last_hop"]}]).headline
     assert ", which excludes missing deliveries. The mean of last_hop was about 2" in headline
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("name", "metric"),
+    [("core_packets_per_multicast", "added_core_packets"), ("Traffic", "traffic")],
+)
+def test_a_chosen_metric_may_have_any_name_that_a_claim_takes(tmp_path, name, metric) -> None:
+    quiet = {"results": tmp_path, "plots": False, "progress": False}
+    result = testbed.simulate(
+        "latency", protocol="centralized", nodes=8, repeats=2, metrics=[name], **quiet
+    )
+    assert f"mean of {metric} was" in result.headline and "lack" not in result.headline
