@@ -14,8 +14,10 @@ from collections.abc import Callable
 
 from testbed.errors import UsageError
 
-_MAX_LENGTH = 200
-"""In characters. It also keeps the tree shallow enough for recursion."""
+_MAX_LENGTH = 2000
+"""In characters. It leaves room for the standard spelling, which is longer than the typed one."""
+_MAX_OPERATIONS = 100
+"""It keeps the tree shallow enough for recursion."""
 _FUNCTIONS = {"log2": math.log2, "ln": math.log, "log10": math.log10, "sqrt": math.sqrt}
 _OPERATORS: dict[type, Callable[..., float]] = {
     ast.Add: operator.add,
@@ -76,7 +78,7 @@ def evaluate(text: str, get_setting: Callable[[str], object]) -> float:
 def _parse(text: str) -> ast.expr:
     """Returns the checked tree of a formula. As in print, `2 N` is a product, and `ln N` a call."""
     if len(text) > _MAX_LENGTH:
-        raise FormulaError(f"the formula has over {_MAX_LENGTH} characters; shorten it")
+        raise FormulaError(f"the formula has over {_MAX_LENGTH:,} characters; shorten it")
     code = text.translate(_SIGNS).strip()
     if re.search(r"(?<![A-Za-z_.])(log|lg)\b", code):
         raise FormulaError("log is ambiguous; write log2, ln or log10")
@@ -88,8 +90,12 @@ def _parse(text: str) -> ast.expr:
     try:
         with warnings.catch_warnings(action="ignore"):
             tree = ast.parse(code, mode="eval").body
-    except SyntaxError, ValueError:
+    except SyntaxError, ValueError, RecursionError:
         raise FormulaError(f"{text!r} is not a formula; {_SYNTAX}") from None
+    leaves = (ast.Constant, ast.Name)
+    operations = sum(isinstance(n, ast.expr) and not isinstance(n, leaves) for n in ast.walk(tree))
+    if operations > _MAX_OPERATIONS:
+        raise FormulaError(f"the formula has over {_MAX_OPERATIONS} operations; shorten it")
     _collect_names(tree)
     return tree
 

@@ -21,6 +21,7 @@ QUIET = {"seed": 1, "plots": False, "progress": False}
         ("traffic <= 2 log2 N", 8),
         ("traffic <= N log2 N in 99% of the runs", 64),
         ("traffic <= N-1", 15),
+        ("traffic <= N" + "+1" * 99, 115),
         ("traffic <= (N/2) log2 N + 1/(2N) + N/log2 N", 32 + 1 / 32 + 4),
         ("traffic <= -N^2 + 2^3^2", 256),
         ("traffic <= sqrt(n) * log10(100) + ln(1)", 8),
@@ -57,7 +58,9 @@ def test_a_comparison_is_no_formula(baseline):
         ("N * True", "cannot contain True"),
         ("exp(N)", "cannot contain exp"),
         ("log2(N", "is not a formula"),
-        ("N" + "+1" * 200, "over 200 characters"),
+        ("N" + "+1" * 101, "over 100 operations"),
+        ("-" * 1990 + "N", "over 100 operations"),
+        ("N" + "+1" * 1000, "over 2,000 characters"),
     ],
 )
 def test_anything_but_arithmetic_is_rejected(formula, problem):
