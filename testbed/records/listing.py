@@ -56,6 +56,16 @@ def _format_setting(name: str, values: Sequence[Any]) -> str:
 def list_stored_results(results: Path) -> list[StoredResult]:
     """Returns the runs, sweeps and validations in a results folder, oldest first. A damaged one is
     listed as unreadable."""
+    found = []
+    for path in find_result_folders(results):
+        with suppress(FileNotFoundError):  # a run that ends meanwhile removes its folder
+            found.append(replace(describe_result(path), size_bytes=_measure_size_bytes(path)))
+    return sorted(found, key=lambda each: (each.date, each.name))
+
+
+def find_result_folders(results: Path) -> list[Path]:
+    """Returns the folders of all runs, sweeps and validations. Unreadable subfolders, such as
+    `lost+found`, are skipped. Raises `UsageError` if `results` itself is unreadable."""
     try:
         folders = [*results.iterdir()]
     except FileNotFoundError:
@@ -65,12 +75,7 @@ def list_stored_results(results: Path) -> list[StoredResult]:
             f"results folder {results}: {error.strerror}; choose another one with "
             f"{spelling.spell_results_option()}"
         ) from error
-    found = []
-    for path in (path for folder in folders for path in folder.glob("*")):
-        with suppress(FileNotFoundError):  # a run that ends meanwhile removes its folder
-            if _is_result(path):
-                found.append(replace(describe_result(path), size_bytes=_measure_size_bytes(path)))
-    return sorted(found, key=lambda each: (each.date, each.name))
+    return [path for folder in folders for path in folder.glob("*") if _is_result(path)]
 
 
 def _is_result(path: Path) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import signal
 import tempfile
 import webbrowser
 from contextlib import ExitStack, suppress
@@ -38,17 +39,24 @@ def open_(port: int, results: Path) -> int:
         home = ResultsServer(results.resolve(), port)
     except OSError as error:
         raise UsageError(f"--port {port}: {error.strerror}; choose another one") from error
-    with home, ExitStack() as files:
+    with home, ExitStack() as cleanup:
+        # These signals act like Ctrl-C, so that the file with the token is removed.
+        for number in (signal.SIGTERM, signal.SIGHUP):
+            if signal.getsignal(number) == signal.SIG_DFL:  # nohup ignores SIGHUP
+                signal.signal(number, signal.default_int_handler)
+                cleanup.callback(signal.signal, number, signal.SIG_DFL)
         click.echo(f"{home.address}  (press Ctrl-C to stop)")
         # Without a screen, Python would choose a browser that takes over the terminal.
         if os.environ.get("DISPLAY") or os.environ.get("WAYLAND_DISPLAY"):
             # Other users can read the browser's arguments, so a private file holds the token. It is
             # not in /tmp, which Ubuntu's browsers cannot read.
             with suppress(OSError):
-                page = tempfile.NamedTemporaryFile("w", suffix=".html", prefix=".", dir=home.folder)
-                files.enter_context(page)
-                page.write(f'<meta http-equiv="refresh" content="0;url={home.address}">')
-                page.flush()
+                # On a full disk, closing a buffered file would raise the error a second time.
+                page = tempfile.NamedTemporaryFile(
+                    buffering=0, suffix=".html", prefix=".", dir=home.folder
+                )
+                cleanup.enter_context(page)
+                page.write(f'<meta http-equiv="refresh" content="0;url={home.address}">'.encode())
                 webbrowser.open(Path(page.name).as_uri())
         try:
             home.serve_forever()

@@ -6,9 +6,7 @@ can be compared. The page asks the server now and then how far the runs have got
 
 from __future__ import annotations
 
-import fcntl
 import json
-import os
 import secrets
 import threading
 import time
@@ -18,54 +16,19 @@ from functools import lru_cache
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import Any, NamedTuple
-from urllib.parse import parse_qs, quote, unquote, urlsplit
+from typing import Any
+from urllib.parse import parse_qs, unquote, urlsplit
 
 from testbed.errors import TestbedError, UsageError
-from testbed.records import atomic_files, listing, run_directory, unfinished
-from testbed.reports import sweep_trials
-from testbed.reports.html import rendering
+from testbed.records import listing, run_directory, unfinished
+from testbed.reports.html import list_entries, rendering
+from testbed.reports.html.list_entries import Entry
 
 LOOPBACK = "127.0.0.1"
 ANSWER_S = 1.0
 """How long the server looks for missing headlines before it answers."""
-BEGUN = (atomic_files.PARTIAL, unfinished.PREFIX)
-"""How the names of folders begin whose runs go on, or were interrupted."""
 KEPT_REPORTS = 8
 """So many reports stay in memory. That of a validation takes seconds to make, and a few MB."""
-
-
-class Entry(NamedTuple):
-    """A run of the list."""
-
-    path: str
-    """Below the results folder: `latency/20261223T090404.383331Z-1`."""
-    made: str
-    """Date and time in UTC, in ISO format."""
-    headline: str
-    """Empty if it is not known yet."""
-    evidence: str = ""
-    """Where it ran. Empty for a validation, which has both kinds, or if it cannot be read."""
-    given_name: str = ""
-    """The name given with `--name`, if any."""
-    settings: str = ""
-    """The protocols, the sizes and the varied settings."""
-    is_comparable: bool = False
-    """False for a sweep or a validation."""
-    trials: tuple[int, int] | None = None
-    """The numbers of finished and of all trials of an unfinished sweep."""
-    changed_ns: int = 0
-    """The modification time that its folder had before it was read."""
-
-    @property
-    def order(self) -> tuple[str, str]:
-        """The key that sorts runs by age. Within a second, the name of the run directory
-        decides."""
-        return self.made, self.path.rpartition("/")[2]
-
-    @property
-    def address(self) -> str:
-        return quote(self.path)
 
 
 class ResultsServer(ThreadingHTTPServer):
@@ -89,52 +52,31 @@ class ResultsServer(ThreadingHTTPServer):
 
     def runs(self) -> list[Entry]:
         """Returns all complete runs and all sweeps, the newest first."""
-        paths = [
-            f"{place.name}/{run.name}"
-            for place in os.scandir(self.folder)
-            if place.is_dir()
-            for run in os.scandir(place)
-            if run.name != run_directory.LATEST and not run.name.startswith(BEGUN)
-        ]
-        known = {path: self._make_entry(path) for path in paths}
-        self.listed = {path: entry for path, entry in known.items() if entry is not None}
-        return sorted(self.listed.values(), key=lambda entry: entry.order, reverse=True)
+        listed = {}
+        for folder in listing.find_result_folders(self.folder):
+            if folder.name != run_directory.LATEST and not unfinished.is_unfinished(folder):
+                with suppress(FileNotFoundError):  # it was just removed
+                    entry = self._get_entry(folder)
+                    listed[entry.path] = entry
+        self.listed = listed
+        return sorted(listed.values(), key=lambda entry: entry.order, reverse=True)
 
-    def _make_entry(self, path: str) -> Entry | None:
-        """Returns the list entry of a run or a sweep; None for any other path."""
-        run_dir = self.folder / path
-        is_sweep = (run_dir / run_directory.SWEEP).is_file()
-        if not (is_sweep or run_directory.is_complete_run(run_dir)):
-            return None
-        changed_ns, known = run_dir.stat().st_mtime_ns, self.listed.get(path)
-        if known and known.changed_ns == changed_ns and not known.trials:
+    def _get_entry(self, folder: Path) -> Entry:
+        known = self.listed.get(f"{folder.parent.name}/{folder.name}")
+        if known and known.changed_ns == folder.stat().st_mtime_ns and not known.trials:
             return known
-        result = listing.describe_result(run_dir)
-        trials = sweep_trials.count_trials(run_dir) if result.state == "unfinished" else None
-        return Entry(
-            path,
-            result.date,
-            sweep_trials.describe_unfinished(*trials)
-            if trials
-            else run_directory.read_current_headline(run_dir),
-            result.evidence if result.protocols or is_sweep else "",
-            result.given_name,
-            result.describe_settings(),
-            is_comparable=bool(result.protocols) and not is_sweep,
-            trials=trials,
-            changed_ns=changed_ns,
-        )
+        return list_entries.read_entry(folder)
 
     def run(self, path: str) -> Entry:
         """Returns the listed run with that path. Raises `UsageError` for any other path."""
         for entry in self.runs():
             if entry.path == path:
                 return entry
-        raise UsageError(f"{path}: there is no such run here; reload the list")
+        raise UsageError(f"{path}: there is no such run here")
 
     def news(self) -> dict[str, Any]:
         """Returns the update that the page polls for: the number of complete runs, some headlines
-        that were missing, and the runs in progress."""
+        that were missing, the runs in progress, and how to continue interrupted sweeps."""
         listed, headlines = self.runs(), {}
         under_way = [*self.under_way()]
         until = time.monotonic() + ANSWER_S
@@ -142,16 +84,16 @@ class ResultsServer(ThreadingHTTPServer):
             if not entry.headline and time.monotonic() < until:
                 headlines[entry.path] = self._compute_headline(self.folder / entry.path)
                 self.listed[entry.path] = entry._replace(headline=headlines[entry.path])
-            if entry.trials:
-                done, planned = entry.trials
-                name = entry.given_name or entry.path
-                under_way.append({"name": name, "done": done, "cells": planned, "of": "trials"})
+            if entry.trials and not entry.remedy:
+                done, cells = entry.trials
+                under_way.append({"name": entry.name, "done": done, "cells": cells, "of": "trials"})
         # The headline of a sweep changes as it proceeds.
         changing = {each.path: each.headline for each in listed if not each.is_comparable}
         return {
             "runs": len(listed),
             "headlines": headlines,
             "changing": changing,
+            "remedies": {each.path: each.remedy for each in listed if each.remedy},
             "under_way": under_way,
         }
 
@@ -162,7 +104,7 @@ class ResultsServer(ThreadingHTTPServer):
         try:
             with self.reading:
                 headline = content.load_content(run_dir)[0].headline
-        except TestbedError as error:
+        except (TestbedError, OSError) as error:
             return f"This result cannot be read: {error}"
         with suppress(TestbedError):  # a folder that cannot be written can still be read
             run_directory.store_headline(run_dir, headline)
@@ -172,14 +114,10 @@ class ResultsServer(ThreadingHTTPServer):
         """Yields the name of each run in progress, with its numbers of finished and of all
         cells."""
         for path in sorted(self.folder.glob(f"*/{unfinished.PREFIX}*")):
-            if (
-                lock := atomic_files.lock_directory(path, fcntl.LOCK_NB)
-            ) >= 0:  # nobody works on it
-                os.close(lock)
-                continue
             with suppress(TestbedError, OSError):
-                done, cells = unfinished.count_cells(path)
-                yield {"name": path.parent.name, "done": done, "cells": cells}
+                if list_entries.is_in_use(path):
+                    done, cells = unfinished.count_cells(path)
+                    yield {"name": path.parent.name, "done": done, "cells": cells}
 
     def answer(self, address: str) -> tuple[str, str]:
         """Returns the content type and the text of the page at a URL. Raises `TestbedError` if
@@ -199,7 +137,7 @@ class ResultsServer(ThreadingHTTPServer):
                 if len(chosen) != 2:
                     raise UsageError("compare: select two runs in the list")
                 return "text/html", self._render_comparison(chosen)
-        raise UsageError(f"{asked.path}: there is no such page; start at {self.address}")
+        raise UsageError(f"{asked.path}: there is no such page")
 
     def _render_report(self, run_dir: Path) -> str:
         with self.reading:
@@ -238,6 +176,9 @@ def _describe_files(run_dir: Path) -> frozenset[tuple[Path, int, int]]:
     files = set()
     for folder in folders:
         for path in folder.rglob("*"):
+            # No report shows headlines or hidden files, and the list writes both.
+            if path.name == run_directory.HEADLINE or path.name.startswith(".") or path.is_dir():
+                continue
             with suppress(OSError):  # a broken link, or a file that was just removed
                 status = path.stat()
                 files.add((path, status.st_size, status.st_ctime_ns))
@@ -258,8 +199,9 @@ class Request(BaseHTTPRequestHandler):
             return
         try:
             kind, text = self.server.answer(self.path)
-        except TestbedError as error:
-            self._send(HTTPStatus.NOT_FOUND, "text/plain", str(error))
+        except (TestbedError, OSError) as error:
+            page = rendering.render("error.html", message=str(error), home=self.server.address)
+            self._send(HTTPStatus.NOT_FOUND, "text/html", page)
         else:
             self._send(HTTPStatus.OK, kind, text)
 

@@ -120,6 +120,8 @@ class Plan:
             "commit": described["commit"],
             "modified": described["modified"],
             "command": described["command"],
+            # It resumes the sweep, whereas `command` may be changed to use the copies of files.
+            "typed_command": described["command"],
             **self.machine(),
             "trials": [
                 {name: value for name, value in asdict(trial).items() if name != "experiment"}

@@ -4,13 +4,20 @@ const rows = [...document.querySelectorAll(".runs li")];
 const boxes = rows.map((row) => row.querySelector("input"));
 const ticked = [];
 
-document.querySelector("#filter").addEventListener("input", (event) => {
-  const words = event.target.value.toLowerCase().split(/\s+/);
+const filter = document.querySelector("#filter");
+function applyFilter() {
+  const words = filter.value.toLowerCase().split(/\s+/);
   for (const row of rows) {
     const text = row.textContent.toLowerCase();
     row.hidden = !words.every((word) => text.includes(word));
   }
+}
+filter.addEventListener("input", () => {
+  applyFilter();
+  history.replaceState(filter.value, ""); // for the Back button, which loads the list again
 });
+filter.value = history.state ?? "";
+applyFilter();
 
 document.querySelector(".runs").addEventListener("change", ({ target }) => {
   if (target.checked) ticked.push(target);
@@ -25,6 +32,10 @@ async function news() {
   for (const box of boxes) {
     const said = found.headlines[box.value] || found.changing[box.value];
     if (said) box.parentNode.querySelector("b").textContent = said;
+    // Writing the same text again would clear the selection of a user who is copying the command.
+    const remedy = box.parentNode.querySelector(".remedy");
+    const text = found.remedies[box.value] ?? "";
+    if (remedy.textContent !== text) remedy.textContent = text;
   }
   document.querySelector("#under-way").replaceChildren(...found.under_way.map((run) => {
     const item = document.createElement("li");

@@ -5,10 +5,14 @@ from __future__ import annotations
 import json
 import os
 import re
+import shlex
 import shutil
+import signal
 import threading
 import time
 from collections.abc import Iterator
+from contextlib import suppress
+from functools import partial
 from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any, ClassVar
@@ -21,7 +25,7 @@ from agents import registry
 from testbed import experiment
 from testbed.cli import main
 from testbed.progress import Progress
-from testbed.records import run_directory
+from testbed.records import atomic_files, run_directory
 from testbed.reports import html, redraw
 from testbed.reports.html.results_server import LOOPBACK, ResultsServer
 from testbed.runner import simulation
@@ -58,13 +62,12 @@ def get(home: ResultsServer, address: str, host: str = "", token=None) -> tuple[
 def test_the_list_has_all_runs_with_their_answers(home: ResultsServer) -> None:
     whole = len(run_directory.complete_runs(home.folder)) + len([*home.folder.glob("sweeps/*")])
     page = Page(get(home, "/")[1])
-    # They are from a version that kept no answers, so their names stand there at first.
     assert sum(run.path in page.text for run in home.runs()) == whole
-    assert "<strong>push  nodes=8  fan_out=1,2</strong>" in home.answer("/")[1]
+    assert ": push  nodes=8  fan_out=1,2  topology=two_subnets" in home.answer("/")[1]
     evidence = {run.path: run.evidence for run in home.runs()}
     assert evidence[RUN] == evidence["sweeps/latency-c359827c1cfc"] == "simulated"
     assert evidence["latency/20261217T211919.312544Z-7"] == "emulated"
-    assert "latency, emulated, 2026" in page.text
+    assert f"{OTHER}, emulated, 2026" in page.text
     news = json.loads(get(home, "/news")[1])
     assert news["runs"] == whole
     while missing := json.loads(get(home, "/news")[1])["headlines"]:
@@ -103,7 +106,9 @@ def test_a_report_is_made_again_only_after_its_result_has_changed(
     monkeypatch.setattr(html, "text", lambda run_dir, home: f"version {next(versions)}")
     validation = next(run.path for run in home.runs() if run.path.startswith("validation/"))
     experiment_dir = redraw.list_judged_directories(home.folder / validation)[0]
-    assert [get(home, f"/run/{validation}")[1] for _ in range(2)] == ["version 0"] * 2
+    assert get(home, f"/run/{validation}")[1] == "version 0"
+    run_directory.store_headline(experiment_dir, "The list stores this meanwhile.")
+    assert get(home, f"/run/{validation}")[1] == "version 0"
     with (experiment_dir / "health.json").open("a") as file:
         file.write(" ")
     assert get(home, f"/run/{validation}")[1] == "version 1"
@@ -172,6 +177,84 @@ def test_the_token_is_not_among_the_browsers_arguments(tmp_path, monkeypatch, ca
     assert not any(tmp_path.iterdir())
 
 
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
+def test_a_signal_removes_the_file_with_the_token(tmp_path, monkeypatch, request, number) -> None:
+    def serve_until_signal(server):
+        assert any(tmp_path.iterdir()) and callable(signal.getsignal(number))
+        signal.raise_signal(number)
+
+    request.addfinalizer(partial(signal.signal, number, signal.signal(number, signal.SIG_DFL)))
+    monkeypatch.setenv("DISPLAY", ":0")
+    monkeypatch.setattr("webbrowser.open", lambda address: True)
+    monkeypatch.setattr(ResultsServer, "serve_forever", serve_until_signal)
+    assert main(["open", "--results", str(tmp_path)]) == 0
+    assert not any(tmp_path.iterdir()) and signal.getsignal(number) == signal.SIG_DFL
+
+
+def test_an_unreadable_folder_hides_no_other_result(home: ResultsServer, monkeypatch) -> None:
+    def deny(function):  # permissions would not stop root
+        def call(path, *arguments, **keywords):
+            if Path(path) in unreadable:
+                raise PermissionError(13, "Permission denied", os.fspath(path))
+            return function(path, *arguments, **keywords)
+
+        return call
+
+    unreadable = [home.folder / "lost+found", home.folder / "latency/unfinished-1"]
+    for folder in unreadable:
+        folder.mkdir()
+    monkeypatch.setattr(os, "scandir", deny(os.scandir))
+    monkeypatch.setattr(os, "open", deny(os.open))
+    assert RUN in home.answer("/")[1] and not any(home.under_way())
+
+
+def test_an_error_page_links_to_the_list(home: ResultsServer) -> None:
+    (home.folder / RUN / "runs.parquet").write_text("damaged")
+    for address in (f"/run/{RUN}", "/run/gone", "/compare", "/<script>"):
+        status, text = get(home, address)
+        assert (status, Page(text).addresses) == (404, [home.address])
+
+
+def test_a_row_has_its_name_topology_and_changed_settings(home: ResultsServer) -> None:
+    command = ["simulate", "latency", "--protocol=push", "--repeats=2", "--no-plots"]
+    command += ["--set=nodes=16", "--set=topology=hierarchy", f"--results={home.folder}"]
+    assert main([*command, "--set=fan_out=1"]) == 0
+    assert main([*command, "--set=fan_out=3", "--set=loss_ratio=0.1", "--name=wide"]) == 0
+    assert re.findall("<strong>(.*)</strong>", get(home, "/")[1])[:2] == [
+        "wide: push  nodes=16  topology=hierarchy  loss_ratio=0.1  fan_out=3",
+        "latency: push  nodes=16  topology=hierarchy  fan_out=1",
+    ]
+
+
+def test_an_interrupted_sweep_has_no_progress_bar_but_a_command(home: ResultsServer) -> None:
+    for run in home.runs():
+        run_directory.store_headline(home.folder / run.path, "known")
+    shutil.rmtree(run_directory.complete_runs(home.folder / SWEEP)[0].parent)
+    os.utime(home.folder / SWEEP)
+    news = json.loads(get(home, "/news")[1])
+    assert news["under_way"] == []
+    assert news["changing"][SWEEP] == "interrupted: 1 of 2 trials are complete"
+    assert re.search(": testbed sweep latency .* --resume$", news["remedies"][SWEEP])
+    assert news["remedies"][SWEEP] in Page(get(home, "/")[1]).text
+
+
+@pytest.mark.thorough
+def test_the_command_in_the_list_continues_a_sweep_of_a_users_file(tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    shutil.copy(registry.FOLDER / "push.py", "mine.py")
+    typed = ["sweep", "latency", "--protocol=./mine.py", "--set=nodes=8", "--over=fan_out=1,2"]
+    typed += ["--repeats=2", "--simulate", "--no-plots", "--workers=1", "--results=elsewhere"]
+    monkeypatch.setattr("sys.argv", ["testbed", *typed])
+    monkeypatch.setattr("testbed.emulator.lab.problem", lambda: "this test needs no lab")
+    assert main(typed) == 0
+    (sweep,) = Path("elsewhere/sweeps").iterdir()
+    shutil.rmtree(run_directory.complete_runs(sweep)[0].parent)
+    with ResultsServer(tmp_path / "elsewhere") as server:
+        (entry,) = server.runs()
+        assert main(shlex.split(entry.remedy.partition(": testbed ")[2])) == 0
+        assert [(each.path, each.trials) for each in server.runs()] == [(entry.path, None)]
+
+
 def test_a_comparison_has_the_names_the_direction_and_the_changed_code(home, tmp_path) -> None:
     mine = tmp_path / "mine.py"
     shutil.copy(registry.FOLDER / "push.py", mine)
@@ -179,7 +262,7 @@ def test_a_comparison_has_the_names_the_direction_and_the_changed_code(home, tmp
     for name in ("before", "after"):
         main([*command, "--no-plots", f"--name={name}", f"--results={home.folder}"])
         mine.write_text(f"{mine.read_text()}# edited\n")
-    paths = {run.given_name: run.path for run in home.runs()}
+    paths = {run.name: run.path for run in home.runs()}
     text = get(home, f"/compare?run={paths['after']}&run={paths['before']}")[1]
     assert '<th scope="col">before</th><th scope="col">after</th>' in text
     assert "Only the random choices" not in text
@@ -199,10 +282,10 @@ def test_a_sweep_has_the_utc_time_of_its_first_trial(home: ResultsServer) -> Non
     first = run_directory.complete_runs(home.folder / SWEEP)[0].parent.name
     made = time.strftime("%Y-%m-%d %H:%M UTC", time.strptime(first[:13], "%Y%m%dT%H%M"))
     (home.folder / SWEEP / run_directory.SWEEP).touch()
-    assert f"sweeps, simulated, {made}" in get(home, "/")[1]
+    assert f"{SWEEP}, simulated, {made}" in get(home, "/")[1]
 
 
-def test_the_list_and_the_page_follow_a_sweep(home: ResultsServer, tmp_path: Path) -> None:
+def test_the_list_and_the_page_follow_a_sweep(home: ResultsServer, tmp_path: Path, request) -> None:
     def read_news():
         return json.loads(get(home, "/news")[1])
 
@@ -214,6 +297,7 @@ def test_the_list_and_the_page_follow_a_sweep(home: ResultsServer, tmp_path: Pat
     for trial in trials:
         trial.rename(aside / trial.name)
     (sweep / run_directory.HEADLINE).unlink()
+    request.addfinalizer(partial(os.close, atomic_files.lock_directory(sweep)))  # it is running
     for done, trial in enumerate(trials):
         note, news = f"unfinished: {done} of {len(trials)} trials are complete", read_news()
         assert news["changing"][SWEEP] == note and note in get(home, "/")[1]
@@ -289,3 +373,32 @@ def test_the_list_is_filtered_and_two_ticked_runs_are_compared(home: ResultsServ
     assert found["shown"] and all("latency" in text for text in found["shown"])
     assert (found["before"], found["after"], found["ticked"]) == (True, False, 2)
     assert found["asked"].count("run=latency") == 2
+
+
+@pytest.mark.browser
+def test_the_filter_finds_settings_and_survives_the_back_button(home: ResultsServer) -> None:
+    def wait_for(path):
+        deadline = time.monotonic() + 60
+        while time.monotonic() < deadline:
+            with suppress(AssertionError):  # the old page ended during the call
+                if page.do("return document.readyState + location.pathname") == f"complete{path}":
+                    return
+            time.sleep(0.05)
+        pytest.fail(f"{path} did not load")
+
+    for run in home.runs():
+        run_directory.store_headline(home.folder / run.path, "known")
+    shown = (
+        'return [...document.querySelectorAll(".runs li:not([hidden]) input")].map(x => x.value)'
+    )
+    with opened(home.address, home.folder.parent / "browser") as page:
+        wait_for("/")
+        page.do('document.querySelector("#filter").focus()')
+        page.call("Input.insertText", text="two_subnets fan_out")
+        assert page.do(shown) == [SWEEP]
+        page.do("onunload = () => {}")  # so that the browser cannot keep the page in memory
+        page.call("Page.navigate", url=home.address.replace("/?", "/gone?"))
+        wait_for("/gone")
+        page.do("history.back()")
+        wait_for("/")
+        assert page.do(shown) == [SWEEP]
