@@ -5,6 +5,8 @@ from __future__ import annotations
 import math
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
+from itertools import groupby, pairwise
+from operator import itemgetter
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -61,6 +63,18 @@ class _PlayedRun:
             if step.effect and step.effect.on != "agent":
                 state.apply(step)
         return state
+
+    def list_disconnected_hosts(self, source: int) -> list[tuple[float, frozenset[int]]]:
+        """Returns the time and the new set for each change in the set of hosts that cannot reach
+        `source`."""
+        state = self._make_initial_state()
+        hosts_at_s = {}
+        for step in self.steps:
+            if step.effect and step.effect.on != "agent":
+                state.apply(step)
+                parted = (host for host in range(self.cell.nodes) if state.parted(source, host))
+                hosts_at_s[step.at_s] = frozenset(parted)
+        return [next(same) for _, same in groupby(hosts_at_s.items(), key=itemgetter(1))]
 
     def count_unstarted_hosts(self) -> int:
         """Counts the hosts that were dead or paused from the start of the run to its end."""
@@ -149,6 +163,21 @@ def find_spans(tables: RunTables, runs: Collection[int]) -> list[Span]:
         else:
             joined.append(span)
     return joined
+
+
+def find_disconnections(
+    tables: RunTables, run: int, source: int
+) -> dict[frozenset[int], list[tuple[float, float]]]:
+    """Maps each set of hosts that faults cut off from `source` in a run to the begin and end of
+    each such period, in seconds. The end is infinite if the run ended first."""
+    periods: dict[frozenset[int], list[tuple[float, float]]] = {}
+    for played in _replay_runs(tables):
+        if played.run == run:
+            changes = played.list_disconnected_hosts(source)
+            for (begin_s, hosts), (end_s, _) in pairwise([*changes, (math.inf, frozenset[int]())]):
+                if hosts:
+                    periods.setdefault(hosts, []).append((begin_s, end_s))
+    return periods
 
 
 def compute_step_time_s(tables: RunTables, run: int, step: Mapping[str, Any]) -> float:

@@ -328,4 +328,11 @@ def merge_documents(documents: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
         "runs": sum(each["runs"] for each in documents),
         "voided": sum(each["voided"] for each in documents),
         **{name: max((each[name] for each in documents), default=0.0) for name in GATES},
+        **count_repeated_runs(documents),
     }
+
+
+def count_repeated_runs(documents: Sequence[Mapping[str, Any]]) -> dict[str, int]:
+    """Adds up the counts of discarded late runs and cells in these `health.json` documents."""
+    names = ("repeated_runs", "repeated_cells")
+    return {name: sum(each.get(name, 0) for each in documents) for name in names}

@@ -6,6 +6,7 @@ where there is no pandas.
 
 from __future__ import annotations
 
+import math
 from bisect import bisect_right
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -31,6 +32,26 @@ class Link:
     """When they were sent, sorted; empty if that is not known."""
     title: str = ""
     """Its routers, as people call them."""
+
+
+@dataclass(frozen=True)
+class Partition:
+    """Hosts that a partition or a failed link cut off from the source."""
+
+    hosts: int
+    periods: Sequence[tuple[float, float]]
+    """The begin and end of each disconnection, in rounds. The end is infinite if the run ended
+    first."""
+    frames: Sequence[tuple[float, float, float, float]]
+    """The x, y, width and height of the rectangles that enclose these hosts in the drawing."""
+
+    def describe(self) -> str:
+        begin, end = self.periods[0][0], self.periods[-1][1]
+        who = "1 host was" if self.hosts == 1 else f"{self.hosts:,} hosts were"
+        how_often = f" {len(self.periods)} times" if self.periods[1:] else ""
+        since = f"round {round(begin, 1):g}" if begin else "the start"
+        until = "the end" if math.isinf(end) else f"round {round(end, 1):g}"
+        return f"{who} cut off from the source{how_often}, from {since} until {until}"
 
 
 @dataclass(frozen=True)
@@ -65,6 +86,7 @@ class Epidemic:
     """Whether some messages took several packets. Each of them counts as one."""
     failed_runs: int = 0
     """If it was chosen because it missed hosts: how many of the `runs` did."""
+    partitions: Sequence[Partition] = ()
 
     @property
     def nodes(self) -> int:

@@ -20,11 +20,18 @@ import numpy as np
 import pandas as pd
 
 from agents.wire import MAX_DATAGRAM
-from testbed.analysis.queries import cell_conditions, networks, outcomes, program_runs, spread
+from testbed.analysis.queries import (
+    cell_conditions,
+    networks,
+    outcomes,
+    played_faults,
+    program_runs,
+    spread,
+)
 from testbed.records.fidelity import multicast_reach
 from testbed.records.tables import RunTables
 from testbed.reports.html import network_layout
-from testbed.reports.html.epidemic_model import Epidemic, Link, find_route
+from testbed.reports.html.epidemic_model import Epidemic, Link, Partition, find_route
 from testbed.reports.html.network_layout import Layout
 from testbed.reports.plots import map_layout
 from topologies.graph import Graph, GraphError
@@ -149,6 +156,17 @@ def _make_epidemic(
     until = heard["time_ns"].max()
     sends = events[(events["event"] == "send") & events["time_ns"].between(0, until)]
     links, core = _trace_traffic(graph, sends.assign(rounds=(sends["time_ns"] - start) / round_ns))
+    layout = places or lay_out(graph, links)
+    partitions = []
+    disconnections = played_faults.find_disconnections(tables, run, int(first["host"]))
+    for hosts, periods_s in disconnections.items():
+        periods = []
+        for begin_s, end_s in periods_s:
+            begin_ns, end_ns = max(begin_s * 1e9, start), end_s * 1e9
+            if begin_ns <= until and end_ns > start:
+                periods.append(((begin_ns - start) / round_ns, (end_ns - start) / round_ns))
+        if periods:
+            partitions.append(Partition(len(hosts), periods, _frame_hosts(graph, layout, hosts)))
     return Epidemic(
         cell=cell["index"],
         run=int(run),
@@ -163,10 +181,28 @@ def _make_epidemic(
         ),
         core_router=graph.core.name if places else "",
         core=core,
-        layout=places or lay_out(graph, links),
+        layout=layout,
         large=bool((sends["bytes"] > MAX_DATAGRAM).any()),
         traced=not program_runs.is_program_run(tables)[run],
+        partitions=partitions,
     )
+
+
+def _frame_hosts(
+    graph: Graph, layout: Layout, hosts: frozenset[int]
+) -> list[tuple[float, float, float, float]]:
+    """Returns a rectangle around each block that has only these hosts, and around each other one of
+    these hosts."""
+    frames, others = [], set(hosts)
+    for block in layout.blocks:
+        if hosts.issuperset(graph.span(block.name)):
+            frames.append((block.x - 4, block.y - 4, block.width + 8, block.height + 8))
+            others.difference_update(graph.span(block.name))
+    half = 1.25 * layout.radius  # so that the rectangles of adjacent hosts in a block do not touch
+    for host in sorted(others):
+        x, y = layout.hosts[host]
+        frames.append((x - half, y - half, 2 * half, 2 * half))
+    return frames
 
 
 def _find_median_run(tables: RunTables, runs: pd.DataFrame) -> int:

@@ -117,6 +117,11 @@ def _draw_epidemic(
         draw.ellipse((*to_pixels(x - r, y - r), *to_pixels(x + r, y + r)), fill, LINE, FINE)
         if has and time is not None and parent >= 0 and now - time < CALL * last and now < last:
             draw.line((to_pixels(*places.hosts[parent]), to_pixels(x, y)), CALLS, FINE)
+    for partition in it.partitions:
+        if any(begin <= now < end for begin, end in partition.periods):
+            for x, y, wide, high in partition.frames:
+                corners = (*to_pixels(x, y), *to_pixels(x + wide, y + high))
+                draw.rectangle(corners, outline=CALLS, width=2 * FINE)
     have = sum(time <= now for time in it.curve)
     title = f"{each.name}: {have:,} of {it.nodes:,} hosts after {now:.1f} rounds"
     draw.text(((left + 24) * FINE, HEAD * FINE), title, INK, _fit_font(title, 22, width - 48))

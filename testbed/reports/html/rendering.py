@@ -70,8 +70,9 @@ def embed_picture(png: Path) -> Picture:
             image.convert("RGB").save(packed, "webp", lossless=True, method=1, quality=20)
             width, height = image.size
             title = str(image.info.get("Title", ""))
-    except OSError as error:
-        raise RunError(f"{png}: the image is damaged; redraw it with `testbed plot`") from error
+    except (OSError, SyntaxError, ValueError) as error:  # Pillow raises all three for a broken PNG
+        problem = "is damaged or unreadable; redraw it with `testbed plot`"
+        raise RunError(f"{png.name} {problem}") from error
     data = base64.b64encode(packed.getvalue()).decode()
     return Picture(f"data:image/webp;base64,{data}", width, height, title)
 

@@ -88,6 +88,7 @@ def text(
     cannot be read."""
     from testbed import claims
     from testbed.records.result_names import read_name
+    from testbed.records.schema_checks import RunError
     from testbed.reports import plots, redraw, stored_claims
     from testbed.reports.html import charts, claim_charts, content, network_layout, rendering
     from testbed.reports.terminal import effects_table
@@ -116,7 +117,12 @@ def text(
                 not name.startswith(tuple(own)),
             ),
         )
-        pictures = {name: rendering.embed_picture(drawn[name]) for name in first}
+        pictures = {}
+        for name in first:
+            try:
+                pictures[name] = rendering.embed_picture(drawn[name])
+            except RunError as error:
+                page.notes.append(f"A plot is not shown: {error}.")
     titles = {name: plots.load(name).TITLE for name in pictures if name in plots.names()}
     return rendering.render(
         "report.html",

@@ -20,6 +20,9 @@ function stage(figure) {
   const summary = state.textContent;
   const loads = [...figure.querySelectorAll("[data-sent]")]
     .map((text) => [text, text.dataset.sent.split(" ").map(Number)]);
+  const partitions = [...figure.querySelectorAll("[data-periods]")]
+    .map((mark) => [mark, mark.dataset.periods.split(" ").map((each) => each.split(",").map(Number))]);
+  const label = "lossy" in figure.dataset ? (sent) => `${sent.toLocaleString("en")} sent` : counted;
   const call = Math.min(CALL, SHARE * last);
   let have = order.length;
 
@@ -40,7 +43,11 @@ function stage(figure) {
     mark.setAttribute("transform", `translate(${(mark.dataset.right * Math.min(now, last)) / last})`);
     const step = Math.floor((Math.min(now, last) / last) * (crossed.length - 1));
     const packets = crossed[step];
-    loads.forEach(([text, sent]) => { text.textContent = counted(sent[step]); });
+    loads.forEach(([text, sent]) => { text.textContent = label(sent[step]); });
+    for (const [frames, periods] of partitions) {
+      const isShown = ended || periods.some(([begin, end]) => begin <= now && now < end);
+      frames.setAttribute("visibility", isShown ? "visible" : "hidden");
+    }
     const hosts = `${have.toLocaleString("en")} of ${Number(figure.dataset.hosts).toLocaleString("en")} hosts`;
     const load = `${counted(packets)} ${packets === 1 ? "was" : "were"} sent ${figure.dataset.way}`;
     const text = `After ${rounds(now, last)} ${hosts} have the multicast${figure.dataset.way && `; ${load}`}.`;

@@ -144,6 +144,47 @@ def test_text_of_users_stays_text(stored: Path) -> None:
     assert "\u202e" not in page.text
 
 
+def test_a_damaged_plot_hides_nothing_else(stored: Path) -> None:
+    plots = stored / SIMULATED / "plots"
+    (plots / "overview.png").write_bytes((plots / "dissemination_time.png").read_bytes()[:45])
+    page = Page(html.text(stored / SIMULATED))
+    assert page.elements["img"] == 1 and "overview.png is damaged" in page.text
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("result", "count"), [("core_load/2*", 20), ("validation/2*", 40), ("sweeps/*", 40)]
+)
+def test_the_health_section_counts_repeated_runs(stored: Path, result: str, count: int) -> None:
+    for path in stored.rglob("health.json"):
+        if path.parents[1].name != "validation":
+            path.write_text(json.dumps(json.loads(path.read_text()) | {"repeated_runs": 20}))
+    (folder,) = stored.glob(result)
+    (folder / "plots").mkdir(exist_ok=True)
+    Image.new("RGB", (4, 3)).save(folder / "plots" / "overview.png")
+    health = html.text(folder).partition("Health of the runs")[2].partition("</section>")[0]
+    assert f"{count} runs were discarded and repeated" in health
+    assert "Agents were on time" not in health
+
+
+@pytest.mark.long
+def test_a_replay_marks_a_partition_and_says_what_its_numbers_count(tmp_path: Path) -> None:
+    settings = ["nodes=8", "retention=forever", "repeats=1"]
+    run_dir = testbed.simulate(
+        "partition_heals", settings=settings, seed=1, results=tmp_path
+    ).run_dir
+    (run_dir / "plots").mkdir(exist_ok=True)
+    Image.new("RGB", (4, 3)).save(run_dir / "plots" / "overview.png")
+    text = html.text(run_dir)
+    assert "4 hosts were cut off from the source, from the start until round 10." in text
+    assert len(re.findall(r">\d+ sent</text>", text)) == 2 and "packets</text>" not in text
+    assert "including those that were lost" in text and 'class="parted"' in text
+    (epidemic,) = epidemics.of(run_directory.load(run_dir))
+    ((left, _, width, _),) = epidemic.partitions[0].frames
+    for (x, _), time in zip(epidemic.layout.hosts, epidemic.times, strict=True):
+        assert (left < x < left + width) == (time >= epidemic.partitions[0].periods[0][1])
+
+
 def test_the_page_begins_with_the_answer(stored: Path) -> None:
     text = html.write(stored / SIMULATED).read_text()
     assert "<h1>The effects of network size</h1>" in text
