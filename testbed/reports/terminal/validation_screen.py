@@ -14,11 +14,10 @@ from testbed import claims
 from testbed.claims import registry
 from testbed.claims.limits import cases
 from testbed.claims.rules.three_levels import CLAIM as HIERARCHY
-from testbed.reports.terminal import claim_evidence
 from testbed.reports.terminal.main_results import describe_evidence, describe_network
 from testbed.summary.answer import standing_lines
 from testbed.summary.rows import wording
-from testbed.verdicts import claim_standing, relation
+from testbed.verdicts import claim_evidence, claim_standing, relation
 from testbed.verdicts.claim import ALL
 from testbed.verdicts.claim_standing import Standing
 from testbed.verdicts.verdict import REFUTED, Verdict

@@ -16,13 +16,12 @@ from typing import Any
 from testbed.claims import registry
 from testbed.claims.limits import cases
 from testbed.experiment import plugin_index
-from testbed.reports.terminal import claim_evidence
 from testbed.reports.terminal.main_results import MainResults, tabulate_main_results
 from testbed.spelling import join_words
 from testbed.summary.answer import changed_settings, standing_lines
 from testbed.summary.rows import wording
 from testbed.summary.rows.limit_results import LimitResults, summarize_limits
-from testbed.verdicts import claim_standing, relation
+from testbed.verdicts import claim_evidence, claim_standing, relation
 from testbed.verdicts.claim_standing import Standing
 from testbed.verdicts.verdict import Verdict
 
@@ -168,8 +167,7 @@ def _count_claims(standings: Sequence[Standing]) -> str:
     """Counts the claims that hold, and names the refuted and open ones."""
     held = [each for each in standings if each.holds]
     text = f"Of {len(standings)} claims, {len(held) or 'none'} {'hold' if held[1:] else 'holds'}"
-    evidence = [*map(claim_evidence.name_evidence, held)]
-    if not_emulated := len(held) - evidence.count(claim_evidence.EMULATED):
+    if not_emulated := claim_evidence.count_not_emulated(standings):
         count = "all" if not_emulated == len(held) else not_emulated
         text += f" ({count} based on simulation or a model)"
     if all(each.status != claim_standing.FAILED for each in standings):

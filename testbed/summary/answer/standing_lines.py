@@ -11,7 +11,7 @@ from testbed.summary.rows import wording
 from testbed.verdicts import claim_standing, more_runs_advice, size_series
 from testbed.verdicts.claim import ALL
 from testbed.verdicts.claim_standing import Standing
-from testbed.verdicts.verdict import NOT_RUN, REFUTED, Verdict
+from testbed.verdicts.verdict import INCONCLUSIVE, NOT_RUN, REFUTED, Verdict
 
 ONE_SIZE = "growth cannot be tested with one network size"
 
@@ -77,8 +77,13 @@ def _format_size_ranges(rows: Sequence[Verdict]) -> str:
 
 def list_shown_texts(standing: Standing, rows: Iterable[Verdict]) -> list[str]:
     """Returns the distinct sentences in which these verdicts state what they showed. A part that
-    was judged under several conditions is named with them."""
-    sentences = (_append_conditions(standing, row, row.shown) for row in rows if row.shown)
+    was judged under several conditions is named with them. If a test was inconclusive, its
+    sentence is left out, because it may state as a fact what the test could not show."""
+    sentences = []
+    for row in rows:
+        is_undecided = row.verdict == INCONCLUSIVE and math.isfinite(row.measured)
+        if row.shown and not is_undecided:
+            sentences.append(_append_conditions(standing, row, row.shown))
     return [*dict.fromkeys(sentences)]
 
 

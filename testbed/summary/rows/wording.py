@@ -13,7 +13,7 @@ from testbed.claims import registry
 from testbed.claims.limits import cases
 from testbed.summary.rows import caveat
 from testbed.summary.rows.limit_results import summarize_limits
-from testbed.verdicts import claim_standing
+from testbed.verdicts import claim_evidence, claim_standing
 from testbed.verdicts.claim import Part
 from testbed.verdicts.claim_standing import Standing
 from testbed.verdicts.selection import distinguishing_conditions
@@ -329,12 +329,12 @@ def summarize_validation(rows: Sequence[Verdict]) -> str:
         if counts[one] or one in always
     )
     answer = f"Of {len(standings)} claims about gossip, {', '.join(others)}, and {last}."
-    simulated = sum(bool(each.deciding) and not select_emulated(each.rows) for each in standings)
-    if not simulated:
-        return answer
-    if not select_emulated(rows):
+    if any(each.deciding for each in standings) and not select_emulated(rows):
         return f"{answer} No hosts were emulated."
-    return f"{answer} {simulated} {'were' if simulated > 1 else 'was'} tested without emulation."
+    if count := claim_evidence.count_not_emulated(standings):
+        verb = "are" if count > 1 else "is"
+        answer += f" Of those that hold, {count} {verb} based on simulation or a model."
+    return answer
 
 
 def select_emulated(rows: Sequence[Verdict]) -> list[Verdict]:

@@ -14,6 +14,7 @@ from testbed.records.upgrade import FORMAT
 from testbed.reports import html
 from testbed.reports.terminal import summary_screen
 from testbed.reports.terminal.outcome import Outcome
+from testbed.summary.rows import wording
 from testbed.verdicts.verdict import INCONCLUSIVE, NOT_RUN, REFUTED, VERIFIED, Verdict
 from tests import chromium
 from tests.unit.testbed.reports.terminal.test_validation_screen import everything, verdict
@@ -197,6 +198,35 @@ def test_a_link_reaches_a_folded_claim(summary, monkeypatch, tmp_path: Path) -> 
         # Chromium opens the section by itself, so this imitates a browser that does not.
         assert not browser.do(f"document.querySelector('.folded').open = false; {is_visible}")
         assert browser.do(f"dispatchEvent(new Event('hashchange')); {is_visible}")
+
+
+@pytest.mark.browser
+def test_a_phone_shows_the_verdicts_without_scrolling(summary, monkeypatch, tmp_path: Path) -> None:
+    summary([*everything(), *hierarchy()])
+    page = html.write(Path("results/validation/latest").resolve())
+    monkeypatch.undo()  # the fixture pretends that every command is installed
+    with chromium.opened(page.as_uri(), tmp_path / "profile") as browser:
+        phone = {"width": 390, "height": 844, "deviceScaleFactor": 1, "mobile": False}
+        browser.call("Emulation.setDeviceMetricsOverride", **phone)
+        edges = browser.do("""return [...document.querySelectorAll(".summary .mark")].map((mark) =>
+            [mark, mark.closest(".wide")].map((each) => each.getBoundingClientRect().right));""")
+    assert len(edges) == 10 and all(mark <= visible + 1 <= 390 for mark, visible in edges)
+
+
+def test_the_headline_and_the_summary_count_the_same_claims_as_not_emulated(summary) -> None:
+    rows = change(everything(), "C4", "C8", "C9", evidence="simulated")
+    rows = change(rows, "C15", "C16", evidence="simulated", from_model=True)  # partly tested
+    assert "21 hold (3 based on simulation or a model)" in summary(rows)
+    assert "that hold, 3 are based on simulation or a model" in wording.summarize_validation(rows)
+
+
+def test_an_open_verdict_is_not_followed_by_the_law_that_it_could_not_show(summary) -> None:
+    rows = [row for row in everything() if row.claim == "C12"]
+    rows = change(rows, "C12", part="load: form", shown="the core load is constant")
+    assert "the core load is constant" in summary(rows, named=True)
+    rows = change(rows, "C12", part="load: form", verdict=INCONCLUSIVE, reasons=("too wide",))
+    text = summary(rows, named=True) + html.text(Path("results/validation/latest").resolve())
+    assert "too wide" in text and "core load is constant" not in text
 
 
 @pytest.mark.parametrize("count", [1, 2, 5, 12, 23])

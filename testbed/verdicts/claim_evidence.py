@@ -39,6 +39,11 @@ def name_evidence(standing: Standing) -> str:
     return PARTLY_SIMULATED if weakest == 1 else PARTLY_IN_MODEL
 
 
+def count_not_emulated(standings: Sequence[Standing]) -> int:
+    """Counts the claims that hold, but with a required part from a simulation or a model."""
+    return sum(each.holds and name_evidence(each) != EMULATED for each in standings)
+
+
 def get_relations(standings: Sequence[Standing]) -> dict[str, Relation]:
     """Returns the relation to the lecture of each of these claims that declares one, by its id."""
     return {s.id: s.claim.relation for s in standings if s.claim and s.claim.relation}
