@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from testbed.install import wheel_imports
+from testbed.install import mininet_import, wheel_imports
 
 
 def _install_finders() -> None:
@@ -10,6 +10,7 @@ def _install_finders() -> None:
     from testbed.install import clone_libraries
 
     clone_libraries.install()
+    mininet_import.install()
 
 
 _install_finders()

@@ -5,9 +5,6 @@ A graph is built in bulk (`bulk_build`). Any other network is built one piece at
 `teardown` and `cleanup` remove a network.
 """
 
-from testbed.emulator.network import quick_import  # noqa: F401
-
-# isort: split
 from testbed.emulator.network.links import Intf, Link
 from testbed.emulator.network.net import Network
 from testbed.emulator.network.nodes import CPULimitedHost, Host, Node, Router

@@ -95,14 +95,35 @@ def test_the_experiment_with_loss_leaves_plots_and_a_page(tmp_path: Path, monkey
     assert Path("loss.pdf").exists()
 
 
-@pytest.mark.long
-def test_the_script_plots_a_core_load_that_falls_with_the_loss(tmp_path: Path) -> None:
+def run_script(python: list[str], folder: Path, edits: dict[str, str]) -> None:
+    """Runs the README's script with a Python outside .venv, and checks that it succeeds."""
+    if not (ROOT / ".venv").is_dir():
+        pytest.skip("the clone has no .venv")
     (step,) = [step for step in pages.steps("README.md") if step.command == "cat >sweep.py"]
-    (tmp_path / "sweep.py").write_text(step.typed.replace("0, 0.2, 0.4, 0.6", "0, 0.6"))
+    script = step.typed
+    for old, new in edits.items():
+        assert old in script
+        script = script.replace(old, new)
+    (folder / "sweep.py").write_text(script)
+    in_clone = {**os.environ, "PYTHONPATH": str(ROOT)}
     done = subprocess.run(
-        [sys.executable, "sweep.py"], cwd=tmp_path, capture_output=True, text=True
+        [*python, "sweep.py"], cwd=folder, env=in_clone, capture_output=True, text=True
     )
     assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.long
+def test_the_script_runs_with_a_current_python_that_has_no_libraries(tmp_path: Path) -> None:
+    shorter = {"0, 0.2, 0.4, 0.6": "0.2,", '"push", ': "", 'aware"': 'aware",', "=100": "=2"}
+    run_script([sys._base_executable, "-S"], tmp_path, shorter)
+    assert (tmp_path / "results/my_sweep/latest/plots/core_load.png").exists()
+
+
+@pytest.mark.long
+def test_the_script_plots_a_core_load_that_falls_with_the_loss(tmp_path: Path) -> None:
+    """It starts with the Python that sudo finds, which is older than 3.15 on Debian 12 and 13."""
+    python = shutil.which("python3", path=os.defpath) or sys._base_executable
+    run_script([python], tmp_path, {"0, 0.2, 0.4, 0.6": "0, 0.6"})
     assert (tmp_path / "results/my_sweep/latest/plots/overview.png").exists()
     result = testbed.load(tmp_path / "results/my_sweep/latest")
     assert_healthy(result.tables)

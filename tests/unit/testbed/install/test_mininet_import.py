@@ -7,7 +7,8 @@ import sys
 
 PROGRAM = """
 import sys
-import testbed.emulator.network
+import testbed
+print("mininet" in sys.modules)
 from mininet.node import OVSSwitch
 for OVSSwitch.OVSVersion in ("1.9", "2.17"):
     print(OVSSwitch.isOldOVS())
@@ -15,6 +16,6 @@ print(sorted({"distutils", "distutils.version", "setuptools"} & {*sys.modules}))
 """
 
 
-def test_versions_are_compared_without_distutils():
+def test_a_script_imports_mininet_without_distutils():
     done = subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, text=True)
-    assert done.stdout.split() == ["True", "False", "[]"], done.stderr
+    assert done.stdout.split() == ["False", "True", "False", "[]"], done.stderr
