@@ -88,8 +88,12 @@ def _is_python_of_venv() -> bool:
 
 def _leave_old_python() -> NoReturn:
     """Starts a script again with the Python of .venv. Other programs, such as a notebook, would
-    lose their state, so they get the command in an error."""
+    lose their state, and a script that has read standard input would lose that input. They get the
+    command in an error."""
     from traceback import walk_stack
+
+    if os.name == "posix":  # elsewhere, there is no .venv/bin/python
+        from testbed.install import standard_input
 
     import_module("agents.sudo_caches")  # root has just cached these modules in the user's clone
     problem = "is older than Python {}.{}".format(*_OLDEST_PYTHON)
@@ -103,10 +107,14 @@ def _leave_old_python() -> NoReturn:
         and frame.f_globals.get("__name__", "").partition(".")[0] != "testbed"
     ]
     # The command does not find a script that has changed its working directory.
-    if len(callers) == 1 and os.path.isfile(sys.argv[0]):
-        sys.stdout.flush()
-        os.execv(command[0], command)
-    sys.exit(_format_remedy(problem))
+    if len(callers) != 1 or not os.path.isfile(sys.argv[0]):
+        sys.exit(_format_remedy(problem))
+    if standard_input.was_read(callers[0]):
+        problem += f", and {sys.argv[0]} cannot be restarted because it has read standard input"
+        print(_format_remedy(problem, "move `import testbed` to the top, or run"), file=sys.stderr)
+        sys.exit(2)
+    sys.stdout.flush()
+    os.execv(command[0], command)
 
 
 def _make_venv_command() -> list[str]:
@@ -114,7 +122,7 @@ def _make_venv_command() -> list[str]:
     return [str(_VENV / "bin/python"), *arguments]
 
 
-def _format_remedy(problem: str) -> str:
+def _format_remedy(problem: str, advice: str = "run") -> str:
     sudo = ["sudo"] if "SUDO_UID" in os.environ else []
     command = shlex.join([*sudo, *_make_venv_command()])
-    return f"testbed: {sys.executable} {problem}; run: {command}"
+    return f"testbed: {sys.executable} {problem}; {advice}: {command}"
