@@ -16,8 +16,10 @@ may have another meaning in `mn`.
 from __future__ import annotations
 
 import os
+import shlex
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Any
 
 from mininet.node import Node
@@ -30,9 +32,30 @@ if _ROOT not in sys.path:
 if "SUDO_UID" in os.environ:
     sys.dont_write_bytecode = True  # or root would own files in the user's checkout
 
-from topologies import catalog  # noqa: E402
-from topologies.graph import Graph, GraphError, bridge_device, link_device  # noqa: E402
-from topologies.model.checks import BRIDGE_PORTS  # noqa: E402
+
+@contextmanager
+def _exit_on_error(name: str) -> Iterator[None]:
+    """Ends `mn` with status 2 if the body fails. After any other exception than SystemExit, `mn`
+    cleans up the machine, including other networks on it.
+
+    The distribution's `mn` runs on the system's Python, which may be too old or lack networkx.
+    """
+    try:
+        yield
+    except Exception as error:
+        venv = os.path.join(_ROOT, ".venv")
+        message = f"{name}: {sys.executable} cannot build the topology ({error!r})"
+        if os.path.realpath(sys.prefix) != os.path.realpath(venv):
+            command = shlex.join(["sudo", f"{venv}/bin/mn", *sys.argv[1:]])
+            message += f"; after `make setup`, run: {command}"
+        print(message, file=sys.stderr)
+        sys.exit(2)
+
+
+with _exit_on_error(_FILE):
+    from topologies import catalog
+    from topologies.graph import Graph, GraphError, bridge_device, link_device
+    from topologies.model.checks import BRIDGE_PORTS
 
 # The highest metric, so that every connected or static route is better.
 _LAST_RESORT = 2**32 - 1
@@ -133,6 +156,7 @@ def _check_stock_mininet_support(graph: Graph) -> None:
 
 
 def _make_topo_factory(name: str) -> Callable[..., GraphTopo]:
+    @_exit_on_error(name)
     def build_topo(*args: object, **kwargs: object) -> GraphTopo:
         """Builds the topology from the arguments that `mn` has parsed after --topo."""
         order = [parameter.name for parameter in catalog.arguments(name)]
@@ -145,7 +169,6 @@ def _make_topo_factory(name: str) -> Callable[..., GraphTopo]:
             texts |= {key: str(value) for key, value in kwargs.items()}
             return GraphTopo(catalog.build(name, **catalog.parse(name, texts)))
         except GraphError as error:
-            # Any other exception makes `mn` clean up the machine, other networks on it included.
             print(f"{name}: {error}", file=sys.stderr)
             sys.exit(2)
 
