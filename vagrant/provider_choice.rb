@@ -13,7 +13,10 @@ module ProviderChoice
         No provider can start a machine. #{extra_data[:problem]}
 
         Install one of these, and run `vagrant up` again:
-          libvirt     sudo apt-get install vagrant-libvirt libvirt-daemon-system qemu-system-x86
+          libvirt     sudo apt-get install libvirt-daemon-system qemu-system-x86
+                      with Debian's or Ubuntu's Vagrant: sudo apt-get install vagrant-libvirt
+                      with HashiCorp's Vagrant: sudo apt-get install build-essential libvirt-dev
+                                                vagrant plugin install vagrant-libvirt
                       sudo adduser $USER libvirt, then log in again; needs Linux with /dev/kvm
           VirtualBox  https://www.virtualbox.org/wiki/Downloads
           Docker      https://docs.docker.com/get-docker/

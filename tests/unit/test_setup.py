@@ -464,6 +464,12 @@ def test_an_intel_mac_is_told_its_two_ways(mac: Clone) -> None:
     assert "pip install --prefer-binary ." in done.stderr and "vagrant up" in done.stderr
 
 
+def test_vagrant_names_the_libvirt_plugin_for_both_of_its_distributions() -> None:
+    message = (ROOT / "vagrant/provider_choice.rb").read_text().partition("<<~TEXT")[2]
+    assert "apt-get install vagrant-libvirt" in message
+    assert "vagrant plugin install vagrant-libvirt" in message
+
+
 def test_the_set_up_takes_the_version_of_python_that_the_project_names() -> None:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     (oldest,) = re.findall(r"Python :: 3\.(\d+)", str(project["classifiers"]))

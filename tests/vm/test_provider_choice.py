@@ -92,3 +92,5 @@ def test_without_a_provider_the_error_says_what_to_install(choose):
     output = choose(virtualbox=NO_MODULE, docker="exit 1")
     assert output.startswith("No provider can start a machine. libvirt at qemu:///system")
     assert "libvirt-daemon-system" in output and "--provider" in output
+    assert "apt-get install vagrant-libvirt" in output
+    assert "vagrant plugin install vagrant-libvirt" in output
