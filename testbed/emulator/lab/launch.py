@@ -73,6 +73,8 @@ def call[Result](function: Callable[[], Result], *outside: Method) -> Result:
     has_succeeded, value = pickle.loads(pickled_outcome)
     if not has_succeeded:
         raise value
+    if status == 128 + signal.SIGINT:  # during the exit functions
+        raise KeyboardInterrupt
     return cast(Result, value)
 
 

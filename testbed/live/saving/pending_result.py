@@ -9,13 +9,15 @@ or plots. After a kill, its readers compute them.
 from __future__ import annotations
 
 import atexit
+import ctypes
 import multiprocessing
 import os
 import shlex
+import signal
+import sys
 import warnings
 from contextlib import ExitStack
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from typing import Any
 from weakref import WeakValueDictionary
@@ -35,8 +37,8 @@ their paths. Each takes a few tenths of a second."""
 _drawn: set[Path] = set()
 """The run directories whose plots this process has drawn."""
 
-_at_exit: dict[Path, partial[Any]] = {}
-"""By run directory, the function that judges its last save."""
+_deferred: dict[Path, Result] = {}
+"""By run directory, the result of its last save, until that is evaluated."""
 
 _results: dict[Path, WeakValueDictionary[int, Result]] = {}
 """By run directory, the results of its saves that the script still has, by their `id`."""
@@ -48,17 +50,23 @@ class _PendingResult(Result):
 
     def __getattribute__(self, name: str) -> Any:
         fields = object.__getattribute__(self, "__dict__")
+        place = fields["_place"]
         if "_is_unjudged" in fields:
-            with call_arguments.reword_errors():
-                outcome = finish.judge_tables(fields["run_dir"], fields["tables"])
-            stored = replace(outcome, run_dir=fields["_place"])
-            _complete_directory(stored, fields["tables"], draws=fields["_draws"])
+            if _deferred.get(place) is self:  # after Ctrl-C, the program's end must not start again
+                del _deferred[place]
+            try:
+                with call_arguments.reword_errors():
+                    outcome = finish.judge_tables(fields["run_dir"], fields["tables"])
+                    stored = replace(outcome, run_dir=place)
+                    _complete_directory(stored, fields["tables"], draws=fields["_draws"])
+            except KeyboardInterrupt as interrupt:
+                interrupt.add_note(_format_hint(place))
+                raise
             fields |= {name: getattr(outcome, name) for name in ("verdicts", "summary", "notes")}
             del fields["_is_unjudged"], fields["_draws"]
-        place = fields.pop("_place")
+        del fields["_place"]
         object.__setattr__(self, "__class__", Result)
-        if judge_last_save := _at_exit.get(place):
-            judge_last_save()
+        _complete_last_save(place)
         return getattr(self, name)
 
 
@@ -66,7 +74,7 @@ def conclude_save(run_dir: Path, tables: RunTables, *, draws: bool) -> Result:
     """Returns the result of a save, whose `tables` are in `run_dir`. The first save that `draws`
     plots does so at once, and later ones are deferred."""
     place = run_dir.absolute()
-    _cancel_judging(place)
+    _deferred.pop(place, None)  # this save replaces the earlier one
     can_wait = place in _drawn if draws else tables.manifest["script"]["saves"] > EARLY_SAVES
     if can_wait and not multiprocessing.parent_process():  # a pool may kill its workers
         return _defer_judging(run_dir, tables, draws=draws)
@@ -92,15 +100,33 @@ def _defer_judging(run_dir: Path, tables: RunTables, *, draws: bool) -> Result:
     for each in _results[place].values():
         object.__getattribute__(each, "__dict__")["_place"] = place
         object.__setattr__(each, "__class__", _PendingResult)
-    _at_exit[place] = partial(getattr, result, "verdicts")
-    atexit.register(_at_exit[place])
+    _deferred[place] = result
+    atexit.register(_complete_at_exit, place)
     return result
 
 
-def _cancel_judging(place: Path) -> None:
-    """Cancels the deferred judging of an earlier save, because a later one replaces it."""
-    if judge := _at_exit.pop(place, None):
-        atexit.unregister(judge)
+def _complete_last_save(place: Path) -> None:
+    if place in _deferred:
+        _ = _deferred[place].verdicts
+
+
+def _complete_at_exit(place: Path) -> None:
+    """Completes a run directory when the program ends. Ctrl-C cancels this for all of them."""
+    try:
+        _complete_last_save(place)
+    except KeyboardInterrupt:
+        unfinished = dict.fromkeys([place, *_deferred])
+        _deferred.clear()
+        # Python ignores the exceptions of exit functions, and `os._exit` would lose what the script
+        # has written to open files. The C library sends the signal after Python has shut down.
+        libc = ctypes.CDLL(None)
+        libc["__cxa_atexit"](libc["raise"], ctypes.c_void_p(signal.SIGINT), None)
+        for each in unfinished:
+            print(f"testbed: interrupted; {_format_hint(each)}", file=sys.stderr)
+
+
+def _format_hint(run_dir: Path) -> str:
+    return f"the runs are saved: testbed plot {shlex.quote(str(run_dir))}"
 
 
 def _complete_directory(outcome: Outcome, tables: RunTables, *, draws: bool) -> None:
@@ -121,5 +147,7 @@ def _complete_directory(outcome: Outcome, tables: RunTables, *, draws: bool) -> 
                     plots.draw([tables], run_dir / "plots")
             analysis_cache.save_cache(run_dir, tables)
     except (TestbedError, OSError) as error:
-        command = f"testbed plot {shlex.quote(str(run_dir))}"
-        warnings.warn(f"{error}; the runs are saved: {command}", Notice, stacklevel=1)
+        message = f"{error}; {_format_hint(run_dir)}"
+        if isinstance(error, atomic_files.ResultsError):  # another folder would not help
+            message = str(error.keeping(_format_hint(run_dir)))
+        warnings.warn(message, Notice, stacklevel=1)

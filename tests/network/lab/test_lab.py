@@ -199,6 +199,19 @@ def test_exit_handlers_of_the_payload_run_and_those_of_the_command_do_not(
     assert capfd.readouterr().out == "payload's\n"
 
 
+def test_ctrl_c_in_an_exit_handler_interrupts_the_caller() -> None:
+    def interrupt() -> None:
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGINT])  # as in a library's thread
+        with pytest.raises(KeyboardInterrupt):
+            signal.raise_signal(signal.SIGINT)
+
+    def register() -> None:
+        atexit.register(interrupt)
+
+    with pytest.raises(KeyboardInterrupt):
+        lab.call(register)
+
+
 def test_a_call_reraises_the_exception_with_its_origin() -> None:
     with pytest.raises(KeyError, match="H9") as caught:
         lab.call(lambda: os.environ["H9"])

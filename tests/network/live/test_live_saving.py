@@ -11,7 +11,7 @@ import sys
 import time
 from functools import partial
 from pathlib import Path
-from unittest.mock import Mock, patch
+from unittest.mock import MagicMock, Mock, patch
 
 import pandas as pd
 import pytest
@@ -496,15 +496,17 @@ def test_a_loop_draws_at_its_first_save_with_plots_and_when_a_result_is_used(sta
     assert "third" in (latest / "plots/overview.csv").read_text()
 
 
-@pytest.mark.thorough
 def test_deferred_plots_that_cannot_be_written_leave_a_warning(start_network) -> None:
     gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=0.1)
-    for _ in range(2):
-        gossip.measure_load(2)
+    gossip.measure_load(2)
+    with patch.object(pending_result, "_drawn", MagicMock(__contains__=lambda *_: True)):
         result = gossip.save("mine", claims=[])
-    Path("results/mine/latest/plots").touch()
-    with pytest.warns(Notice, match="the runs are saved: testbed plot "):
-        assert len(result.runs) == 2
+    full = OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+    with (
+        patch.object(pending_result.plots, "draw", side_effect=full),
+        pytest.warns(Notice, match="free up disk space; the runs are saved: testbed plot "),
+    ):
+        assert len(result.runs) == 1
 
 
 LOOP_OF_SAVES = """
@@ -538,6 +540,42 @@ def test_a_script_that_ends_early_leaves_current_plots_or_none(ending, is_drawn)
         assert "second" in file.read_text() if is_drawn else not file.exists(), done.stderr
     assert [*testbed.load("mine").runs["label"]] == ["first", "second"]
     assert "second" in Path("results/mine/latest/table.csv").read_text()  # loading completes it
+
+
+INTERRUPTED_SAVES = """
+import signal, sys
+import testbed
+from testbed.live.saving import pending_result
+
+def interrupt(*_):
+    print("evaluated", file=log)
+    signal.raise_signal(signal.SIGINT)
+
+signal.signal(signal.SIGINT, signal.default_int_handler)
+log = open("log", "w")  # only Python's shutdown flushes it
+pending_result.EARLY_SAVES = 0
+pending_result.finish.store_verdicts = interrupt
+with testbed.Network("two_subnets", nodes=4) as net:
+    gossip = net.start_gossip("push", round_s=0.1)
+    gossip.measure_load(2)
+    for name in sys.argv[2:]:
+        result = gossip.save(name, claims=[], plots=False)
+exec(sys.argv[1])
+"""
+
+
+@pytest.mark.parametrize(
+    ("ending", "names"), [("pass", "mine other"), further("result.show()", "mine")]
+)
+def test_ctrl_c_cancels_deferred_saves_and_names_the_command(ending: str, names: str) -> None:
+    Path("loop.py").write_text(INTERRUPTED_SAVES)
+    command = [sys.executable, "loop.py", ending, *names.split()]
+    done = subprocess.run(command, capture_output=True, text=True)
+    assert done.returncode == -signal.SIGINT, done.stderr
+    assert Path("log").read_text() == "evaluated\n"
+    assert ("Traceback" in done.stderr) == (ending != "pass")  # Python shows the script's line
+    for name in names.split():
+        assert f"testbed plot {Path('results', name, 'latest').resolve()}\n" in done.stderr
 
 
 @pytest.mark.thorough
