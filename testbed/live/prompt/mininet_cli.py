@@ -76,6 +76,15 @@ class Commands(GossipCommands, CLI):  # type: ignore[misc]
             error(f"*** {line.split()[0]}: {why}\n")
             return False
 
+    def parseline(self, line: str) -> tuple[str | None, str | None, str]:
+        """Splits a line into a command and its arguments. A node's name is one word, although
+        Python's own method would end it at a hyphen or a dot."""
+        line = line.strip()
+        if line and (first := line.split()[0]) in self.mn:
+            return first, line.removeprefix(first).strip(), line
+        parts: tuple[str | None, str | None, str] = super().parseline(line)
+        return parts
+
     def preloop(self) -> None:
         """Forgets an unfinished line. The loop starts again after Ctrl-C."""
         if self._is_begun_shown:
