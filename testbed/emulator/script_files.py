@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import codecs
 import inspect
+import multiprocessing
 import re
 import sys
 import traceback
 from annotationlib import Format
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import wraps
 from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
@@ -82,10 +83,29 @@ def execute(path: Path, module: ModuleType, arguments: Sequence[str] = ()) -> di
     if source.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) or b"\0" in source[:2]:
         raise UsageError("is UTF-16, which Python cannot run; save it as UTF-8")
     sys.argv = _Argv([str(path), *arguments])
+    _make_workers_fork()
     script_imports.add_folder(path.resolve().parent)
     sys.dont_write_bytecode = True  # bytecode hides an edit of the same size within one second
     code = compile(source, str(path), "exec", dont_inherit=True)
     return vars(run_as_module(module, code, str(path)))
+
+
+def _make_workers_fork() -> None:
+    """Makes `multiprocessing` fork by default, so that the file's workers get its hosts and the
+    testbed's classes. A new interpreter would import stock Mininet."""
+    # After a call of `set_start_method`, the file's own call would raise RuntimeError.
+    default: Any = multiprocessing.context._default_context
+    default._default_context = multiprocessing.get_context("fork")
+    multiprocessing.set_start_method(None, force=True)
+
+
+def wait_for_workers() -> None:
+    """Waits for the processes that the file has started but not joined, as Python does before it
+    exits. Those of pools and managers have another class, and do not end on their own."""
+    for worker in multiprocessing.active_children():
+        if isinstance(worker, multiprocessing.Process) and not worker.daemon:
+            with suppress(AssertionError):  # it belongs to the program that has called the testbed
+                worker.join()
 
 
 def is_build(found: Any) -> bool:
@@ -172,10 +192,17 @@ def describe_error(error: BaseException, path: Path) -> str:
 
 def locate_in_script(frames: Sequence[FrameSummary], path: Path) -> str:
     """Returns the innermost frame in the user's file or its own modules, as `star.py: line 9`."""
-    libraries = (*_OUR_FOLDERS, Path(sys.prefix, "bin"), Path(traceback.__file__).parent)
     for frame in reversed(frames):
         file = Path(frame.filename)
-        foreign = "site-packages" in file.parts or any(map(file.is_relative_to, libraries))
-        if file == path or (file.is_relative_to(path.resolve().parent) and not foreign):
+        if belongs_to_script(file, path):
             return f"{file.name}: line {frame.lineno}"
     return path.name
+
+
+def belongs_to_script(file: Path, script: Path) -> bool:
+    """Returns whether a file is the script, or one of the user's modules in its folder."""
+    if not file.is_relative_to(script.resolve().parent):
+        return file == script
+    libraries = (*_OUR_FOLDERS, Path(sys.prefix, "bin"), Path(traceback.__file__).parent)
+    foreign = "site-packages" in file.parts or any(map(file.is_relative_to, libraries))
+    return file == script or not foreign

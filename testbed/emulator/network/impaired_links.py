@@ -41,6 +41,8 @@ _LONGEST = 65_535
 
 changing = threading.RLock()
 """Held while a cable changes. In a script's lab, a thread carries out the commands of `tc`."""
+# A script's worker process lacks the thread that may have held the lock.
+os.register_at_fork(after_in_child=changing._at_fork_reinit)  # type: ignore[attr-defined]
 
 _cables: dict[int, Cable] = {}
 """All cables of this process, by the index of their bridge."""
@@ -239,7 +241,8 @@ class Cable:
         """Removes the cable. The kernel then deletes the interfaces, if they still exist."""
         if self.netns < 0:
             return
-        del _cables[self._index]
+        with changing:  # a command of `tc` may be using the cable
+            del _cables[self._index]
         if self._carrier:
             self._carrier.forget(self.netns)
         _complaints.extend(self._shaping.complaints())

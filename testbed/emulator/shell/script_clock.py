@@ -31,8 +31,8 @@ class ScriptClock:
 
     def __init__(self, on_expiry: Callable[[], None]) -> None:
         self._on_expiry = on_expiry
-        self._pid, self._thread = os.getpid(), threading.get_ident()
-        self._cpu_clock = time.pthread_getcpuclockid(self._thread)
+        self._pid = 0
+        """The process whose time counts. A worker of the script may build the network."""
         self._stopped = threading.Event()
         self._stopped.set()
         self._left_s = 0.0
@@ -42,8 +42,9 @@ class ScriptClock:
 
     def start(self, limit_s: float) -> None:
         self.stop()
+        self._pid = os.getpid()
         self._left_s, self._stopped = limit_s, threading.Event()
-        threading.Thread(target=self._poll, args=(limit_s, self._stopped)).start()
+        threading.Thread(target=self._poll, args=(limit_s, self._stopped), daemon=True).start()
 
     def stop(self) -> None:
         self._stopped.set()
@@ -63,12 +64,14 @@ class ScriptClock:
             self._on_expiry()
 
     def _poll(self, limit_s: float, stopped: threading.Event) -> None:
-        now, cpu_s = time.monotonic(), time.clock_gettime(self._cpu_clock)
+        thread = threading.main_thread().ident or 0
+        cpu_clock = time.pthread_getcpuclockid(thread)
+        now, cpu_s = time.monotonic(), time.clock_gettime(cpu_clock)
         deadline, cpu_deadline = now + limit_s + GRACE_S, cpu_s + max(limit_s, _LONG_S)
         newest_pid, blocked_s, uncounted_s, was_idle = "", 0.0, 0.0, False
         while not stopped.wait(_POLL_S):
             before, now = now, time.monotonic()
-            cpu_before, cpu_s = cpu_s, time.clock_gettime(self._cpu_clock)
+            cpu_before, cpu_s = cpu_s, time.clock_gettime(cpu_clock)
             pid_before, newest_pid = newest_pid, Path("/proc/loadavg").read_text().split()[-1]
             has_slept = self._sleep_end_s > before
             if has_slept or newest_pid != pid_before:
@@ -86,7 +89,7 @@ class ScriptClock:
                     is_over |= self._left_s < 4 * _POLL_S
                 was_idle = is_idle
             if is_over and not stopped.is_set():
-                signal.pthread_kill(self._thread, signal.SIGRTMIN)
+                signal.pthread_kill(thread, signal.SIGRTMIN)
                 self._on_expiry()
 
 

@@ -41,6 +41,9 @@ from topologies.model.errors import GraphError
 
 _FOLDER = Path("/run/testbed/tc")
 
+_SERVER = "_TESTBED_TC_SERVER"
+"""The variable that names the process which answers `tc`. By default, the script's does."""
+
 _UNLIMITED_MBIT = 999_000
 _PLACEHOLDER = ("tbf", "rate", f"{_UNLIMITED_MBIT}mbit", "burst", "100m", "limit", "100m")
 """For a netem at the root. Like netem, TBF has one class, below which scripts add other queues."""
@@ -66,6 +69,9 @@ _netems: dict[tuple[int, str], dict[qdiscs.Qdisc, NetemQueue]] = {}
 replaced: set[str] = set()
 """The interfaces on which a netem queue was changed or deleted."""
 
+_answer_call: Callable[..., Answer] | None = None
+"""None until `install` is called."""
+
 
 @functools.cache
 def is_netem_missing() -> bool:
@@ -83,29 +89,28 @@ def install(
     also fail in Mininet, or if its `add` replaces other queues. `impossible` is called with an
     error if a command cannot be emulated here.
     """
+    global _answer_call
     if _FOLDER.exists():
         return
     _FOLDER.mkdir(parents=True)
     ours, bandwidth.program = _FOLDER / "tc", str(_FOLDER / "real")
     seen = f"/proc/{os.getpid()}/root{_FOLDER}"  # a node's privateDirs may hide /run
     client = [sys.executable, "-I", "-S", str(Path(__file__).with_name("tc_client.py"))]
-    ours.write_text(f'#!/bin/sh\nexec {shlex.join(client)} {seen}/socket {seen}/real "$@"\n')
+    server = f"{seen}/${{{_SERVER}:-{os.getpid()}}}"
+    ours.write_text(f'#!/bin/sh\nexec {shlex.join(client)} {server} {seen}/real "$@"\n')
     ours.chmod(0o755)
     if program := shutil.which("tc"):
         shutil.copy(program, bandwidth.program)
         namespaces.mount(str(ours), program, "", namespaces.MS_BIND)
     else:
         os.environ["PATH"] += f":{_FOLDER}"
-    server = socket.socket(socket.AF_UNIX)
-    server.bind(str(_FOLDER / "socket"))
-    server.listen(socket.SOMAXCONN)
 
     def answer_call(netns: int, folder: str, flags: list[str], words: list[str]) -> Answer:
         command = f"`tc {' '.join(words)}`"
         try:
             status, output, complaint = execute(netns, words, flags, folder)
         except Exception as error:  # the thread must go on, or every later `tc` would hang
-            if impossible:
+            if impossible and not _may_fail(netns, words):
                 impossible(ShapingError(f"{command}: {error}"))
             return 2, "", f"tc: {error}\n"
         if status and failed and _parse_verb(words) in ("add", "change", "replace"):
@@ -113,6 +118,21 @@ def install(
         elif failed and _REPLACES in complaint:
             failed(f"{command} replaces{complaint.partition(_REPLACES)[2].rstrip()}")
         return status, output, complaint
+
+    _answer_call = answer_call
+    serve_own_nodes()
+
+
+def serve_own_nodes() -> None:
+    """Makes this process answer the `tc` of the nodes that it creates from now on, because only it
+    knows their cables. Does nothing if `tc` has not been replaced."""
+    address, answer_call = _FOLDER / str(os.getpid()), _answer_call
+    if not answer_call or address.exists():
+        return
+    server = socket.socket(socket.AF_UNIX)
+    server.bind(str(address))
+    server.listen(socket.SOMAXCONN)
+    os.environ[_SERVER] = address.name
 
     def serve() -> None:
         while True:
@@ -122,6 +142,20 @@ def install(
                     caller.sendall(json.dumps(answer_call(netns, *json.loads(question))).encode())
 
     threading.Thread(target=serve, name="tc", daemon=True).start()
+
+
+def _may_fail(netns: int, words: Sequence[str]) -> bool:
+    """Returns whether the script may continue after this command has failed: the command only
+    reads, or its link is being removed, as by `net.stop()`."""
+    name = _get_word_after("dev", words)
+    if not (name and _parse_verb(words)):
+        return bool(shutil.which(bandwidth.program))
+    with suppress(NetlinkError):
+        device = Device(netns, name)
+        # The kernel deletes the interface a moment after its cable is closed.
+        had_cable = name in impaired_links.list_cabled_interfaces(netns)
+        return not device.exists() or (had_cable and not device.cable)
+    return True
 
 
 def execute(netns: int, words: list[str], flags: Sequence[str] = (), folder: str = "/") -> Answer:
@@ -151,7 +185,7 @@ class Device:
 
     def __post_init__(self) -> None:
         self._made = _netems.setdefault((os.fstat(self.netns).st_ino, self.name), {})
-        self._cable, self._side = impaired_links.find_cable(self.netns, self.name)
+        self.cable, self._side = impaired_links.find_cable(self.netns, self.name)
 
     def exists(self) -> bool:
         with suppress(NetlinkError):
@@ -173,24 +207,24 @@ class Device:
     def take_over(self) -> None:
         """Turns the options of a TCLink into the netem queue that Mininet would have made for
         them."""
-        if self._cable and (queue := self._cable.as_netem.pop(self._side, None)):
+        if self.cable and (queue := self.cable.as_netem.pop(self._side, None)):
             if "loss" in queue:  # `set_loss` may have changed it since
                 del queue[queue.index("loss") : queue.index("loss") + 2]
-            if loss_ratio := self._cable.impairment(self._side).loss_ratio:
+            if loss_ratio := self.cable.impairment(self._side).loss_ratio:
                 queue += ["loss", f"{loss_ratio * 100:.12g}%"]
             status, _, complaint = self._change(["qdisc", "replace", "dev", self.name, *queue])
             if status:
                 raise ShapingError(f"{self.name}: {' '.join(queue)}: {complaint.strip()}")
             if not is_netem_missing():
-                self._cable.impair(self._side, PERFECT)
+                self.cable.impair(self._side, PERFECT)
 
     def change(self, words: list[str]) -> Answer:
         """Carries out a command that adds, changes or deletes a queue, a class or a filter."""
         queues = self.queues()
         earlier = self.netems(queues)
         status, output, complaint = self._change(words)
-        if self._cable and self._made and not self._made.keys() & earlier.keys():
-            self._cable.reset_counts(self._side)
+        if self.cable and self._made and not self._made.keys() & earlier.keys():
+            self.cable.reset_counts(self._side)
         # Older kernels refuse an `add` in the place of a queue of another kind.
         remaining = self.queues().qdiscs
         lost = [each for each in queues.qdiscs if each not in remaining]
@@ -262,7 +296,7 @@ class Device:
                 "netem for only some packets is not supported; make it the root qdisc, or set "
                 "per-pair delays in a table of regions (see docs/guides/wide-area.md)"
             )
-        if netems and not self._cable:
+        if netems and not self.cable:
             raise ShapingError(
                 f"{self.name} is not attached to a link; specify an interface that is"
             )
@@ -271,8 +305,8 @@ class Device:
             replace(each.impairment, queue_packets=None) if qdisc.limit_packets else each.impairment
             for qdisc, each in netems.items()
         )
-        if self._cable:
-            self._cable.impair(
+        if self.cable:
+            self.cable.impair(
                 self._side,
                 combine_in_series(parts),
                 min(map(_get_limit_packets, netems.values()), default=None),
@@ -286,14 +320,14 @@ class Device:
     def _find_emulated_interface(self) -> tc_listing.Interface | None:
         """Returns the netem queues that this interface's cable emulates, with their counts; None if
         there are none."""
-        if not self._cable:
+        if not self.cable:
             return None
         queues = self.queues()
         above = queues.common
-        if words := self._cable.as_netem.get(self._side):
+        if words := self.cable.as_netem.get(self._side):
             parent, what = (
                 _get_word_after("parent", words) or None,
-                self._cable.impairment(self._side),
+                self.cable.impairment(self._side),
             )
             # Without a bandwidth, nothing limits the packets of a TCLink.
             unnamed = netem_options.DEFAULT_LIMIT if parent else LIMIT_PACKETS
@@ -313,7 +347,7 @@ class Device:
         else:
             return None
         handles = {_format_handle(qdisc.handle) for qdisc in above}
-        return tc_listing.Interface(self.name, shown, handles, self._cable.counts(self._side))
+        return tc_listing.Interface(self.name, shown, handles, self.cable.counts(self._side))
 
 
 def _get_limit_packets(netem: NetemQueue) -> int:

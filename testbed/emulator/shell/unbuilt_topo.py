@@ -6,6 +6,7 @@ The file is imported, so its main program does not run, and neither do the class
 from __future__ import annotations
 
 import inspect
+import os
 import shlex
 from collections.abc import Callable
 from contextlib import suppress
@@ -29,15 +30,22 @@ class _NeedsNetwork(SystemExit):
     """Ends a file where it makes its network."""
 
 
-def prepare() -> None:
-    """Patches this process, so that a topology file stops where it would create a network, and
-    cannot change files."""
+def refuse_networks() -> None:
+    """Patches this process, so that a topology file stops where it would create a network."""
+    pid = os.getpid()
 
     def refuse(*_args: Any, **_params: Any) -> NoReturn:
+        if os.getpid() != pid:  # a pool would wait for ever for a worker that exits
+            raise GraphError("a worker process cannot build a network here; build it in the script")
         raise _NeedsNetwork
 
     mininet.net.Mininet.__init__ = refuse
     network.Network.__init__ = refuse  # type: ignore[method-assign]
+
+
+def prepare() -> None:
+    """Patches this process, so that a topology file cannot create a network or change files."""
+    refuse_networks()
     mininet.clean.Cleanup.cleanup = mininet.clean.cleanup = lambda: None
     without_lab.guard_files()
 

@@ -87,6 +87,8 @@ def run(
         with at_end, script_files.prefer_local_modules(path):
             names = script_files.execute(path, ModuleType("__main__"), arguments)
             if not networks:
+                script_files.wait_for_workers()
+            if not scripts.MADE_NETWORK.exists():
                 _open_topo(topos.make_topo(names, arguments, "", classes))
     except SystemExit as end:
         if isinstance(end.code, str):
@@ -97,7 +99,7 @@ def run(
         if not stopped.is_set():
             print(script_files.describe_error(error, path), file=sys.stderr)
         return 2 if isinstance(error, UsageError) else 1
-    return int(stopped.is_set() or scripts.has_unplanned_loss.is_set())
+    return int(stopped.is_set() or scripts.UNPLANNED_LOSS.exists())
 
 
 def _check_remaining_links() -> None:
