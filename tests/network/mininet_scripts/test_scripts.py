@@ -9,7 +9,6 @@ import os
 import pwd
 import re
 import shutil
-import sys
 from functools import partial
 from pathlib import Path
 from tempfile import NamedTemporaryFile, TemporaryDirectory
@@ -25,85 +24,12 @@ from testbed.emulator import lab
 from testbed.emulator.kernel import namespaces, nfqueue
 from testbed.emulator.shell import discarded_writes
 from testbed.errors import Notice, UsageError
-from testbed.live.prompt import run_script
+from tests.network.mininet_scripts.samples import IMPORTS, LAN, STAR, pings
 from tests.network.weather import problem
 from topologies import catalog
 from topologies.graph import GraphError, Impairment
 
 pytestmark = [pytest.mark.network, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
-
-IMPORTS = """import os, shutil, subprocess, sys, time
-from functools import partial
-from mininet.cli import CLI
-from mininet.link import Link, TCLink
-from mininet.net import Mininet
-from mininet.node import RemoteController
-from mininet.topo import SingleSwitchTopo, Topo
-from mininet.util import quietRun
-"""
-LAN = """
-net = Mininet(autoStaticArp=True)
-h1, h2, s1 = net.addHost("h1"), net.addHost("h2"), net.addSwitch("s1")
-link = net.addLink(h1, s1, %s)
-net.addLink(h2, s1)
-net.start()
-
-def ping(wait_s):
-    print("arrives" if "1 received" in h1.cmd("ping -c1 -W", wait_s, h2.IP()) else "lost")
-"""
-STAR = """
-class Star(Topo):
-    def build(self, size=2, loss=0):
-        switch = self.addSwitch("s1")
-        for n in range(size):
-            self.addLink(self.addHost(f"h{n}"), switch, loss=loss)
-"""
-
-
-@pytest.fixture
-def write(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-
-    def file(text):
-        Path("mine.py").write_text(IMPORTS + text)
-        catalog.forget_files()
-        return str(tmp_path / "mine.py")
-
-    return file
-
-
-@pytest.fixture
-def shell(write):
-    """Runs a script as `testbed shell` does. Returns its exit status and its output."""
-
-    def run(text, *arguments, typed=""):
-        def main():
-            sys.stdout = sys.stderr = open("said", "w", 1)
-            sys.stdin = open("typed")
-            run_script.Commands.__init__.__defaults__ = (sys.stdin, None)
-            os.environ["HOME"] = os.getcwd()  # for Mininet's history
-            return run_script.run(Path(write(text)), arguments)
-
-        Path("typed").write_text(typed)
-        return lab.run(main), Path("said").read_text()
-
-    return run
-
-
-@pytest.fixture
-def read(write):
-    """Returns the Graph of a script, and what the user is told."""
-
-    def run(text, **parameters):
-        with pytest.warns(Notice) as said:
-            graph = catalog.build(write(text), **parameters)
-        return graph, "\n".join(str(each.message) for each in said)
-
-    return run
-
-
-def pings(said):
-    return re.findall("arrives|lost", said)
 
 
 @pytest.mark.long
@@ -343,6 +269,56 @@ def test_a_long_measurement_is_not_waited_for(wait, read):
     ) in said
 
 
+@pytest.mark.ci_cases(1)
+@pytest.mark.long
+@pytest.mark.parametrize("wait", ["time.sleep(1)", "h1.cmd('sleep 1')"])
+def test_a_script_that_changes_a_link_after_the_time_limit_is_rejected(wait, write):
+    name = write(LAN % "cls=TCLink" + f"{wait}\nlink.intf1.config(loss=50)\nCLI(net)")
+    with pytest.raises(GraphError, match=r"line 19 changes a link, .*\(raise topology\.wait_s\)"):
+        catalog.build(name, wait_s=0.3)
+    assert catalog.build(name, wait_s=5).path_loss(0, 1) == 0.5
+
+
+@pytest.mark.long
+def test_a_rejected_script_is_not_said_to_be_approximated(write):
+    name = write(LAN % "" + "h1.cmd('ip route flush all')")
+    with pytest.warns(Notice) as said, pytest.raises(GraphError, match="there is no route"):
+        catalog.build(name)
+    assert "approximated" not in "".join(str(each.message) for each in said)
+    with pytest.warns(Notice, match="approximated"):
+        catalog.build(name, approximate=True)
+
+
+@pytest.mark.ci_cases(2)
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "command",
+    ["-s qdisc show", "qdisc change dev s1-eth1 root netem loss 5%", "qdisc show dev s1-eth1"],
+)
+def test_a_link_that_is_removed_during_a_call_of_tc_does_not_end_the_script(shell, command):
+    steps = f"""
+from testbed.emulator.shell import tc_emulation
+exists = tc_emulation.Device.exists
+def exists_for_the_last_time(device):
+    tc_emulation.Device.exists = exists
+    found = exists(device)
+    net.delLink(link)
+    return found
+tc_emulation.Device.exists = exists_for_the_last_time
+os.system("tc {command}")
+print("continued")
+"""
+    status, said = shell(LAN % "loss=1" + steps)
+    assert (status, "continued" in said) == (0, True), said
+
+
+@pytest.mark.long
+def test_the_prompt_takes_a_host_with_a_hyphen_in_its_name(shell):
+    script = (LAN % "").replace('"h1"', '"link-1"').replace('"h2"', '"web-2"') + "CLI(net)"
+    shell(script, typed="link-1 ping -c1 -W20 web-2 > answer\n")
+    assert "1 received" in Path("answer").read_text()
+
+
 @pytest.mark.long
 def test_neither_the_time_before_the_start_nor_short_commands_count(read):
     script = (LAN % "").replace("net.start()", "net.build(); time.sleep(0.6); net.start()")
@@ -564,12 +540,10 @@ def add(net, cls):
         net.addLink(net.addHost(name, cls=cls), switch)
 {use}
 """
-    with (
-        pytest.warns(Notice, match="ignored: the node class Broken, which is replaced by a stand"),
-        pytest.raises(GraphError, match="the node class Broken failed"),
-    ):
+    with pytest.raises(GraphError, match="the node class Broken failed"):
         catalog.build(name := write(script))
-    assert catalog.build(name, approximate=True).nodes == 3
+    with pytest.warns(Notice, match="ignored: the node class Broken, which is replaced by a stand"):
+        assert catalog.build(name, approximate=True).nodes == 3
 
 
 SEND = """
