@@ -64,6 +64,10 @@ def is_empty(cell: str) -> bool:
     return not cell[:1].isdigit() and normalize_cell(cell) in _EMPTY
 
 
+def has_time(header: Sequence[str]) -> bool:
+    return any(map(_TIME.search, header))
+
+
 def find_end_columns(header: Sequence[str]) -> tuple[int, int] | None:
     """Returns the columns of the sender and the receiver, such as `from` and `to`, or `node1` and
     `node2`. None if this is not the header of a list."""
@@ -82,23 +86,22 @@ def find_end_columns(header: Sequence[str]) -> tuple[int, int] | None:
     named = [at for at, name in enumerate(header) if name]
     first_two = " ".join(header[at] for at in named[:2])
     # Regions of a matrix may have such names too, but no column of times follows them.
-    sure = any(map(_TIME.search, header[2:])) or ("node1" in header[:1] and "node3" not in header)
+    sure = has_time(header[2:]) or ("node1" in header[:1] and "node3" not in header)
     if sure and re.fullmatch(r"(\w*)[1au] \1[2bv]", first_two):
         return named[0], named[1]
     return None
 
 
 def find_numbered_ends(header: Sequence[str]) -> tuple[int, int] | None:
-    """Returns the columns of the only pair such as `node1` and `node2`, in any position. The
-    regions of a matrix may have such names too, so the caller must rule out a matrix."""
+    """Returns the columns of the only pair such as `node1` and `node2`, in any position. Nodes
+    may have such names too, so the caller must rule out a matrix, and a list without a header."""
     columns = {name: at for at, name in enumerate(header)}
-    has_time = any(map(_TIME.search, header))
     pairs = [
         (at, columns[name[:-1] + second])
         for name, at in columns.items()
         if _NUMBERED_END.fullmatch(name)
         for first, second, third in ("123", "abc", "uvw")
-        if name.endswith(first) and (has_time or name == "node1")
+        if name.endswith(first)
         if name[:-1] + second in columns and name[:-1] + third not in columns
     ]
     return pairs[0] if len(pairs) == 1 else None

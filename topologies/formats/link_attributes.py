@@ -2,14 +2,17 @@
 
 A quantity needs a unit, in its heading or its value. A bare delay means seconds to Shadow,
 microseconds to Mininet and milliseconds to most people, and a bare loss may be a ratio or a
-percentage. All functions raise GraphError.
+percentage. So a heading has a unit, in any position, and other words that name its subject.
+
+A heading is read if its subject is the link's own quantity. If it only mentions a quantity, as
+`queue_delay_ms` does, the file must give that quantity elsewhere. All functions raise GraphError.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import Any
 
@@ -19,19 +22,58 @@ from topologies.formats.units import MBIT, MS
 from topologies.graph import GraphError
 from topologies.links.impairments import FIELDS, parse_field_value
 
-_LOSS = re.compile(
-    r"(?:\w+_|packet)?loss(?:_rate)?(?:(?P<ratio>_ratio|_fraction|_prob|_probability)"
-    r"|(?P<percent>_percent|_percentage|_pct))*"
+_FRACTIONS = dict.fromkeys(("percent", "percentage", "pct"), 0.01)
+_FRACTIONS |= dict.fromkeys(("ratio", "fraction", "prob", "probability"), 1.0)
+_UNITS: dict[str, Mapping[str, float]] = {
+    "loss": _FRACTIONS,
+    "delay": MS,
+    "rate": MBIT,
+    "length": {"km": 1.0},
+}
+_WORD = re.compile(r"[^_]*bits?(?:_per)?_s(?:ec|econd)?(?![^_])|[^_]+")
+"""A unit such as Gbit/s is one word."""
+_NO_UNIT = re.compile(r"Bps|B/s|^(US|[Ss]econd)(?![a-z])")
+"""In lower case, these would be mistaken for units of bits or of time."""
+
+_SUBJECTS = {
+    "loss": r"(\w+_|packet)?loss(_rate)?",
+    "delay": r"((one_way|prop|propagation|avg|mean)_)?(?P<kind>delay|latency|one_way|rtt|jitter)",
+    "rate": r"(rate|bw|bandwidth|capacity|speed)(?P<detail>_\w+)?",
+    "length": r"dist",  # TopoHub's length in km
+}
+"""The usual name of each quantity, without its unit."""
+_SYNONYMS = {
+    "loss": r"((packets?|pkts?)_)?(drop(s|ped)?|lost|losses|plr)(_rate|_packets)?",
+    "delay": r"(?P<kind>round_trip|rtt)(_time|_delay|_latency)?",
+    "rate": r"(data|bit|line)_?rate",
+    "length": r"(length|distance)?",
+}
+"""These are read only with a unit in the heading, and if the usual name is absent."""
+
+_MENTIONS = {
+    "loss": r"loss(?!y|less)|(\b|packet)drop(s|ped|rate|pct|prob)?\b|\b(lost|plr|packet error)\b",
+    "delay": r"delay|laten[cz]|\b(rtt|owd|round trip)|\b(lat|lag|ping|prop\w*) ms|^(time )?ms$",
+    "rate": r"bandwidth|capacity|throughput|goodput|\bbw\b|bps\b|bit/s|\b[kmgt]bit\b"
+    r"|\b(max|min|peak|avg|mean|nominal|(up|down)(link)?|tx|rx|data|bit|line) ?(rate|speed)$",
+}
+_UNRELATED = re.compile(
+    r"\b(count|num|n|id|class|type|cost|std\w*|sd|dev|var|variance|variation|db|[kmg]?hz)\b"
 )
+"""Words of counts, labels, spreads and signals."""
+_NO_RATE = re.compile(r"\b(traffic|load|demand|used|usage|util\w*|queue|buffer|storage|size)\b")
+"""Words of traffic and of memory, which have the units of a link's rate."""
+_COUNTED = re.compile(r"\b(drops|dropped|lost|losses|packets|pkts|events)\b")
+_OF_PACKETS = frozenset((*_FRACTIONS, "rate"))
+"""With these words, a loss is neither a count nor an attenuation."""
 _ATTENUATION = re.compile(r"(path|signal|insertion|return|span|optical|fib(er|re))_?loss")
-_RATE = re.compile(r"(?:link_)?(?:rate|bw|bandwidth|capacity|speed)(?:_(?P<unit>\w+))?")
-_TIME = re.compile(
-    r"(?:(?:link|one_way|prop|propagation|avg|mean)_)?(?P<kind>delay|latency|one_way|rtt|jitter)"
-    rf"(?:_(?P<unit>{'|'.join(MS)}))?"
-)
+_NONZERO = re.compile(r"[0.]*[1-9]")
 _ANY_NUMBER = "use a non-negative number"
-_LENGTHS = ("length_km", "dist", "km", "distance_km", "dist_km")
-"""TopoHub calls the length in km `dist`."""
+_RENAMED = {
+    "loss": ("loss_ratio", "loss_ratio or loss_percent"),
+    "delay": ("delay_ms", "a name such as delay_ms, delay_us or rtt_ms"),
+    "rate": ("rate_mbit", "a name such as rate_mbit or rate_gbit"),
+}
+"""The field of each quantity, and the names to suggest for it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +85,8 @@ class Column:
     units: Mapping[str, float] | None = None
     """With "" if the heading names the unit. None: the values have no units."""
     remedy: str = _ANY_NUMBER
+    rank: int = 1
+    """Of the columns that give the same field, the one with the lowest rank is read."""
 
     def parse(self, heading: str, value: str) -> Any:
         if self.units is None:
@@ -55,29 +99,104 @@ class Column:
 @lru_cache(maxsize=4096)  # every edge repeats the names
 def parse_heading(heading: str) -> Column | None:
     """Returns the meaning of a heading or an attribute's name; None if it is unknown."""
-    name = normalize_heading(heading.replace("%", " percent "))
-    if time := _TIME.fullmatch(name):
-        return make_time_column(time["kind"], time["unit"])
-    if (rate := _RATE.fullmatch(name)) and not is_remark(name):
-        unit = (rate["unit"] or "").replace("_", "/")
-        is_of_bytes = re.search("Bps|B/s", heading)
-        named = {"": MBIT[unit]} if unit in MBIT and not is_of_bytes else {}
-        remedy = 'give a rate with its unit, such as "50 Mbit", or rename it to rate_mbit'
-        return Column("rate_mbit", MBIT | named, _ANY_NUMBER if named else remedy)
-    if name in FIELDS:
-        return Column(name)
-    if loss := _LOSS.fullmatch(name):
-        if loss["percent"] or loss["ratio"]:
-            return Column("loss_ratio", {"%": 0.01, "": 0.01 if loss["percent"] else 1})
+    name = _normalize(heading)
+    if name in FIELDS - {"delay_ms", "jitter_ms", "rate_mbit"}:  # their values may have units
+        return Column(name, rank=0)
+    words = _split_words(name)
+    for quantity, known in _UNITS.items():
+        if _is_unrelated(words, quantity):
+            continue
+        units = [word for word in words if word in known]
+        if units[1:] and quantity != "loss":  # but `loss_ratio (%)` is a percentage
+            continue
+        subject = "_".join(word for word in words if word not in known)
+        unit = min(units, key=known.__getitem__, default=None)
+        if match := re.fullmatch(_SUBJECTS[quantity], subject):
+            rank = 1
+        elif unit and (match := re.fullmatch(_SYNONYMS[quantity], subject)):
+            rank = 2
+        else:
+            continue
+        # `bandwidth_up_mbps` is the rate of only one direction.
+        if _NO_UNIT.search(heading) or match.groupdict().get("detail"):
+            unit = None
+        column = _make_column(quantity, match, unit)
+        return replace(column, rank=0 if name == column.field else rank)
+    return None
+
+
+def _normalize(heading: str) -> str:
+    return normalize_heading(heading.replace("%", " percent "))
+
+
+def _split_words(name: str) -> list[str]:
+    """Returns the words of a normalized heading that have a meaning: `link_rate_in_gbit_s` has
+    "rate" and "gbit/s"."""
+    words = [re.sub(r"s?_.*", "/s", word) for word in _WORD.findall(name.replace("_in_", "_"))]
+    return [word for word in words if word != "link"]
+
+
+def _is_unrelated(words: list[str], quantity: str) -> bool:
+    """Returns whether a heading's words show that it holds something other than a quantity."""
+    text = " ".join(words)
+    if quantity == "rate" and _NO_RATE.search(text):
+        return True
+    return is_remark(text) or bool(_UNRELATED.search(text))
+
+
+def _make_column(quantity: str, subject: re.Match[str], unit: str | None) -> Column:
+    """Returns the column of a quantity. With `unit` None, each value must name its own."""
+    if quantity == "delay":
+        return make_time_column(subject["kind"].replace("round_trip", "rtt"), unit)
+    if quantity == "length":
+        return Column("length_km", {"": 1, "km": 1})
+    named = {"": _UNITS[quantity][unit]} if unit else {}
+    if quantity == "loss":
         remedy = "could be a ratio or a percentage; rename it to loss_ratio or loss_percent"
-        return Column("loss_ratio", {"%": 0.01}, remedy)
-    return Column("length_km", {"": 1, "km": 1}) if name in _LENGTHS else None
+        return Column("loss_ratio", {"%": 0.01} | named, _ANY_NUMBER if unit else remedy)
+    remedy = 'give a rate with its unit, such as "50 Mbit", or rename it to rate_mbit'
+    return Column("rate_mbit", MBIT | named, _ANY_NUMBER if unit else remedy)
+
+
+@lru_cache(maxsize=4096)
+def find_mentioned_quantity(heading: str) -> str | None:
+    """Returns "loss", "delay" or "rate" if a heading mentions that quantity; otherwise None."""
+    words = _split_words(_normalize(heading))
+    for quantity, mention in _MENTIONS.items():
+        if re.search(mention, " ".join(words)) and "jitter" not in words:
+            return None if _is_unrelated(words, quantity) else quantity
+    return None
+
+
+def is_nonzero(value: str) -> bool:
+    """Returns whether a value begins with a number above 0."""
+    return bool(_NONZERO.match(value))
+
+
+def check_unread(values: Iterable[tuple[str, str]], given: Collection[str]) -> None:
+    """Rejects a number whose heading mentions a loss, delay or rate that the file lacks otherwise.
+    `values` are the (heading, value) that are not read, and `given` are the fields that are."""
+    for heading, value in values:
+        quantity = find_mentioned_quantity(heading)
+        if quantity is None or not is_nonzero(value) or is_attenuation(heading, value):
+            continue
+        words = _split_words(_normalize(heading))
+        is_count = _COUNTED.search(" ".join(words)) and re.fullmatch(r"\d+(\.0+)?", value)
+        if quantity == "loss" and is_count and _OF_PACKETS.isdisjoint(words):
+            continue
+        field, names = _RENAMED[quantity]
+        if field not in given:
+            raise GraphError(
+                f"{heading} = {value!r}: cannot tell whether this is the link's {quantity}; if it "
+                f"is, rename it to {names}, and otherwise remove it"
+            )
 
 
 def is_attenuation(heading: str, value: str) -> bool:
     """Returns whether a loss is that of a signal, in dB. A `path_loss` of 2% or 0.02 may be one of
     packets."""
-    is_named = _ATTENUATION.fullmatch(normalize_heading(heading.replace("%", " percent ")))
+    name = _normalize(heading)
+    is_named = _ATTENUATION.search(name) and _OF_PACKETS.isdisjoint(name.split("_"))
     return bool(is_named) and not re.fullmatch(r".*%|0?\.\d*[1-9]\d*", value.strip())
 
 
@@ -94,11 +213,11 @@ def make_time_column(kind: str, unit: str | None) -> Column:
 
 def find_columns(headings: Iterable[str]) -> dict[str, Column]:
     """Returns the meaning of each heading that is read. A field's own name, such as rate_mbit,
-    takes precedence over other names for it, such as capacity."""
+    takes precedence over a usual name such as capacity, and that over a synonym."""
     known = {heading: column for heading in headings if (column := parse_heading(heading))}
     chosen: dict[str, str] = {}
     for heading, column in known.items():
-        if heading != column.field and column.field in known:
+        if any(each.field == column.field and each.rank < column.rank for each in known.values()):
             continue
         if (other := chosen.setdefault(column.field, heading)) != heading:
             raise GraphError(f"{other} and {heading} both give {column.field}; keep one")

@@ -10,7 +10,7 @@ from typing import Any
 
 import networkx as nx
 
-from topologies.formats import limits
+from topologies.formats import column_headings, limits
 from topologies.formats.attributes import normalize_id
 from topologies.graph import GraphError
 
@@ -32,12 +32,23 @@ def parse_node_link(text: str) -> nx.Graph:
             raise GraphError(f"node {name!r} is declared twice; declare it once")
         graph.add_nodes_from([(name, node)])
     for number, edge in enumerate(edges, 1):
-        ends = {end: normalize_id(edge.pop(end, "")) for end in ("source", "target")}
+        ends = {end: normalize_id(edge.pop(end, "")) for end in _find_end_keys(edge)}
         for end, name in ends.items():
             if name not in graph:
                 raise GraphError(f"edge {number}: {end} = {name!r}: give the id of a node")
         graph.add_edges_from([(*ends.values(), edge)])
     return graph
+
+
+def _find_end_keys(edge: dict[str, Any]) -> tuple[str, str]:
+    """Returns the keys of an edge's ends, which may have the names of a table's columns."""
+    if not edge.keys() >= {"source", "target"}:
+        keys = [*edge]
+        header = [*map(column_headings.normalize_heading, keys)]
+        ends = column_headings.find_end_columns(header)
+        if ends := ends or column_headings.find_numbered_ends(header):
+            return keys[ends[0]], keys[ends[1]]
+    return "source", "target"
 
 
 def _get_object_list(data: Any, *names: str) -> list[dict[str, Any]]:

@@ -21,6 +21,7 @@ from topologies.formats.attributes import join_few, normalize_id, prefix_errors
 from topologies.formats.column_headings import Row, normalize_cell
 from topologies.formats.link_attributes import (
     Column,
+    check_unread,
     find_columns,
     is_attenuation,
     make_time_column,
@@ -34,6 +35,7 @@ TITLE_ROWS = 20
 """The header is among so many rows."""
 _MOST_COLUMNS = 1000
 _TIMELIKE = re.compile(r"(^|_)(time|value|ms|us)$")
+_OF_LINKS = re.compile(r"delay|(^|_)(link|edge|prop|propagation)_|_link(_|$)")
 _CHOICE = (
     "rename it to delay_ms for the one-way delays of links between routers, or to rtt_ms for "
     "round-trip times between regions"
@@ -71,6 +73,13 @@ def read_pair_list(
         raise GraphError(
             f"the column {unknown[0]} could be delay_ms or rtt_ms; rename or remove it"
         )
+    if not columns:
+        _check_has_header(headings, ends, pairs, rows)
+    values = [pair for cells in rows for pair in zip(headings, cells, strict=False)]
+    filled = {heading for heading, cell in values if not column_headings.is_empty(cell)}
+    given = {column.field for heading, column in columns.items() if heading in filled}
+    skipped = others.keys() - columns
+    check_unread((pair for pair in values if pair[0] in skipped), given)
     if unread := [name for heading, name in others.items() if heading not in columns]:
         notes.append(f"these columns are ignored: {', '.join(unread[:20])}")
     for _, _, pair in pairs.edges(data=True):
@@ -79,6 +88,25 @@ def read_pair_list(
             with prefix_errors(f"line {line}"):
                 pair["links"].append(parse_link(dict(zip(headings, cells, strict=False)), columns))
     return _join_regions(pairs, notes) if has_regions else _join_routers(pairs, notes)
+
+
+def _check_has_header(
+    headings: list[str], ends: tuple[int, int], pairs: nx.DiGraph, rows: list[list[str]]
+) -> None:
+    """Rejects a first line such as `node1,node2` if it could be a link: other rows have its names,
+    and no column of numbers has a heading of text."""
+    a, b = (headings[at] for at in ends)
+    if not column_headings.find_numbered_ends([*map(column_headings.normalize_heading, (a, b))]):
+        return
+    for at, heading in enumerate(headings):
+        is_text = heading and at not in ends and not column_headings.is_number(heading)
+        if is_text and any(column_headings.is_number(cells[at]) for cells in rows):
+            return
+    if make_node_key(a) in pairs or make_node_key(b) in pairs:
+        raise GraphError(
+            f"{a},{b} could be a header or a link; replace a header with source,target, or put "
+            "such a line above the first link"
+        )
 
 
 def _get_field(heading: str) -> str | None:
@@ -104,7 +132,7 @@ def _classify_times(
     if "rate_mbit" in fields and "latency" in time:  # a log of pings has a loss, but no rate
         notes.append(f"{time} is interpreted as a link's one-way delay, because it has a rate")
         return "delay"
-    if "delay" not in time:
+    if not _OF_LINKS.search(time):
         raise GraphError(f"the column {time} is ambiguous; {_CHOICE}")
     if (loops := [*nx.nodes_with_selfloops(pairs)]) and (kind or not is_impaired):
         raise GraphError(

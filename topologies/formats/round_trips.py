@@ -20,7 +20,7 @@ import networkx as nx
 from topologies.formats import column_headings, limits, pair_lists
 from topologies.formats.attributes import join_few, prefix_errors
 from topologies.formats.column_headings import Row
-from topologies.formats.link_attributes import Column, make_time_column
+from topologies.formats.link_attributes import Column, make_time_column, parse_heading
 from topologies.formats.networkx_graph import Regions
 from topologies.formats.pair_lists import make_node_key
 from topologies.graph import GraphError
@@ -45,9 +45,14 @@ def read(rows: Iterable[Row], notes: list[str]) -> nx.Graph:
         title = " ".join(cell for _, above in head[:at] for cell in above)
         headings = [*map(column_headings.normalize_heading, cells)]
         labels = _find_label_column(header, head[at + 1 :])
-        numbered = column_headings.find_numbered_ends(headings)
+        # A header without a quantity could also be an entry, so only titles may stand above it.
+        is_first = not any(any(above[1:]) for _, above in head[:at])
+        numbered = None
+        if _names_ends(cells) or (is_first and not any(map(column_headings.is_number, cells))):
+            numbered = column_headings.find_numbered_ends(headings)
         # A list may name its nodes like its headings, and R writes a matrix without a corner.
-        is_matrix = labels is not None and (labels not in (numbered or ()) or len(header) == 2)
+        lacks_corner = any(any(row[len(cells) :]) for _, row in head[at + 1 :])
+        is_matrix = labels is not None and (labels not in (numbered or ()) or lacks_corner)
         if ends := column_headings.find_end_columns(headings) or (None if is_matrix else numbered):
             return pair_lists.read_pair_list(cells, ends, body, title, notes)
         if labels is not None:
@@ -88,9 +93,14 @@ def _is_comment(row: Row) -> bool:
 
 
 def _names_ends(cells: list[str]) -> bool:
+    """Returns whether a row is the header of a list, in whichever line it is."""
     headings = [*map(column_headings.normalize_heading, cells)]
-    return bool(
-        column_headings.find_end_columns(headings) or column_headings.find_numbered_ends(headings)
+    if column_headings.find_end_columns(headings):
+        return True
+    if not column_headings.find_numbered_ends(headings):
+        return False
+    return (
+        "node1" in headings or any(map(parse_heading, cells)) or column_headings.has_time(headings)
     )
 
 
