@@ -1,7 +1,7 @@
 """Any connected graph of routers, as a topology describes it, and its spanning tree.
 
 The spanning tree has the shortest paths from its root. It orders the hosts and the addresses, and
-multicasts follow it.
+IP multicasts follow it, except between the regions of a table.
 """
 
 from __future__ import annotations

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -122,6 +123,12 @@ class Tree:
         return not (self.has_cycles or self.static_paths)
 
     @property
+    def is_table_of_regions(self) -> bool:
+        """Whether each pair of routers has a link, and packets take it even if a detour is faster.
+        IP multicasts do so too, instead of following the spanning tree."""
+        return self.routing == "direct" and len(self.links) == math.comb(len(self.routers), 2)
+
+    @property
     def most_hops(self) -> int:
         """An upper bound on the number of routers on a route, whichever links are down."""
         if not self.follows_tree:
@@ -168,11 +175,15 @@ class Tree:
         """Returns a router's children in the spanning tree."""
         return self._children[self.router(router).name]
 
-    def neighbours(self, router: str) -> tuple[str, ...]:
-        """The neighbours of a router in the spanning tree: its children, then its parent."""
-        above = self.router(router).parent
-        below = tuple(child.name for child in self.children(router))
-        return below if above is None else (*below, above)
+    def list_multicast_hops(self, router: str, came: str | None = None) -> tuple[str, ...]:
+        """Returns the routers to which a router may copy an IP multicast that came from the router
+        `came`, or from one of its own hosts if that is None."""
+        if self.is_table_of_regions:
+            return tuple(self.adjacent(router)) if came is None else ()
+        neighbours = [child.name for child in self.children(router)]
+        if (above := self.router(router).parent) is not None:
+            neighbours.append(above)
+        return tuple(name for name in neighbours if name != came)
 
     def span(self, subnet: str) -> range:
         """Returns the range of a subnet's node numbers."""

@@ -294,7 +294,8 @@ class FaultInjector:
         a, b = link.upper, link.lower
         self._session.reckoning.unplugged |= {a, b}
         links = {(f"{a}>{b}", f"{b}>{a}"): self._session.net.get(b).intf(link.device(b)).link}
-        self._switch_links(links, [(end, link.side(end), "") for end in (a, b) if link.in_tree], up)
+        ends = (a, b) if b in self._graph.list_multicast_hops(a) else ()
+        self._switch_links(links, [(end, link.side(end), "") for end in ends], up)
 
     def _switch_links(
         self, links: Mapping[tuple[str, str], Any], ports: Sequence[Port], up: bool

@@ -2,8 +2,8 @@
 
 Each router has a rule for each of its sides, which sends a copy of a multicast there (`dup` of
 nftables), and a set for each group with the sides that have members. No packet is copied back to
-the side that it came from. This needs neither multicast routing, which many kernels lack, nor
-privileges outside the lab.
+the side that it came from, and in a table of regions none is copied from one link to another. This
+needs neither multicast routing, which many kernels lack, nor privileges outside the lab.
 
 The rules copy a packet before the kernel looks for a route, and drop the packet itself. A copy has
 a TTL that is lower by 1, and leaves through the output hook like a packet of the router's own. Its
@@ -206,12 +206,16 @@ def _format_copy_rules(graph: Graph, router: str, names: Mapping[str, str] | Non
     names = names or devices(graph, router)
     marks = multicast_reach.assign_marks(names)
     numbers = {side: marks[device] for device, side in names.items()}
-    in_tree = set(multicast_reach.list_sides(graph, router))
-    copies = {
-        mark: f'iifname != "{device}" dup to ip daddr device "{device}"\n'
-        for device, mark in marks.items()
-        if names[device] in in_tree
-    }
+    subnets = {subnet.name for subnet in graph.subnets_of(router)}
+    local = ", ".join(f'"{device}"' for device, side in names.items() if side in subnets)
+    with_members = multicast_reach.find_member_sides(graph, router, groups.ALL)
+    copies = {}
+    for device, side in names.items():
+        if side in with_members:
+            inputs = f'!= "{device}"'
+            if graph.is_table_of_regions and local and side not in subnets:
+                inputs = f"{{ {local} }}"
+            copies[marks[device]] = f'iifname {inputs} dup to ip daddr device "{device}"\n'
     chains = [f"chain to_{mark} {{\n{copy}drop\n}}\n" for mark, copy in copies.items()]
     ways = [f"{groups.address(groups.ALL)} : goto to_all"]
     for group in multicast_reach.list_groups(graph)[1:]:

@@ -121,11 +121,13 @@ def _make_builder(
                 f"{source}: {join_few(detached)} have no path to the other {len(mesh.routers)} "
                 "routers; add a link, or set component=largest to omit them"
             )
-        if mesh.routing == "direct" and routing == "delay":
-            raise GraphError(
-                f"routing = 'delay': {mesh.name} already specifies end-to-end delays between "
-                "regions; remove the routing setting"
-            )
+        if mesh.routing == "direct":
+            if routing == "delay":
+                raise GraphError(
+                    f"routing = 'delay': {mesh.name} already specifies end-to-end delays between "
+                    "regions; remove the routing setting"
+                )
+            routing = "direct"  # between regions, this is also the path with the fewest hops
         return replace(mesh, sites=_apply_weights(mesh, weights), routing=routing)
 
     @wraps(build)

@@ -140,11 +140,11 @@ class Epidemic:
         return len(self.curve)
 
 
-def find_route(
+def list_paths(
     graph: Graph, subnets: Sequence[str], home: int, target: int
-) -> tuple[frozenset[str], bool]:
-    """Returns the links of a tree from the subnet `home` to another subnet or a multicast group,
-    and whether they pass the core. Each link is named by its lower router."""
+) -> list[tuple[str, ...]]:
+    """Returns the routers on the paths from the subnet `home` to another subnet, or to the other
+    subnets of a multicast group."""
     if target == NEIGHBOURS:
         targets = {home}
     elif target == encode_group_as_peer(ALL):
@@ -152,7 +152,15 @@ def find_route(
     else:
         targets = {target if target >= 0 else encode_group_as_peer(ALL) - 1 - target}
     first = [graph.span(subnet).start for subnet in subnets]
-    paths = [graph.path(first[home], first[other]) for other in targets - {home}]
+    return [graph.path(first[home], first[other]) for other in targets - {home}]
+
+
+def find_route(
+    graph: Graph, subnets: Sequence[str], home: int, target: int
+) -> tuple[frozenset[str], bool]:
+    """Returns the links of a tree from the subnet `home` to another subnet or a multicast group,
+    and whether they pass the core. Each link is named by its lower router."""
+    paths = list_paths(graph, subnets, home, target)
     links = {
         here if graph.router(here).parent == there else there
         for path in paths

@@ -31,7 +31,7 @@ from testbed.analysis.queries import (
 from testbed.records.fidelity import multicast_reach
 from testbed.records.tables import RunTables
 from testbed.reports.html import network_layout
-from testbed.reports.html.epidemic_model import Epidemic, Link, Partition, find_route
+from testbed.reports.html.epidemic_model import Epidemic, Link, Partition, list_paths
 from testbed.reports.html.network_layout import Layout
 from testbed.reports.plots import map_layout
 from topologies.graph import Graph, GraphError
@@ -217,7 +217,7 @@ def _trace_traffic(graph: Graph, sends: pd.DataFrame) -> tuple[list[Link], list[
     that crossed the core router. Times are in rounds.
 
     This is computed from the hosts' sends and the usual routes. Routers copy a packet for a group,
-    so it counts once on each link of the spanning tree.
+    so it counts once on each link that it crosses.
     """
     subnets = multicast_reach.list_subnets(graph)
     homes = np.zeros(graph.nodes, int)
@@ -233,21 +233,20 @@ def _trace_traffic(graph: Graph, sends: pd.DataFrame) -> tuple[list[Link], list[
     pairs: dict[tuple[int, int], list[float]] = {}
     for here, there, time in zip(origin.tolist(), target.tolist(), sends["rounds"], strict=True):
         pairs.setdefault((here, there), []).append(time)
-    branches = tuple(link for link in graph.links if link.in_tree)
-    tree = replace(graph, links=branches, core_routers=None, static_paths=())
+    multicast = graph
+    if not graph.is_table_of_regions:
+        branches = tuple(link for link in graph.links if link.in_tree)
+        multicast = replace(graph, links=branches, core_routers=None, static_paths=())
     by_link: dict[str, list[float]] = {link.name: [] for link in graph.links}
     core = []
     for (here, there), times in pairs.items():
         if there < 0:
-            lower, through_core = find_route(tree, subnets, int(homes[here]), there)
-            crossed = [*filter(None, map(graph.link_above, lower))]
+            paths = list_paths(multicast, subnets, int(homes[here]), there)
         else:
-            path = graph.path(here, there)
-            crossed = [graph.link(*hop) for hop in pairwise(path)]
-            through_core = graph.core.name in path
-        for link in crossed:
-            by_link[link.name] += times
-        if through_core:
+            paths = [graph.path(here, there)]
+        for hop in {hop for path in paths for hop in pairwise(path)}:
+            by_link[graph.link(*hop).name] += times
+        if any(graph.core.name in path for path in paths):
             core += times
     links = []
     for link in graph.links:

@@ -1,5 +1,6 @@
-"""The path of a multicast through a simulated network. It follows the spanning tree.
+"""The path of a multicast through a simulated network.
 
+It follows the spanning tree, or the direct links between the regions of a table.
 As on hosts, the sender's own subnet gets the packet from its bridge. Routers bring it to all other
 subnets, and each router makes a copy for every output with members behind it. A router counts each
 copy, so a packet with three outputs counts three times. If a copy is lost on a link, all hosts
@@ -150,8 +151,8 @@ def build_tree(
         for name in (subnet.name for subnet in graph.subnets_of(router)):
             if name in members and name != came and (count := crossing(came, router, name)):
                 yield Branch(router, None, count, spans[name], ())
-        for following in graph.neighbours(router):
-            if following != came and (onward := [*list_outputs(following, router)]):
+        for following in graph.list_multicast_hops(router, None if came == here else came):
+            if onward := [*list_outputs(following, router)]:
                 count, further = crossing(came, router, following), (*filter(None, onward),)
                 yield count and Branch(router, port(router, following), count, range(0), further)
 

@@ -21,9 +21,12 @@ from testbed.emulator.network import Network
 from testbed.emulator.routing.multicast import Multicast
 from testbed.records.fidelity.conservation import imbalances
 from testbed.records.fidelity.packet_counts import AgentCounts
+from testbed.simulator.events.multicast_paths import Branch
 from testbed.simulator.events.unicast_paths import Network as Virtual
 from testbed.simulator.events.unicast_paths import Paths
 from tests.network.capture import Ring
+from tests.unit.topologies.regions import make_regions
+from topologies import leaf_spine
 from topologies.graph import Graph, Impairment, Router
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]
@@ -165,6 +168,35 @@ def test_copies_withheld_from_a_downed_link_are_counted_exactly(router: str | No
         found = [bench.multicast.read(at).withheld[side] for at, side, _ in ports]
         assert under_way == bench.complaints() == []
     assert sum(found) == DEEP.nodes - 1
+
+
+@pytest.mark.parametrize("shape", ["regions", "spare_spine"])
+def test_each_router_makes_the_copies_that_the_simulator_makes(shape: str) -> None:
+    graph = make_regions(rtt_ms=0) if shape == "regions" else leaf_spine.build(hosts=8)
+    paths = Paths(Virtual(graph), 1)
+    simulated: Counter[tuple[str, str]] = Counter()
+
+    def count_copies(branches: tuple[Branch, ...]) -> None:
+        for branch in branches:
+            simulated[branch.router, "subnet" if branch.nodes else "link"] += 1
+            count_copies(branch.branches)
+
+    with Network(graph) as net:
+        bench = Bench(net, graph)
+        for group in range(len(graph.subnets) + 1):
+            for sender in range(graph.nodes):
+                bench.members.cast(sender, group)
+                count_copies(paths.tree(paths.network.home[sender], group).branches)
+        bench.members.listen()
+        assert bench.complaints() == []
+        counts = {router.name: bench.multicast.read(router.name) for router in graph.routers}
+    subnets = {subnet.name for subnet in graph.subnets}
+    emulated: Counter[tuple[str, str]] = Counter()
+    for router, fanned in counts.items():
+        for (came, went), packets in fanned.forwarded.items():
+            emulated[router, "subnet" if went in subnets else "link"] += packets
+            assert shape != "regions" or subnets & {came, went}, "no region is crossed"
+    assert emulated == simulated
 
 
 @pytest.mark.parametrize("ttl", [1, 2, 3, 4, 5])

@@ -3,8 +3,7 @@
 import gzip
 import json
 import lzma
-import warnings
-from itertools import pairwise, permutations
+from itertools import permutations
 
 import networkx as nx
 import pandas as pd
@@ -14,6 +13,7 @@ import testbed
 from testbed import experiment
 from testbed.errors import UsageError
 from testbed.experiment.files import networks
+from tests.unit.testbed.experiment.files.network_files import FORMATS, between, write_links
 from topologies import GraphError, catalog
 
 pytestmark = pytest.mark.long
@@ -38,29 +38,6 @@ GRAPHML = """<graphml xmlns="http://graphml.graphdrawing.org/xmlns">
 <key id="d" for="edge" attr.name="delay_ms" attr.type="double"><default>7</default></key>
 <graph edgedefault="undirected"><node id="A"/><node id="B"/><edge source="A" target="B"/></graph>
 </graphml>"""
-
-
-@pytest.fixture
-def read(tmp_path):
-    def read(suffix, content, **parameters):
-        path = tmp_path / f"net.{suffix}"
-        path.write_bytes(content if isinstance(content, bytes) else content.encode())
-        catalog.forget_files()
-        with warnings.catch_warnings(record=True, action="always") as notes:
-            graph = catalog.build(str(path), **parameters)
-        return graph, "\n".join([*(str(note.message) for note in notes), *graph.overrides])
-
-    return read
-
-
-def between(graph, a, b):
-    """The delay and the loss from a host at one router to a host at another."""
-    here, there = (graph.hosts_of(graph.subnets_of(end)[0].name) for end in (a, b))
-    here, there = here[0], there[1]
-    path = graph.path(here.node, there.node)
-    ways = [here.send, there.receive, *(graph.link(*hop).leaving(hop[0]) for hop in pairwise(path))]
-    found = sum(way.delay_ms for way in ways), graph.path_loss(here.node, there.node)
-    return pytest.approx(found, rel=1e-4)
 
 
 def test_one_way_is_half_an_entry_even_if_a_detour_is_faster(read):
@@ -454,58 +431,9 @@ def test_numbered_properties_of_a_link_are_not_its_ends(read, columns):
         read("csv", f"site,peer,{columns},delay_ms\nx,y,1,2,5\nx,z,3,4,7")
 
 
-FORMATS = ("csv", "gml", "graphml", "json")
-
-
-def write_links(suffix, *links):
-    """The text of a file with these links, each of them (source, target, attributes)."""
-    if suffix == "csv":
-        return pd.DataFrame({"source": a, "target": b, **own} for a, b, own in links).to_csv()
-    graph = nx.MultiGraph()
-    graph.add_edges_from(links)
-    if suffix == "json":
-        return json.dumps(nx.node_link_data(graph, edges="links"))
-    return "\n".join(nx.generate_gml(graph) if suffix == "gml" else nx.generate_graphml(graph))
-
-
-@pytest.mark.parametrize("suffix", FORMATS)
-@pytest.mark.parametrize(
-    ("name", "value", "field", "expected"),
-    [
-        ("packet_loss", "0.3%", "loss_ratio", 0.003),
-        ("loss_percent", 0.3, "loss_ratio", 0.003),
-        ("lossRatio", 0.3, "loss_ratio", 0.3),
-        ("loss", 0, "loss_ratio", 0),
-        ("loss_ratio", float("nan"), "loss_ratio", 0),
-        ("bandwidth", "1 Gbps", "rate_mbit", 1000),
-        ("bandwidthKbps", 500, "rate_mbit", 0.5),
-        ("bw", 0, "rate_mbit", None),
-        ("delay_us", 1500, "delay_ms", 1.5),
-        ("jitter", "2 ms", "jitter_ms", 2),
-    ],
-)
-def test_a_value_with_a_unit_is_applied_in_every_format(read, suffix, name, value, field, expected):
-    delay = {} if field == "delay_ms" else {"delay_ms": 10}
-    graph, _ = read(suffix, write_links(suffix, ("a", "b", {**delay, name: value})))
-    assert getattr(graph.link("a", "b").up, field) == pytest.approx(expected)
-
-
-@pytest.mark.parametrize("suffix", FORMATS)
-@pytest.mark.parametrize("name", ["loss", "packet_loss", "bw", "capacity", "delay", "LinkDelay"])
-def test_a_value_without_a_unit_is_rejected_in_every_format(read, suffix, name):
-    with pytest.raises(GraphError, match=rf"{name} = '0.5': .* rename it to"):
-        read(suffix, write_links(suffix, ("a", "b", {name: 0.5})))
-
-
-def test_the_name_of_a_field_takes_precedence_over_its_synonyms(read):
-    text = write_links("gml", ("a", "b", {"capacity": 7, "rate_mbit": 5}))
-    assert read("gml", text)[0].link("a", "b").up.rate_mbit == 5
-    with pytest.raises(GraphError, match="capacity and bw_mbps both give rate_mbit"):
-        read("gml", text.replace("rate_mbit", "bw_mbps"))
-
-
-def test_the_delay_of_an_edge_is_half_its_round_trip(read):
-    graph, _ = read("json", write_links("json", ("a", "b", {"rtt_ms": 9})))
+@pytest.mark.parametrize("name", ["rtt_ms", "round_trip_time_ms"])
+def test_the_delay_of_an_edge_is_half_its_round_trip(read, name):
+    graph, _ = read("json", write_links("json", ("a", "b", {name: 9})))
     assert between(graph, "a", "b") == (4.5, 0)
 
 
@@ -519,6 +447,20 @@ def test_a_graphml_default_for_all_elements_applies_to_edges(read, domain):
 def test_a_graphml_key_needs_no_name_or_type(read):
     bare = GRAPHML.replace('"d" for="edge" attr.name="delay_ms" attr.type="double"', '"delay_ms"')
     assert read("graphml", bare)[0] == read("graphml", GRAPHML)[0]
+
+
+@pytest.mark.parametrize("namespace", ["http://graphml.graphdrawing.org/xmlns/graphml", ""])
+def test_graphml_may_have_another_namespace(read, namespace):
+    older = GRAPHML.replace("http://graphml.graphdrawing.org/xmlns", namespace)
+    assert read("graphml", older)[0] == read("graphml", GRAPHML)[0]
+
+
+@pytest.mark.parametrize("routing", ["direct", "hops"])
+def test_ip_multicast_takes_no_detour_between_regions(tmp_path, routing):
+    (tmp_path / "net.csv").write_text("rtt_ms,a,b,c\na,2,100,100\nb,100,2,100\nc,100,100,2")
+    asked = {"protocols": "srm", "nodes": 6, "repeats": 6, "results": tmp_path, "seed": 1}
+    result = testbed.simulate("latency", topology=tmp_path / "net.csv", routing=routing, **asked)
+    assert result.runs["seconds_to_all"].tolist() == pytest.approx([0.05] * 6)
 
 
 def test_the_defaults_of_graphml_survive_in_json(read):

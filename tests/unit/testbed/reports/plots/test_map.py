@@ -5,6 +5,7 @@ from itertools import pairwise
 
 import networkx as nx
 import numpy as np
+import pandas as pd
 import pytest
 from scipy.spatial.distance import pdist
 
@@ -19,6 +20,7 @@ from testbed.reports.html import epidemics
 from testbed.reports.plots import map_layout
 from testbed.reports.plots.standard import network_map
 from testbed.runner import simulation
+from tests.unit.topologies.regions import make_regions
 from topologies import catalog
 
 pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
@@ -81,6 +83,12 @@ def test_the_player_counts_each_packet_along_its_route(run):
     page = html.write(run).read_text()
     assert f"{shown.busiest.packets} packets were sent through this run" in page
     assert EVIL not in page and ">core router<" not in page
+
+
+def test_the_player_counts_an_ip_multicast_on_the_direct_links_between_regions():
+    from_d_to_all = pd.DataFrame({"host": [7], "peer": [-2], "rounds": [0.0]})
+    links, _ = epidemics._trace_traffic(make_regions(), from_d_to_all)
+    assert [k.packets for k in links] == [int("d" in (k.lower, k.upper)) for k in links]
 
 
 def in_one_city(graph):

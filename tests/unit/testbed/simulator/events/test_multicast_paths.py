@@ -8,6 +8,7 @@ from scipy.stats import binomtest
 from agents.groups import ALL
 from testbed.simulator.events.multicast_paths import Reached
 from testbed.simulator.events.unicast_paths import Network, Paths
+from tests.unit.topologies.regions import make_regions
 from topologies import hierarchy, star, two_subnets
 from topologies.graph import Graph, Impairment, Router
 
@@ -54,6 +55,16 @@ def test_the_core_counts_each_output_once(sender: int) -> None:
         if sender in below
     )
     assert crossed == {(source, to): {KIND: 1} for to in outputs - {source}}
+
+
+@pytest.mark.parametrize("sender", [0, 3, 5, 7])
+def test_a_multicast_between_regions_has_the_delay_of_the_table(sender: int) -> None:
+    network = Network(make_regions())
+    expected = {node: 50_000_000 for node in range(8) if node != sender} | {sender ^ 1: 1_000_000}
+    assert sorted(carry(network, sender)[0]) == sorted(expected.items())
+    for group in range(1, 5):
+        members = {2 * group - 2, 2 * group - 1} - {sender}
+        assert dict(carry(network, sender, group)[0]) == {node: expected[node] for node in members}
 
 
 def test_a_group_is_a_subnet_and_its_sender_need_not_be_a_member() -> None:
