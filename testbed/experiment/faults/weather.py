@@ -10,7 +10,8 @@ A row names a time since the fault began, some links, and new values for their i
 rate, a queue's limit or bursts. `access` stands for the links between hosts and their routers,
 `core` for the links between routers, both in both directions. `_up` means only the direction from
 the hosts to the core, `_down` only the other one. A single port is "h3" (into the host), "h3>" (out
-of it) or "r1>r0". Packets that are on a link when it changes are not affected.
+of it) or "r1>r0". Packets that are on a link when it changes are not affected. A field whose name
+says note, comment, remark or description is ignored.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ from typing import Any
 from agents.options import suggest_names
 from testbed.errors import Notice, UsageError
 from testbed.experiment.files import spreadsheet, text, toml
+from topologies.formats.column_headings import is_remark
 from topologies.graph import Graph, router_port
 from topologies.links.impairments import FIELDS, Impairment, parse_field_value
 from topologies.links.precedence import Layer, combine, make_layer
@@ -113,7 +115,7 @@ _READERS: dict[str, Callable[[str], list[tuple[int, Any]]]] = {
 def _parse_row(where: str, table: Any) -> Row:
     if not isinstance(table, dict):
         raise UsageError(f"{where}: {table!r} is not a table; write [[at]] above it")
-    given = {name: value for name, value in table.items() if value != ""}
+    given = {name: value for name, value in table.items() if value != "" and not is_remark(name)}
     for name in NEEDED:
         if name not in given:
             other = next(
@@ -131,6 +133,12 @@ def _parse_row(where: str, table: Any) -> Row:
     link = str(given.pop("link")).strip()
     if not link.isprintable():  # errors quote it, and have one line
         raise UsageError(f"{where}: link = {link!r}: give access, core, or a port like h1 or r1>r0")
+    for name, value in given.items():
+        if name not in FIELDS and not re.search(r"^[\d.]", str(value)):
+            raise UsageError(
+                f"{where}: unknown impairment {name!r}; {suggest_names(name, FIELDS)}; if it holds "
+                "remarks, rename it to note"
+            )
     try:
         fields = {
             name: parse_field_value(name, str(value).strip()) for name, value in given.items()

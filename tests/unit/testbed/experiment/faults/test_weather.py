@@ -72,6 +72,7 @@ def test_csv_and_toml_say_the_same_in_the_order_of_time(tmp_path: Path) -> None:
             r"time_s = 'soon': give a non-negative number of seconds",
         ),
         ("time_s,link,delay\n0,core,20\n", r"unknown impairment 'delay'; did you mean delay_ms"),
+        ("time_s,link,delay_ms,state\n0,core,5,down\n", "'state'; .* rename it to note"),
         ("time_s,link,delay_ms\n0,core,\n", "changes nothing; add a field"),
         ("time_s,link,delay_ms\n0,core,none\n", r"delay_ms = 'none': give a number$"),
         (
@@ -110,6 +111,14 @@ def test_a_trace_may_come_from_windows(tmp_path: Path, name: str, encoding: str)
     text = CSV if name.lower().endswith("csv") else TOML
     (tmp_path / name).write_bytes(text.replace("\n", "\r\n").encode(encoding))
     assert load("x", tmp_path / name) == load("x", trace(tmp_path, CSV, "plain.csv"))
+
+
+@pytest.mark.parametrize("name", ["note", "Remarks", "my_comment"])
+def test_remarks_change_nothing(tmp_path: Path, name: str) -> None:
+    rows = load("x", trace(tmp_path, CSV))
+    table = CSV.replace("\n", ",2 storms\n").replace("2 storms", name, 1)
+    assert load("x", trace(tmp_path, table)) == rows
+    assert load("x", trace(tmp_path, f"{TOML}{name} = 'rain'", "day.toml")) == rows
 
 
 def test_a_misspelt_table_of_a_toml_loses_no_row(tmp_path: Path) -> None:
