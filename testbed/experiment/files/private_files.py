@@ -25,7 +25,7 @@ STAMP = "modified "
 
 _SECRET_NAME = re.compile(
     r"(^|[-_.])(credentials?|secrets?|passw(or)?ds?|kubeconfig|(api|auth|access)[-_]?(key|token)s?)"
-    r"(\.\w+)?$|^token(\.json|\.txt)?$|.\.(key|env|p12|pfx|jks|keystore|kdbx|ppk)$",
+    r"(\.\w+)?$|(^|[-_.])token(\.json|\.txt)?$|.\.(key|env|p12|pfx|jks|keystore|kdbx|ppk)$",
     re.IGNORECASE,
 )
 """Only the end of a name counts, so that `secret_sharing.py` and `token_ring.csv` are copied."""
@@ -34,6 +34,18 @@ _PRIVATE_KEY = re.compile(
     rb"-----BEGIN [A-Z ]*PRIVATE KEY[A-Z ]*-----(\s|\\[rn])+([\w+/]{20}|[\w-]+: )"
 )
 """PEM (RFC 7468), also inside a JSON string. Code that only parses keys has no data after it."""
+
+_ISSUED_TOKEN = re.compile(
+    rb"""
+    \b(xox[abpr]- | gh[opsu]_ | github_pat_ | glpat- | sk-(proj|ant)- | sk_live_)[\w-]{20}
+    | \b(sk-|hf_)[A-Za-z0-9]{30} | \bAKIA[A-Z0-9]{16}\b
+    | \bBearer[ ](?=[\w.+/-]*\d)[\w.+/-]{20}
+    | (hooks\.slack\.com/services | discord\.com/api/webhooks)/[\w/-]{20}
+    """,
+    re.VERBOSE,
+)
+"""Tokens that their form reveals under any name: those with the prefix of Slack, GitHub, GitLab,
+OpenAI, Anthropic, Stripe, Hugging Face or AWS, those in an HTTP header, and webhooks."""
 
 _NAME = rb"""
     (passw(or)?d | passphrase | secret | (api|auth|access|refresh|secret|private)[-_]?(key|token))
@@ -45,6 +57,8 @@ _SECRET_LITERAL = re.compile(
       | (get|getenv|setdefault)\(["']\w{0,40} %b ["'],  # a default value
     )   [ \t]*b?["'](?!\$?\{)[^\s"'),]
     | =[\w.-]{1,80}[ ;&]password=\w  # in a connection string
+    | token ["']?\]?[ \t]* (:[\w |\[\]]{1,40}= | [:=,]) [ \t]*b?["']  # not a word, nor a number
+      (?=[\w.:+/=-]*\d) (?=[\w.:+/=-]*[a-z]) [\w.:+/=-]{20}
     """
     % (_NAME, _NAME),
     re.IGNORECASE | re.VERBOSE,
@@ -107,6 +121,7 @@ def is_secret(file: Path) -> bool:
         _SECRET_NAME.search(file.name)
         or pattern.search(_COMMENT.sub(b"", start))
         or _PRIVATE_KEY.search(start)
+        or _ISSUED_TOKEN.search(start)
         or URL_PASSWORD.search(os.fsdecode(start))
     )
 

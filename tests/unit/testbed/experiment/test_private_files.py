@@ -26,6 +26,12 @@ SECRETS = {
     "sets.py": 'os.environ["DB_PASSWORD"] = "made up"',
     "gets.py": 'os.environ.get("DB_PASSWORD", "made up")',
     "dsn.py": 'connect("host=db.invalid password=made-up")',
+    "notify.py": 'SLACK_TOKEN = "made-up-0123456789abcdef"',
+    "bot.py": 'Bot(token=os.getenv("BOT_TOKEN", "12345678:made-up-made-up"))',
+    "header.py": f'HEADERS = {{"Authorization": "Bearer {"madeup0" * 3}"}}',
+    "hook.py": f'URL = "https://hooks.slack.com/services/{"MADE/UP/" * 3}"',
+    "env.sh": f"export HUB=ghp_{'madeup' * 6}",
+    "slack_token.txt": "made up",
     "credentials.json": "{}",
     "db_password.txt": "made up",
     "secrets/peers.txt": "made up",
@@ -44,6 +50,8 @@ ORDINARY = {
     "shares.js": 'secret = combine(shares); password = ask("Password: ")',
     "login.py": 'FIELDS = ["password", "user"]; log_in(user=u, password=os.getenv("PASSWORD", ""))',
     "typed_share.py": 'def split(secret: bytes, mode="fast"): f"host=db password={password}"',
+    "ring.py": 'TOKEN = "waiting_for_the_token_holder"; first_token = "-9223372036854775808"',
+    "chat.py": 'TOKEN = os.environ["SLACK_TOKEN"]; HEADER = f"Bearer {TOKEN}"',
     "token_ring.csv": "1,2",
     "secret_sharing.txt": "3 of 5",
     "keys.txt": "a b c",
@@ -68,7 +76,7 @@ def test_only_the_name_of_a_secret_that_a_protocol_opens_is_kept(tmp_path, monke
     assert is_hashed == (name in ORDINARY)
     assert (name in sources.contents) == (name in ORDINARY)
     assert sources.reasons.get(name) == ("a key or credentials" if name in SECRETS else None)
-    if name in SECRETS and file.suffix != ".py":  # modules are never sent
+    if name in SECRETS and file.suffix != ".py":  # a module gets a warning
         with pytest.raises(RemoteError, match=r"not sent .* keep it outside your folder"):
             job_archive._choose_protocol_files(tmp_path / "mine.py", sources, set())
 
