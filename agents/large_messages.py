@@ -32,12 +32,17 @@ def body_bytes(message: Message, payload_bytes: int, encodes: bool) -> int:
     If the protocol `encodes` its payloads, the stand-in cannot be found. The body of each message
     with `DATA` then grows in proportion: half a stand-in is half a payload.
     """
-    size = len(message.body)
-    if payload_bytes <= MAX_SMALL:
-        return size
-    if STAND_IN in message.body:
-        return size + payload_bytes - MAX_SMALL
-    return size * payload_bytes // MAX_SMALL if encodes and message.DATA else size
+    body = message.body
+    if encodes and message.DATA and payload_bytes > MAX_SMALL and STAND_IN not in body:
+        return len(body) * payload_bytes // MAX_SMALL
+    return count_bytes(body, payload_bytes)
+
+
+def count_bytes(data: bytes, payload_bytes: int) -> int:
+    """Returns the true size of data that may contain the stand-in, in a run with such payloads."""
+    if payload_bytes > MAX_SMALL and STAND_IN in data:
+        return len(data) + payload_bytes - MAX_SMALL
+    return len(data)
 
 
 def wire_bytes(body: int) -> int:

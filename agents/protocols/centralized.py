@@ -39,10 +39,11 @@ from agents.api import (
     SetTimer,
     View,
 )
+from agents.large_messages import count_bytes, packets, wire_bytes
 from agents.options import option
 from agents.parts.ordering import Fifo, Unordered
 from agents.parts.retransmission import PendingAcks, RetryOptions
-from agents.wire import HEADER_BYTES, MAX_BODY
+from agents.wire import MAX_BODY
 
 LOW = Struct(">I")  # the oldest multicast that the receiver may still get
 MAX_PAYLOAD = MAX_BODY - LOW.size
@@ -210,7 +211,8 @@ class Centralized(Protocol):
             else:
                 self._handle_ack(id, to, now)
             if self.options.rate_mbit:
-                bits = 8 * (IP_UDP_BYTES + HEADER_BYTES + len(copy.body))
+                size = wire_bytes(count_bytes(copy.body, self.view.payload_bytes))
+                bits = 8 * (size + IP_UDP_BYTES * packets(size))
                 self.free_at += bits / (self.options.rate_mbit * 1e6)
         if self.queue:
             done.append(SetTimer(PACE, self.free_at))

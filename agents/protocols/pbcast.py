@@ -41,6 +41,7 @@ from agents.api import (
     Send,
     View,
 )
+from agents.large_messages import count_bytes, wire_bytes
 from agents.options import OptionError, option
 from agents.parts import digests, targets
 from agents.parts.digests import Span
@@ -76,7 +77,8 @@ class PbcastOptions:
         10_000,
         unit="bytes",
         low=0,
-        help="maximum data that a node retransmits per round; 0 means no limit",
+        help="maximum data that a node retransmits per round, so a larger message is never "
+        "retransmitted; 0 means no limit",
     )
     cyclic: bool = option(
         True, help="never retransmit a copy to the same member in two consecutive rounds"
@@ -324,7 +326,7 @@ class Pbcast(Protocol):
             kept = self.kept.get(id)
             if kept is None or (self.options.cyclic and (sender, id) in self.sent_before):
                 continue
-            size = HEADER_BYTES + len(kept.payload)
+            size = wire_bytes(count_bytes(kept.payload, self.view.payload_bytes))
             if size > self.left:
                 yield Note("over_limit", size)
                 return

@@ -42,6 +42,7 @@ from agents.api import (
     Store,
     View,
 )
+from agents.large_messages import count_bytes
 from agents.options import OptionError, option
 from agents.parts import database_operations, sessions, targets
 from agents.parts.message_store import UNNAMED
@@ -249,10 +250,11 @@ class Refdbms(Protocol):
         records, left, latest, until = list[Record](), self.options.session_bytes, 0, LAST
         for entry in sorted(missing, key=_make_order_key):
             data = entry.encode()
-            if len(data) > left and records and entry.stamp > latest:
+            size = count_bytes(data, self.view.payload_bytes)
+            if size > left and records and entry.stamp > latest:
                 until = latest
                 break
-            left, latest = left - len(data), entry.stamp
+            left, latest = left - size, entry.stamp
             records.append(Record(UPDATE, data))
         records.append(Record(last, self._encode_vectors(until)))
         return [

@@ -177,6 +177,7 @@ class Simulation:
         self._payloads_to_verify = self._expected if checked else 0
         self._interval_s = interval_s
         self._warm_up_s = warm_up_s
+        self._payload_bytes = payload_bytes
         self._payload = partial(streams.payload, payloads, payload_bytes)
         self._fixed_parts = streams.list_fixed_payload_parts(payloads, payload_bytes)
         self._overlay = edge_list.parse(overlay, network.nodes) if overlay else None
@@ -691,7 +692,9 @@ class Simulation:
         drawn = timing in ("free", "poisson")
         name = f" {life}" if life else ""
         known, listed = self.network.views[me], self._overlay[me] if self._overlay else None
-        view = View(me, known.groups, known.subnets, self._seed, listed, round_s)
+        view = View(
+            me, known.groups, known.subnets, self._seed, listed, round_s, self._payload_bytes
+        )
         node = SimulatedNode(
             me,
             self.network.graph.sender_group[me] * self.network.columns,

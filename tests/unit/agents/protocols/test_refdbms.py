@@ -6,8 +6,9 @@ import pytest
 
 from agents import registry
 from agents.api import View
+from agents.large_messages import STAND_IN
 from agents.options import OptionError, make
-from agents.protocols.refdbms import MOST_NODES, Refdbms
+from agents.protocols.refdbms import LAST_VECTORS, MOST_NODES, Refdbms
 from agents.seeds import derive
 from testbed.simulator.sandbox.driver import Sandbox
 from testbed.simulator.sandbox.schedule import Crash, Schedule
@@ -39,6 +40,15 @@ def test_all_replicas_go_through_the_same_states(session_bytes: int) -> None:
     ]
     assert ways == [ways[0]] * 5 and len(ways[0]) == len(WRITES) + 1
     assert logs(world) == [0] * 5
+
+
+def test_a_session_counts_the_true_size_of_a_large_payload() -> None:
+    view = View(0, (range(2),), payload_bytes=4000)
+    replica = Refdbms(view, Refdbms.Options(), derive(1, 0, "targets"))
+    for second in range(4):
+        replica.multicast(STAND_IN, second)
+    sends = replica._send_missing_updates(1, 1, [0, 0], LAST_VECTORS)
+    assert sum(STAND_IN in each.message.body for each in sends) == 2
 
 
 def test_a_dead_replica_stops_the_purging_until_it_returns() -> None:

@@ -84,3 +84,10 @@ def test_programs_and_models_of_rounds_refuse_them(tmp_path: Path, setting: str)
     loaded = experiment.load("latency", settings=["nodes=8", "timing=sync", setting])
     with pytest.raises(UsageError, match=r"check_ms = 5 cannot|does not model large messages"):
         simulation.run(loaded, folder=tmp_path, progress=Progress(), engine="rounds")
+
+
+def test_centralized_paces_the_true_size_of_a_payload(tmp_path: Path) -> None:
+    settings = "nodes=16", "payload_bytes=125000", "protocol.centralized.rate_mbit=10"
+    (row,) = summary(tmp_path, "latency", *settings, protocols=["centralized"])
+    copy_s = 8 * (125_004 + 93 * (52 + 28)) / 10e6
+    assert row["seconds_to_all"]["mean"] == pytest.approx(14 * copy_s, abs=0.005)
