@@ -21,6 +21,8 @@ from importlib.util import source_from_cache
 from types import CodeType, FrameType
 from typing import Any, NamedTuple
 
+from agents import neighbour_modules
+
 _VARIABLE = "TESTBED_OPENED_FILES"
 """The variable with the log's descriptor, in the environment of a driver."""
 
@@ -172,7 +174,8 @@ def _find_reader(frame: FrameType | None, event: str) -> FrameType | None:
     testbed has made it, or a library for its own import or for a traceback."""
     while frame is not None and _real_path(frame.f_code.co_filename) not in _watched:
         package, function = _get_package(frame), frame.f_code.co_name
-        if package in (*_PACKAGES, "linecache") or function == "<module>":
+        is_relayed = frame.f_globals is vars(neighbour_modules)  # the reader's own import
+        if (package in (*_PACKAGES, "linecache") and not is_relayed) or function == "<module>":
             return None
         if event in _SCANS and (package == "glob" or function in ("glob", "rglob")):
             return None  # the pattern has an event of its own

@@ -57,6 +57,17 @@ def store_file(name: str, text: bytes, results: Path) -> str:
     return str(path.absolute())
 
 
+def link_file(file: Path, digest: str, results: Path) -> str:
+    """Like `store_file`, for a protocol that must stay next to its modules. Returns the path of a
+    symbolic link to it, in the folder `digest`."""
+    path = results / FOLDER / digest / file.name
+    with atomic_files.catch_write_errors(path):
+        atomic_files.make_folder(path.parent)
+        path.unlink(missing_ok=True)
+        path.symlink_to(file)
+    return str(path.absolute())
+
+
 def make_source(protocol: type[Protocol]) -> str:
     """Returns the text of a module that defines this class. Raises `UsageError`."""
     name = protocol.__name__

@@ -19,6 +19,7 @@ from typing import Any
 
 import agents
 import topologies
+from agents import neighbour_modules
 from testbed.experiment.files import user_modules
 
 _OUR_FOLDERS = tuple(
@@ -63,6 +64,8 @@ class _Finder:
         """Returns whether the innermost caller that is no library belongs to the testbed."""
         for frame, _ in traceback.walk_stack(sys._getframe(2)):
             file = frame.f_code.co_filename
+            if file == neighbour_modules.__file__:  # it passes on the imports of protocols
+                continue
             # `user_modules` looks for the user's modules on purpose.
             if Path(file).parent == self._folder or file == user_modules.__file__:
                 return False

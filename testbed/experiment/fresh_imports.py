@@ -20,7 +20,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from agents import opened_files
+from agents import neighbour_modules, opened_files
 from testbed.errors import UsageError
 from testbed.experiment.files import user_modules
 from testbed.experiment.files.module_variables import hash_all_variables
@@ -37,6 +37,7 @@ def check_variables(source: str) -> None:
     """Raises UsageError if a script has set variables that emulated or remote agents would lack."""
     modules = user_modules.find_loaded_modules(Path(source)) if source.endswith(".py") else {}
     if modules and (names := ", ".join(sorted(_compare(Path(source), modules)[0]))):
+        names = neighbour_modules.strip_packages(names)
         raise UsageError(
             f"{names}: changed in this process, but emulated and remote agents import the files "
             "themselves; put the value in the file or in an option of the protocol, and call "
@@ -99,7 +100,8 @@ def _import_twice(protocol: Path, modules: dict[Path, ModuleType]) -> tuple[set[
         for module in modules.values():
             kept.append({**vars(module)})
             importlib.reload(module)
-        runpy.run_path(str(protocol))  # it may set variables itself
+        builtins = neighbour_modules.make_builtins(neighbour_modules.make_package(protocol))
+        runpy.run_path(str(protocol), {"__builtins__": builtins})  # it may set variables itself
         hashes.append(_hash_variables(modules))
     now, first, second = hashes
     changed = {name for name in now if now[name] != first.get(name) == second.get(name)}

@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import Any
 
 from agents import opened_files
+from agents.neighbour_modules import strip_packages
 from testbed.errors import Notice, UsageError
 from testbed.experiment import experiment_file
 from testbed.experiment.files import listings, text, user_modules
@@ -173,12 +174,17 @@ class Sources:
 
     def add_opened_in_runs(self, protocol: Path) -> None:
         """Copies the files that a protocol has opened since the experiment was loaded."""
-        copies = (name for name in self.contents if Path(name).name == protocol.name)
-        # On another machine, the protocol has another path. Cells made in Python have no copy yet.
-        copy = Path(self.names.get(protocol) or next(copies, "") or self.add([protocol])[protocol])
         modules, known = [*map(Path, user_modules.list_module_files(protocol))], {*self.names}
+        neighbours = user_modules.select_neighbours(protocol, modules)
+        # On another machine, the protocol has another path.
+        copies = (name for name in self.contents if Path(name).name == protocol.name)
+        copy = Path(self.names.get(protocol) or next(copies, ""))
+        if not copy.name:  # cells made in Python have no copy yet
+            top = _find_copy_root(protocol) if neighbours else protocol.parent
+            self.add_script(protocol, neighbours, [], top)
+            copy = Path(self.names[protocol.resolve()])
         beside, relative = _split_opened_files(protocol, modules)
-        for file in (*beside, *relative):
+        for file in (*neighbours, *beside, *relative):
             if file.resolve() not in self.names:
                 root = protocol.parents[len(copy.parts) - 1]
                 if file in relative or not file.is_relative_to(root):
@@ -195,13 +201,14 @@ class Sources:
         self, protocol: Path, modules: list[Path], known: Collection[Path] = ()
     ) -> None:
         """Copies a protocol's modules to where Python imports them, each with the files that it has
-        opened beside itself. Files with a real path in `known` are skipped."""
-        for module in modules:
+        opened beside itself. Files with a real path in `known` are skipped, and so are the
+        protocol's neighbours, which are copied with it."""
+        self.has_modules |= bool(modules)
+        for module in sorted({*modules} - {*user_modules.select_neighbours(protocol, modules)}):
             root = next(up for up in module.parents if not (up / "__init__.py").exists())
             data = (file for file in _split_opened_files(module, ())[0] if root in file.parents)
             files = [file for file in (module, *data) if file.resolve() not in known]
             self._record_data_files(self.add(files, root, _explain_private_files(files, protocol)))
-            self.has_modules = True
 
     def note_folders(self, code: Collection[Path], *, only_with_data: bool = False) -> None:
         """Records the folders that the source files in `code` have listed or written into. With
@@ -383,10 +390,13 @@ def _add_topology_script(sources: Sources, script: Path) -> None:
 
 def _add_protocol(sources: Sources, protocol: Path) -> None:
     modules = [*map(Path, user_modules.list_module_files(protocol))]
-    sources.add_script(protocol, *_split_opened_files(protocol, modules), _find_copy_root(protocol))
+    beside, relative = _split_opened_files(protocol, modules)
+    beside += user_modules.select_neighbours(protocol, modules)
+    sources.add_script(protocol, beside, relative, _find_copy_root(protocol))
     sources.add_modules(protocol, modules)
     sources.note_folders([protocol, *modules])
-    sources.variables |= user_modules.hash_variables(modules)
+    for variable, digest in user_modules.hash_variables(modules).items():
+        sources.variables[strip_packages(variable)] = digest
 
 
 def _find_copy_root(protocol: Path) -> Path:

@@ -32,7 +32,7 @@ from testbed.emulator.network import Network
 from testbed.errors import Notice, TestbedError, UsageError
 from testbed.experiment import fresh_imports
 from testbed.experiment.plan import saturation
-from testbed.experiment.probes import recurring_timers, steady_state
+from testbed.experiment.probes import agent_imports, recurring_timers, steady_state
 from testbed.experiment.programs import catalog
 from testbed.experiment.settings import MAX_HORIZON_ROUNDS, RunSettings, gossips_forever
 from testbed.experiment.sources import check_no_passwords
@@ -107,6 +107,7 @@ class Gossip:
             self._stack = stack.pop_all()
         plugin = catalog.load(source)
         fresh_imports.check_variables(source)
+        agent_imports.check_imports(source, self._order.options, len(self._names))
         code = Path(source).read_text(errors="replace") if source.endswith(".py") else ""
         check_no_passwords({plugin.name: f"{self._order.options} {code}"})
         nested = any(kind.DRAWN == "nested" for kind in plugin.messages.values())

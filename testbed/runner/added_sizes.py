@@ -98,7 +98,7 @@ def check_no_flooding(experiment: Experiment) -> None:
         trial = replace(experiment, claims=(), cells=(once,), budget_s=0.0)
         with TemporaryDirectory() as folder:
             path = simulation.simulate(
-                trial, seed=1, folder=Path(folder), progress=Progress(), thin=True
+                trial, seed=1, folder=Path(folder), progress=Progress(), thin=True, is_estimate=True
             )
             messages = metrics.per_run(run_directory.load(path))["traffic"].max()
         if messages > max(FLOOD_MESSAGES, FLOOD_SHARE * cell.nodes):

@@ -6,6 +6,7 @@ from __future__ import annotations
 import ast
 import hashlib
 import importlib
+import os
 import sys
 import warnings
 from collections.abc import Collection, Iterator, Mapping
@@ -16,6 +17,7 @@ from types import ModuleType
 from weakref import WeakKeyDictionary
 
 from agents import opened_files, registry
+from agents.neighbour_modules import NOT_THE_USERS, make_package, qualify_name, strip_packages
 from testbed.errors import Notice
 from testbed.experiment.files import python_source
 from testbed.experiment.files.module_variables import (
@@ -24,7 +26,6 @@ from testbed.experiment.files.module_variables import (
     is_shared_with_script,
 )
 
-_NOT_THE_USERS = {*sys.stdlib_module_names, "agents", "testbed", "topologies", "__main__"}
 _INSTALLED = {"site-packages", "dist-packages"}
 
 _first_read: dict[str, tuple[Path, bytes]] = {}
@@ -61,7 +62,7 @@ def list_module_files(protocol: Path) -> list[str]:
     """Returns the files of the user's modules that a protocol imports, directly or indirectly, and
     starts to watch them."""
     paths: dict[str, Path] = {}
-    waiting = [(protocol, "")]
+    waiting = [(Path(os.path.realpath(protocol)), make_package(protocol))]
     while waiting:
         for name in list_imported_names(*waiting.pop()):
             if name not in paths and (module := _locate_module(name)):
@@ -75,6 +76,16 @@ def list_module_files(protocol: Path) -> list[str]:
         if loaded not in _as_imported:
             _as_imported[loaded] = hash_all_variables(loaded)
     return sorted(map(str, paths.values()))
+
+
+def select_neighbours(protocol: Path, modules: Collection[Path]) -> list[Path]:
+    """Returns those of a protocol's modules that it imports from its own folder."""
+    neighbours = []
+    for name, (path, _) in _first_read.items():
+        place = protocol.parent.joinpath(*strip_packages(name).split("."))
+        if path in modules and path in (place.with_suffix(".py"), place / "__init__.py"):
+            neighbours.append(path)
+    return neighbours
 
 
 def track_script_modules(script: Path) -> list[Path]:
@@ -95,7 +106,7 @@ def _find_imported(readers: Collection[Path]) -> dict[str, Path]:
     stems = {Path(path.removesuffix("/__init__.py")).stem for path in opened}
     names = [name for name in [*sys.modules] if name.rpartition(".")[2] in stems] if stems else []
     found = {
-        name: _locate_module(name) for name in names if name.partition(".")[0] not in _NOT_THE_USERS
+        name: _locate_module(name) for name in names if name.partition(".")[0] not in NOT_THE_USERS
     }
     return {name: each[0] for name, each in found.items() if each and str(each[0]) in opened}
 
@@ -153,6 +164,8 @@ def forget_edited() -> None:
     """
     opened_files.forget_logged_accesses()
     edited = {name for name, (path, text) in _first_read.items() if _read_source(path) != text}
+    # A script may have imported a neighbour since, and the protocol must then share its module.
+    edited |= {name for name in _first_read if qualify_name(strip_packages(name), name) != name}
     with_new_data = {name for name, (path, _) in _first_read.items() if find_stale_data(path)}
     readers = [*filter(opened_files.has_read_data, _protocols)]
     reloaded = {name: path for name, (path, _) in _first_read.items() if _is_reloaded(path)}
@@ -232,12 +245,12 @@ def _unload_module(name: str, edited: set[str]) -> None:
     if getattr(sys.modules.get(package), attribute, None) is module:
         delattr(sys.modules[package], attribute)  # or `from package import module` would find it
     if variables or any(value is module for value in vars(sys.modules["__main__"]).values()):
-        warnings.warn(
+        text = (
             f"warning: {name} was reloaded because {', '.join(sorted(edited))} changed, so any "
-            f"variables that you set in it are lost; import {name} again before setting them",
-            Notice,
-            stacklevel=1,
+            f"variables that you set in it are lost; import {name} again before setting them"
         )
+        if name == strip_packages(name):  # no script can reach a module of a private package
+            warnings.warn(text, Notice, stacklevel=1)
 
 
 def find_stale_data(module: Path) -> set[Path]:
@@ -272,18 +285,19 @@ def _read_source(path: Path) -> bytes:
 
 def list_imported_names(path: Path, package: str) -> Iterator[str]:
     """Yields the names that a file imports and that may be the user's modules, each after its
-    parent packages."""
+    parent packages. The neighbours of a file in a private `package` get their qualified names."""
     names: list[str] = []
     # Running the file reports these errors.
     with suppress(SyntaxError, ValueError, ImportError, RecursionError, MemoryError):
         for node in ast.walk(python_source.parse(_read_source(path))):
             if isinstance(node, ast.Import):
-                names += (each.name for each in node.names)
+                names += (qualify_name(each.name, package, str(path)) for each in node.names)
             elif isinstance(node, ast.ImportFrom):
                 base = resolve_name("." * node.level + (node.module or ""), package)
+                base = base if node.level else qualify_name(base, package, str(path))
                 names += (f"{base}.{each.name}" for each in node.names)
     for parts in (name.split(".") for name in names):
-        if parts[0] not in _NOT_THE_USERS:
+        if parts[0] not in NOT_THE_USERS:
             yield from (".".join(parts[: end + 1]) for end in range(len(parts)))
 
 

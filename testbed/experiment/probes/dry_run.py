@@ -223,6 +223,13 @@ class Group:
             self.run_round(next(rounds))
         return self.sent == sent
 
+    def run_multicast(self) -> None:
+        """Runs one multicast for all rounds of the setup, or up to `MAX_MESSAGES`."""
+        self.start()
+        for k in range(1, self._setup.rounds + 1):
+            if self.sent <= MAX_MESSAGES:
+                self.run_round(k)
+
     def start(self) -> None:
         for me in self._nodes:
             self._call_node(me, "on_start")
@@ -275,11 +282,15 @@ class Group:
     def cancel_timer(self, me: int, name: str) -> None:
         self.timers.pop((me, name), None)
 
+    def observe_action(self, me: int, action: api.Action) -> None:
+        """Is called before each action is carried out. A subclass may record it."""
+
     def _call_node(self, me: int, method: str, *arguments: Any) -> None:
         """Calls a protocol method of node `me`, and carries out the actions that it returns."""
         node, delivers = self._nodes[me], False
         sends: list[tuple[int, api.Message]] = []
         for action in getattr(node, method)(*arguments, self.now):
+            self.observe_action(me, action)
             if isinstance(action, api.Send) and not isinstance(action.to, str):
                 sends.append((action.to, action.message))
             elif isinstance(action, api.Send | api.Broadcast):

@@ -38,6 +38,8 @@ class Measurement:
     gossip_seed: int
     code: bytes
     """The file of a protocol that the user has written."""
+    modules_hash: str
+    """A hash of that file and the user's modules that it imports; empty if it imports none."""
     settings: RunSettings
     network: Description
     faults: RecordedFaults

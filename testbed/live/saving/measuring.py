@@ -19,6 +19,7 @@ from testbed.experiment.plan import void_reasons
 from testbed.experiment.plan.orders import Order
 from testbed.experiment.plan.void_reasons import VoidReason
 from testbed.experiment.probes import protocol_traits
+from testbed.experiment.programs import catalog
 from testbed.experiment.settings import MAX_HORIZON_ROUNDS, RunSettings, gossips_forever
 from testbed.live import pace
 from testbed.live.monitor import (
@@ -33,7 +34,7 @@ from testbed.live.packet_balance import PacketBalance
 from testbed.live.saving import recorded_faults, saved_cells
 from testbed.live.saving.description import Description
 from testbed.live.saving.measurement import Measurement
-from testbed.records import collector, load_series
+from testbed.records import collector, load_series, provenance
 from testbed.records.fidelity import health
 from topologies.formats.wiring import abbreviate_distinct_names
 
@@ -60,6 +61,8 @@ class Measurer:
         own = order.protocol.endswith(".py") and session.program is None
         self._seed = order.seed
         self._code = Path(order.protocol).read_bytes() if own else b""
+        files = catalog.list_code_files(order.protocol) if own else []
+        self._modules_hash = provenance.code_hash(files) if len(files) > 1 else ""
         self._settings = RunSettings(
             round_s=order.round_s,
             payload_bytes=order.payload_bytes,
@@ -316,6 +319,7 @@ class Measurer:
             order=run.order,
             gossip_seed=self._seed,
             code=self._code,
+            modules_hash=self._modules_hash,
             settings=settings,
             network=run.network,
             faults=faults,

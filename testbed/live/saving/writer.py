@@ -100,18 +100,18 @@ def save(
         run_directory.check_writable(folder)
 
         @cache
-        def store_protocol(source: str, code: bytes) -> str:
+        def store_protocol(source: str, code: bytes, modules_hash: str) -> str:
             """Copies a user's protocol into the results, and returns its path or shipped name. The
             user's file may change, and the file of a class ends with its gossip."""
+            if modules_hash:
+                return class_source.link_file(Path(source), modules_hash, folder)
             return class_source.store_file(Path(source).name, code, folder) if code else source
 
-        measurements = [
-            replace(
-                each,
-                order=replace(each.order, protocol=store_protocol(each.order.protocol, each.code)),
-            )
-            for each in measurements
-        ]
+        def relocate(each: Measurement) -> Measurement:
+            stored = store_protocol(each.order.protocol, each.code, each.modules_hash)
+            return replace(each, order=replace(each.order, protocol=stored))
+
+        measurements = [*map(relocate, measurements)]
         try:
             if error:
                 raise error
@@ -159,9 +159,10 @@ def _collect_sources(measurements: Sequence[Measurement]) -> Sources:
     sources = Sources()
     for path, code in {Path(m.order.protocol): m.code for m in measurements if m.code}.items():
         if path.is_file():
-            sources.add_opened_in_runs(path)
-        sources.contents[path.name] = code
-        sources.modes.setdefault(path.name, 0o600)  # its file is gone, and may have been private
+            sources.add_opened_in_runs(path.resolve())
+        name = sources.names.get(path.resolve(), path.name)
+        sources.contents[name] = code
+        sources.modes.setdefault(name, 0o600)  # its file is gone, and may have been private
     return sources
 
 

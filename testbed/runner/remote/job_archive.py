@@ -23,6 +23,7 @@ from typing import Any
 from agents import opened_files
 from testbed.errors import Notice
 from testbed.experiment import fresh_imports
+from testbed.experiment.files import user_modules
 from testbed.experiment.files.private_files import SECRET
 from testbed.experiment.programs import catalog, program_files
 from testbed.experiment.programs.description import MAELSTROM
@@ -91,12 +92,16 @@ def _build_archive(job: Job, said: set[str]) -> bytes:
 
 
 def _choose_protocol_files(protocol: Path, sources: Sources, said: set[str]) -> dict[Path, str]:
-    """Maps a protocol's file, and the data files that it has opened so far, to their paths in the
-    job's folder."""
+    """Maps a protocol's file, its neighbours and the data files that it has opened so far to their
+    paths in the job's folder."""
     catalog.load(str(protocol))  # loading a sweep's later trials has forgotten this one's files
     fresh_imports.check_variables(str(protocol))
     readers = catalog.list_code_files(str(protocol))
-    if modules := ", ".join(readers[1:]):
+    neighbours = {}
+    for path in user_modules.select_neighbours(protocol, [*map(Path, readers[1:])]):
+        if (name := sources.names.get(path.resolve(), "")) in sources.contents:
+            neighbours[path] = name
+    if modules := ", ".join(file for file in readers[1:] if Path(file) not in neighbours):
         remedy = "make them importable on the other machine"
         _warn_once(f"{protocol.name} is sent without {modules}; {remedy}", said)
     opened = {
@@ -113,7 +118,7 @@ def _choose_protocol_files(protocol: Path, sources: Sources, said: set[str]) -> 
                 raise RemoteError(f"{problem}; {remedy}")
             _warn_once(f"{problem}; put it at that path on the other machine", said)
             del data[path]
-    names = data | {protocol: sources.names.get(protocol, protocol.name)}
+    names = data | neighbours | {protocol: sources.names.get(protocol, protocol.name)}
     return {path: f"{FOLDER}/{name}" for path, name in names.items()}
 
 

@@ -16,6 +16,7 @@ from agents.runtime.watchdog import Hung
 from testbed import machine, spelling
 from testbed.errors import UsageError
 from testbed.experiment import Experiment, engine_support, without
+from testbed.experiment.probes import wall_clock
 from testbed.experiment.programs import catalog as programs
 from testbed.progress import Progress
 from testbed.records import run_directory, unfinished
@@ -41,17 +42,21 @@ def simulate(
     thin: bool = False,
     resume: bool = False,
     processes: int = 1,
+    is_estimate: bool = False,
 ) -> Path:
     """Simulates a whole experiment into a run directory below `folder`; returns its path.
 
     A `thin` directory has no events. Its table of runs has the metrics instead. With `resume`, runs
     that an interrupted command has finished are not simulated again. The tables are the same for
-    any number of `processes`.
+    any number of `processes`. A protocol that depends on the machine's clock is rejected, unless
+    the result `is_estimate` for planning other runs.
     """
     experiment = without_programs(experiment)
     engine_support.check_engine(experiment.cells, EVENT)
     _check_congestion_control(experiment)
     check_size(experiment.cells, thin=thin)
+    if not is_estimate:
+        wall_clock.check_cells(experiment.cells)
     plan = manifest_entries.plan_manifest(experiment, seed, "simulated", EVENT, thin=thin)
     with saving.begin_run(experiment, plan, folder, resume=resume) as parts:
 
