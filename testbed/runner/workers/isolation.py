@@ -49,7 +49,9 @@ def run_module(
     command = [*unshare, *python, __name__, str(hidden)] if isolated else python
     environment = {name: os.environ[name] for name in _VARIABLES if name in os.environ}
     environment["OPENBLAS_NUM_THREADS"] = "1"  # each thread counts against the memory limit
-    environment["PYTHONPATH"] = os.pathsep.join([*sys.path, str(Path(__file__).parents[3])])
+    # `python -m` searches the working directory, which may hold the other students' files.
+    folders = [each for each in sys.path if os.path.realpath(each) != os.getcwd()]
+    environment["PYTHONPATH"] = os.pathsep.join([*folders, str(Path(__file__).parents[3])])
     return subprocess.run(
         [*command, module, *paths],
         input=text.encode(),

@@ -61,13 +61,15 @@ def call_time_limit(files: Collection[str]) -> Iterator[None]:
 
 def describe_hang(error: Hung, *files: str) -> str:
     """Describes where the code in `files` hung:
-    `on_round took over 5 s; is there a loop that never ends? (mine.py, line 12)`."""
+    `on_round took over 5 s; is there a loop that never ends? (mine.py, line 12)`. The error's
+    notes say in which run."""
     trace = error.__traceback__
     while trace is not None and trace.tb_frame.f_code.co_filename not in files:
         trace = trace.tb_next
     file = trace.tb_frame.f_code.co_filename if trace else None
     method = trace.tb_frame.f_code.co_name if trace else "the test"
     what = "the file" if method == "<module>" else method
-    text = f"{what} took over {PATIENCE_S:.0f} s; is there an infinite loop?"
+    run = "".join(f" {note}" for note in getattr(error, "__notes__", ()))
+    text = f"{what} took over {PATIENCE_S:.0f} s{run}; is there an infinite loop?"
     named = Hung(text).with_traceback(error.__traceback__)
     return error_location.describe_error_in(named, file).removeprefix("Hung: ")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from pathlib import Path
 
 from agents import registry
@@ -24,15 +24,6 @@ PURITY_MESSAGE = (
 )
 
 
-def find_impurities(file: Path, agents: Collection[str] = purity.AGENTS) -> list[str]:
-    """Returns the forbidden imports and calls in a file. The list is empty if the file cannot be
-    read or parsed, because loading it reports that error."""
-    try:
-        return purity.find_impurities(file.read_bytes(), agents, calls=purity.DRAFT)
-    except OSError, ValueError, SyntaxError, RecursionError, MemoryError:
-        return []
-
-
 def make_crash_report(file: Path, error: BaseException) -> Report:
     crash = Finding("crash", error_location.describe_error_in(error, str(file)))
     return Report(file.stem, 0, [], None, [], [crash])
@@ -45,11 +36,11 @@ def judge(
     step: Callable[[], None] = lambda: None,
     *,
     draws: bool = False,
-    agents: Collection[str] = purity.AGENTS,
+    may_extend: bool = False,
 ) -> Report:
     """Diagnoses a protocol, and tests its promises with `promises.examine_protocol`. That test is
     skipped if the protocol hangs, or if it has a model answer and any finding. Raises `Hung`.
-    `agents` are the modules of that package which the protocol may import."""
+    `may_extend` is explained in `purity.find_file_impurities`."""
     plugin = task.plugin
     is_shipped = plugin.path.parent == registry.FOLDER
     variables = None if is_shipped else SharedVariables(plugin)
@@ -60,12 +51,13 @@ def judge(
     except (Exception, SystemExit) as error:  # from a constructor, or a call of exit()
         return make_crash_report(plugin.path, error)
     if any(task.question.model or each.kind == "hangs" for each in result.findings):
-        report = Report(plugin.name, 0, [], None, find_impurities(plugin.path, agents))
+        impurities = purity.find_file_impurities(plugin.path, may_extend=may_extend)
+        report = Report(plugin.name, 0, [], None, impurities)
     else:
         fuzz = not task.question.model  # no shipped assignment covers malformed datagrams
-        with call_time_limit([str(plugin.path)]):
+        with call_time_limit(purity.list_code_files(plugin.path)):
             report = promises.examine_protocol(
-                plugin, schedules, seed, step, draws=draws, fuzz=fuzz, agents=agents
+                plugin, schedules, seed, step, draws=draws, fuzz=fuzz, may_extend=may_extend
             )
     shared = variables.describe_changed() if variables else []
     if failure := report.failure:  # the likeliest cause comes first

@@ -18,7 +18,7 @@ from testbed.errors import Notice, UsageError
 from testbed.progress import Progress
 from testbed.teaching.grading import assignment, grade_class
 from tests import kernel_features
-from tests.tiers import short_if
+from tests.tiers import further, short_if
 
 pytestmark = pytest.mark.long
 
@@ -86,6 +86,18 @@ def test_no_page_names_the_file_of_another_student(tmp_path: Path) -> None:
         grade_all(folder, PUSH, output)
     page = (output / "student_b.html").read_text(encoding="utf-8")
     assert "student_b.py, line 1" in page and "student_a" not in page
+
+
+@pytest.mark.parametrize("isolated", [False, further(True)])
+def test_no_solution_imports_another_one(isolated, tmp_path: Path, monkeypatch) -> None:
+    folder = tmp_path / "class"
+    folder.mkdir()
+    (folder / "ann.py").write_text("raise SystemExit")
+    (folder / "bob.py").write_text("import ann")
+    monkeypatch.chdir(folder)
+    monkeypatch.syspath_prepend(folder)  # as `python -m testbed` does
+    _, bob = grade_all(folder, PUSH, tmp_path / "out", isolated)
+    assert "No module named 'ann'; a solution is graded alone" in bob.feedback[0]
 
 
 def test_the_assignment_is_the_one_that_most_files_name(tmp_path: Path) -> None:
