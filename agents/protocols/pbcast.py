@@ -8,8 +8,9 @@ almost all nodes or almost none (`testbed.analysis.theory.pbcast`).
 
 The paper's optimisations are available as options. With `soft_failure_detection`, a round must be
 longer than the RTT. `retransmission_limit` includes headers, and a reply ends at the first copy
-that does not fit, so a copy larger than the limit is never retransmitted. The spanning tree that
-the paper allows in place of IP multicast is not modelled.
+that does not fit, so a copy larger than the limit is never retransmitted. For payloads of over 1,200
+bytes, the limit is raised to one copy. The spanning tree that the paper allows in place of IP
+multicast is not modelled.
 
 Implementation: with `most_recent_first`, requests take one multicast from each origin in turn,
 which the paper does not specify.
@@ -41,7 +42,7 @@ from agents.api import (
     Send,
     View,
 )
-from agents.large_messages import count_bytes, wire_bytes
+from agents.large_messages import MAX_SMALL, count_bytes, wire_bytes
 from agents.options import OptionError, option
 from agents.parts import digests, targets
 from agents.parts.digests import Span
@@ -77,8 +78,8 @@ class PbcastOptions:
         10_000,
         unit="bytes",
         low=0,
-        help="maximum data that a node retransmits per round, so a larger message is never "
-        "retransmitted; 0 means no limit",
+        help="maximum data that a node retransmits per round, but at least one payload of over "
+        "1,200 bytes; 0 means no limit",
     )
     cyclic: bool = option(
         True, help="never retransmit a copy to the same member in two consecutive rounds"
@@ -163,7 +164,9 @@ class Pbcast(Protocol):
         """For each origin: pairs of a round and the highest number that was known from that round
         on."""
         self.round = 0
-        self.left: float = options.retransmission_limit or inf
+        large_copy = wire_bytes(view.payload_bytes) if view.payload_bytes > MAX_SMALL else 0
+        self.limit = max(options.retransmission_limit or inf, large_copy)
+        self.left = self.limit
         self.sent: set[tuple[NodeId, MessageId]] = set()
         """Copies that were sent again in this round, each with its receiver."""
         self.sent_before: set[tuple[NodeId, MessageId]] = set()
@@ -212,7 +215,7 @@ class Pbcast(Protocol):
 
     def on_round(self, k: int, now: float) -> Actions:
         self.round = k
-        self.left = self.options.retransmission_limit or inf
+        self.left = self.limit
         self.sent_before, self.sent = self.sent, set()
         self.asked = {}
         oldest = k - self.options.buffer_rounds

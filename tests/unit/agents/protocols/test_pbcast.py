@@ -164,13 +164,14 @@ def test_a_round_sends_no_more_than_its_bytes() -> None:
     assert sent(list(made.on_message(solicit(2, 1, round_=2), 3, 2.1))) == [(3, 2), (3, 1)]
 
 
-def test_the_limit_counts_the_true_size_of_a_large_payload() -> None:
-    view = View(0, (range(8),), payload_bytes=4000)
+@pytest.mark.parametrize(("payload_bytes", "copies"), [(4000, 2), (125_000, 1)])
+def test_the_limit_counts_the_true_size_of_a_large_payload(payload_bytes, copies) -> None:
+    view = View(0, (range(8),), payload_bytes=payload_bytes)
     made = Pbcast(view, Pbcast.Options(), derive(1, 0, "targets"))
     for _ in range(4):
         list(made.multicast(STAND_IN, 0.0))
     list(made.on_round(1, 1.0))
-    assert sent(list(made.on_message(solicit(4, 3, 2, 1), 3, 1.1))) == [(3, 4), (3, 3)]
+    assert sent(list(made.on_message(solicit(4, 3, 2, 1), 3, 1.1))) == [(3, 4), (3, 3)][:copies]
 
 
 @pytest.mark.parametrize(("cyclic", "answers"), [(True, [1, 0, 1]), (False, [1, 1, 1])])
