@@ -5,8 +5,6 @@ The files are described in Linux's `admin-guide/cgroup-v2`, and for version 1 in
 `admin-guide/cgroup-v1/memory` and `scheduler/sched-bwc`. Swap space is left out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path

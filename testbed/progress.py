@@ -5,8 +5,6 @@ A run on another machine writes its progress down instead (`RemoteProgress`), an
 shows it here.
 """
 
-from __future__ import annotations
-
 import html
 import json
 import os
@@ -15,14 +13,12 @@ import threading
 import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from rich.console import Console
+lazy from rich.progress import Progress as Bar
 
 from testbed.spelling import wrap_lines
-
-if TYPE_CHECKING:
-    from rich.console import Console
-    from rich.progress import Progress as Bar
-
 
 _LINE_INTERVAL_S = 60.0
 """The time between two lines of progress in a log. A shorter command prints none."""
@@ -227,8 +223,6 @@ def progress_bar() -> Iterator[Progress]:
         finally:
             finished.set()
         return
-    from rich.console import Console
-
     with make_bar(Console(stderr=True)) as drawn:
         yield BarProgress(drawn)
 
@@ -236,7 +230,6 @@ def progress_bar() -> Iterator[Progress]:
 def make_bar(console: Console) -> Bar:
     """Returns rich's progress bar, with the present step, the elapsed time and the time left."""
     from rich.progress import BarColumn, ProgressColumn, Task, TextColumn, TimeElapsedColumn
-    from rich.progress import Progress as Bar
 
     class TimeLeftColumn(ProgressColumn):
         def render(self, task: Task) -> str:

@@ -4,8 +4,6 @@ A message asks for the spelling when it is made, so users' own text in it stays 
 the few phrases in constants and stored results are replaced later, by `testbed.api.call_arguments`.
 """
 
-from __future__ import annotations
-
 import shlex
 import textwrap
 from collections.abc import Iterable, Iterator, Mapping

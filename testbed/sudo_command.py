@@ -3,8 +3,6 @@
 sudo looks for programs only in the system's folders, and removes most variables.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -1,7 +1,5 @@
 """The paths between all hosts of a network, with their losses and delays, as arrays."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Set
 from itertools import zip_longest
 from typing import NamedTuple

@@ -5,8 +5,6 @@ Settings become strings `key=value`, and objects become files: the form in which
 its request, and in which a sweep reads ranges.
 """
 
-from __future__ import annotations
-
 import copy
 import importlib
 import os
@@ -34,6 +32,10 @@ from testbed.runner.workers import lost_interrupts, plugin_exit
 from topologies import catalog
 from topologies.file_reader_hook import use_seed
 from topologies.graph import GraphError
+lazy from testbed import claims as claim_registry
+lazy from testbed.emulator import topology_files
+lazy from testbed.experiment.files import networks
+lazy from topologies.formats import networkx_graph
 
 _PHRASES = {
     "(--set run.round_s=...)": "(round_s=...)",
@@ -417,9 +419,6 @@ class Arguments:
 
     def convert_topology(self, value: Any) -> str:
         if catalog.is_networkx(value):
-            from testbed.experiment.files import networks
-            from topologies.formats import networkx_graph
-
             run_directory.check_writable(self.results)
             name, content = (
                 networks.make_graph_name(value),
@@ -429,8 +428,6 @@ class Arguments:
                 raise UsageError(f'topology: two graphs are called {name}; set graph.name = "mine"')
             return class_source.store_file(f"{name}.graphml", content, self.results)
         if not isinstance(value, str | os.PathLike):
-            from testbed.emulator import topology_files
-
             with use_seed(self._find_network_seed()):
                 topo = topology_files.source_of(value)
             if topo:
@@ -493,8 +490,6 @@ def _convert_setting(key: str, value: Any) -> Any:
 def check_for_claims(claims: list[str], **asked: Any) -> None:
     """Refuses settings that fit no experiment of these claims. A validation without hosts would
     only leave these experiments out. `asked` are arguments of `testbed.experiment.load`."""
-    from testbed import claims as claim_registry
-
     error = UsageError(
         f"{', '.join(claims)}: evaluated without running experiments; remove the settings"
     )

@@ -6,8 +6,6 @@ imports for the rest. Then the file is run, and its classes are compared with th
 differ, the class is refused, because the run would measure other code than the user means.
 """
 
-from __future__ import annotations
-
 import ast
 import dataclasses
 import hashlib

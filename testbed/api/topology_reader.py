@@ -3,8 +3,6 @@
 Importing `testbed` sets it. It loads that code at its first call.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -6,8 +6,6 @@ implementation can be tested for the form. The constants and checks come from a 
 a program need not follow. So they are left out for programs, with a reason.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Finds the claims by their files, and judges runs and samples by them."""
 
-from __future__ import annotations
-
 import importlib
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
@@ -23,6 +21,7 @@ from testbed.verdicts.claim import ALL, Claim
 from testbed.verdicts.claim_standing import Standing, decide_standing
 from testbed.verdicts.user_protocols import list_failure_doubts, list_payload_blocks
 from testbed.verdicts.user_protocols import list_user_protocols as users
+lazy from testbed.claims import program_claims
 
 MODEL_S = 2.0
 """Roughly how many seconds the engines take for a claim, for the progress bar. All claims together
@@ -325,8 +324,6 @@ def of_programs(tables: Sequence[RunTables]) -> list[verdict.Finding]:
 def _judge_programs(
     tables: Sequence[RunTables], program: str, claim: str = ""
 ) -> list[verdict.Finding]:
-    from testbed.claims import program_claims  # which imports claims
-
     findings = program_claims.judge_program(tables, program, claim)
     named = [replace(_add_missed_pattern(each, tables), own=program) for each in findings]
     return widen_for_shared_faults(named, tables)

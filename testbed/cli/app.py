@@ -6,8 +6,6 @@ With --json, standard output contains one JSON document and nothing else; messag
 to standard error.
 """
 
-from __future__ import annotations
-
 import sys
 import warnings
 from collections.abc import Sequence
@@ -37,6 +35,7 @@ from testbed.cli.commands.validate import validate
 from testbed.cli.exits import catch_user_errors, say_warning
 from testbed.cli.help import keep_words_whole
 from testbed.errors import UsageError
+lazy from testbed.runner.workers import lost_interrupts, plugin_exit
 
 GROUPS = {
     "Start here": (validate, doctor, setup),
@@ -79,8 +78,6 @@ class Commands(click.Group):
                 formatter.write(f"  {command:<{command_width}}  # {purpose}\n")
 
     def invoke(self, ctx: click.Context) -> object:
-        from testbed.runner.workers import lost_interrupts, plugin_exit
-
         # Not around `cli.main`, where click itself exits after a completion or a closed pipe.
         with plugin_exit.convert_exit_to_error(), lost_interrupts.reraise_lost_interrupts():
             return super().invoke(ctx)

@@ -1,7 +1,5 @@
 """How a command ends: its output, its exit code, and errors as one line."""
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -9,14 +7,21 @@ import sys
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
 from testbed.errors import Notice, TestbedError, UsageError
-
-if TYPE_CHECKING:
-    from testbed.reports.terminal.outcome import Outcome
+lazy from agents.options import OptionError
+lazy from testbed.claims import registry
+lazy from testbed.emulator import lab
+lazy from testbed.experiment import experiment_file
+lazy from testbed.records import unfinished
+lazy from testbed.reports.export import junit as junit_report
+lazy from testbed.reports.export import junit as report
+lazy from testbed.reports.terminal.outcome import Outcome
+lazy from testbed.verdicts import claim_standing
+lazy from topologies.graph import GraphError
 
 INTERRUPTED = 130
 """The exit status after Ctrl-C."""
@@ -39,7 +44,6 @@ def in_lab(work: Callable[[], int], runs: Path | None = None, *, kept: str = "")
     `kept` is the text for that ending. Without it, the results are looked for in `runs`, the folder
     with the experiment's run directories.
     """
-    from testbed.emulator import lab
     from testbed.runner.workers import plugin_exit
 
     started_s = time.time()
@@ -57,8 +61,6 @@ def in_lab(work: Callable[[], int], runs: Path | None = None, *, kept: str = "")
 def _describe_surviving_results(experiment_folder: Path, started_s: float) -> str:
     """Returns a hint on how to resume or open the results of a killed command, or "" if it left
     none. Results older than `started_s`, the start of that command, are ignored."""
-    from testbed.records import unfinished
-
     for path in unfinished.list_newest_first(experiment_folder):
         with unfinished.ignore_errors_if_ended(path):
             if any(file.stat().st_mtime >= started_s for file in path.iterdir()):
@@ -99,8 +101,6 @@ def conclude_experiment(outcome: Outcome, junit: Path | None) -> int:
     """Returns the exit status of an experiment, and writes the JUnit file if one is wanted."""
     status = status_of(outcome.summary, outcome.bounds)
     if junit is not None:
-        from testbed.reports.export import junit as junit_report
-
         verdict_statuses = [
             exit_code([row], registered=False) if row in outcome.bounds else None
             for row in outcome.verdicts
@@ -119,10 +119,6 @@ def _conclude_validation(
 ) -> int:
     """Returns the exit status of a validation, which is the worst status of its claims. Writes the
     JUnit file if one is wanted."""
-    from testbed.claims import registry
-    from testbed.reports.export import junit as report
-    from testbed.verdicts import claim_standing
-
     rows = (
         [*map(claim_standing.invert_expected_refutation, outcome.verdicts)]
         if registered
@@ -183,9 +179,6 @@ def catch_user_errors(work: Callable[[], Any]) -> int:
 
     `SystemExit` is not caught: the callers turn a plug-in's exit into an error themselves.
     """
-    from agents.options import OptionError
-    from topologies.graph import GraphError
-
     try:
         return int(work() or 0)
     except click.exceptions.NoArgsIsHelpError as error:
@@ -228,8 +221,6 @@ def _suggest_setting(error: click.ClickException) -> str:
     """Returns a hint if an unknown option is really a setting or a kind of plot; otherwise ""."""
     if not (isinstance(error, click.NoSuchOption) and error.ctx):
         return ""
-    from testbed.experiment import experiment_file
-
     key, command = error.option_name.lstrip("-").replace("-", "_"), error.ctx.command
     if command.name == "plot" and key in ("kind", "type", "plot", "name", "cdf"):
         return " Put the plot's name after the run; see `testbed list plots` for the names"

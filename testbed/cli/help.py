@@ -1,7 +1,5 @@
 """Help whose lines break only at spaces. Click also breaks `--no-plots` at its hyphens."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The options that several commands share, and their completion in the shell."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -11,6 +9,9 @@ from click.shell_completion import CompletionItem
 
 from testbed.errors import UsageError
 from testbed.experiment.files import text
+lazy from testbed.experiment import plugin_index
+lazy from testbed.records import result_names, run_directory
+lazy from testbed.reports.export import junit
 
 if TYPE_CHECKING:
     pass
@@ -37,8 +38,6 @@ def names_of(kind: str) -> Complete:
     def complete(_: click.Context, __: click.Parameter, typed: str) -> list[CompletionItem]:
         if typed.startswith((".", "/", "~")):
             return [CompletionItem(typed, type="file")]
-        from testbed.experiment import plugin_index
-
         return [
             CompletionItem(name, help=entry["about"])
             for entry in plugin_index.list_entries(kind)
@@ -51,8 +50,6 @@ def names_of(kind: str) -> Complete:
 
 def runs(ctx: click.Context, _: click.Parameter, typed: str) -> list[CompletionItem]:
     """Completes the name of an experiment that was run, or of a stored result."""
-    from testbed.records import result_names, run_directory
-
     folder = ctx.params.get("results") or Path("results")
     whole = [
         manifest.parent.relative_to(folder) for manifest in run_directory.complete_runs(folder)
@@ -92,8 +89,6 @@ def _begin_junit_report(
     context: click.Context, _: click.Parameter, path: Path | None
 ) -> Path | None:
     if path is not None and not context.resilient_parsing:  # the shell's completion writes nothing
-        from testbed.reports.export import junit
-
         junit.begin(path)
     return path
 
@@ -239,6 +234,4 @@ def experiment_options(command: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def check_results(results: Path) -> None:
-    from testbed.records import run_directory
-
     run_directory.check_writable(results)

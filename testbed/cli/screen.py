@@ -1,22 +1,17 @@
 """Prints the output of experiments and sweeps: progress, then the summary, then verdicts and
 plots."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import AbstractContextManager, ExitStack, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
 from testbed.cli import exits
 from testbed.progress import Progress, progress_bar
-
-if TYPE_CHECKING:
-    from testbed.reports.terminal.outcome import Outcome
-    from testbed.runner.sweep import Sweep
+lazy from testbed.reports.terminal.outcome import Outcome
+lazy from testbed.runner.sweep import Sweep, text_table
 
 details_option = click.option(
     "--details",
@@ -36,9 +31,6 @@ def is_standard_output(output: Path | None, as_json: bool) -> bool:
 
 def present_sweep(sweep: Sweep, as_json: bool, details: bool, junit: Path | None = None) -> int:
     """Prints a sweep, writes the JUnit file if one is wanted, and returns the exit status."""
-    from testbed.reports.terminal.outcome import Outcome
-    from testbed.runner.sweep import text_table
-
     if as_json:
         exits.print_json(sweep.document())
     else:

@@ -1,7 +1,5 @@
 """Starts the command again as root, where AppArmor denies namespaces to a plain user."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -8,9 +8,20 @@ their networks, and `topology_files` reads users' topologies. `kernel/` wraps th
 calls, and `abilities` tests which kernel features work on this machine.
 """
 
-from typing import TYPE_CHECKING
-
-from agents.lazy_imports import lazy_exports
+lazy from testbed.emulator.network import (
+    Bridge,
+    CPULimitedHost,
+    Host,
+    Intf,
+    Link,
+    Network,
+    Node,
+    OSPFRouter,
+    Router,
+    TCIntf,
+    TCLink,
+    Topo,
+)
 
 __all__ = [
     "Bridge",
@@ -26,21 +37,3 @@ __all__ = [
     "TCLink",
     "Topo",
 ]
-
-if TYPE_CHECKING:
-    from testbed.emulator.network import (
-        Bridge,
-        CPULimitedHost,
-        Host,
-        Intf,
-        Link,
-        Network,
-        Node,
-        OSPFRouter,
-        Router,
-        TCIntf,
-        TCLink,
-        Topo,
-    )
-else:
-    __getattr__ = lazy_exports(__name__, __all__, "network")

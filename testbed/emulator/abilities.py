@@ -4,8 +4,6 @@ Each ability is tried out in a lab (`testbed.emulator.hosts.self_test`), so noth
 machine.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -16,6 +14,8 @@ from testbed.emulator.kernel import nft
 from testbed.emulator.kernel.netlink import NetlinkError
 from testbed.emulator.kernel.nft import NftError
 from testbed.errors import TestbedError
+lazy from testbed.emulator.hosts import self_test
+lazy from testbed.emulator.shaping import backend_choice
 
 NO_HOSTS = "emulation; `testbed simulate` and `testbed check` work without it"
 
@@ -59,8 +59,6 @@ def _suggest_nftables_remedy(options: str) -> str:
 
 def _check_required_features() -> list[Check]:
     """Tries the features of the kernel that every run needs. It runs inside a lab."""
-    from testbed.emulator.hosts import self_test
-
     needed = [
         ("veth", "links", self_test.veth, MODULE("veth")),
         ("bridge", "subnets", self_test.bridge, MODULE("bridge")),
@@ -86,8 +84,6 @@ def _check_required_features() -> list[Check]:
 def of_kernel() -> list[Check]:
     """Tries every kernel feature that runs use, and returns a check for each. It runs inside a
     lab."""
-    from testbed.emulator.hosts import self_test
-
     return [
         *_check_required_features(),
         _run_check(
@@ -131,8 +127,6 @@ def of_kernel() -> list[Check]:
 
 def _check_shaping_backends() -> list[Check]:
     """Probes the shaping backends, and returns checks for loss, delay, netem and nfqueue."""
-    from testbed.emulator.shaping import backend_choice
-
     problems = {}
     for backend in backend_choice.BACKENDS:
         problems[backend.name], _ = split_remedy(backend_choice.probe_backend(backend) or "")

@@ -4,8 +4,6 @@ Use it only in the file's own process, so that the caller's generators keep thei
 A seed that the file gives is kept. The system's randomness, as in `secrets`, is not seen.
 """
 
-from __future__ import annotations
-
 import pickle
 import random
 import secrets

@@ -1,7 +1,5 @@
 """Executes a user's Python file as `python3 FILE` would, and words its errors in one line."""
 
-from __future__ import annotations
-
 import codecs
 import inspect
 import multiprocessing

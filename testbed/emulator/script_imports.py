@@ -5,8 +5,6 @@ library of that name. Here, an import that the testbed causes sees neither the f
 modules that the script has imported from it. The script's own imports work as in Python.
 """
 
-from __future__ import annotations
-
 import sys
 import sysconfig
 import traceback

@@ -4,8 +4,6 @@ Files are executed in a lab. For Mininet, the network is really built there, and
 `testbed.emulator.shell.reading`. A machine without labs executes them in a child process.
 """
 
-from __future__ import annotations
-
 import ast
 import os
 import re

@@ -1,7 +1,5 @@
 """Runs a topology file on a machine that has no labs: a Mac, or a container without namespaces."""
 
-from __future__ import annotations
-
 import builtins
 import io
 import os

@@ -1,7 +1,5 @@
 """A loaded experiment: its cells, one for each point of the grid."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from contextlib import nullcontext

@@ -1,7 +1,5 @@
 """The setting `dead_ratio`, which is short for the fault of the experiment `half_the_nodes_die`."""
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager

@@ -3,8 +3,6 @@
 A default is a value of a shipped experiment, or one that the user's own file leaves out.
 """
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Mapping, Sequence
 from pathlib import Path

@@ -4,8 +4,6 @@ Each field of `RunSettings` names the engines that honour it. The others reject 
 default, because the result would belong to another experiment, or warn that they ignore it.
 """
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Collection, Iterable, Iterator, Sequence
 

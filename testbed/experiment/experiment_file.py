@@ -5,8 +5,6 @@
 enough if only one table has it (`repeats`).
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

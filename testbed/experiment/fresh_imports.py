@@ -4,8 +4,6 @@ A script may have set their variables, which other processes do not see, or edit
 files. To find out, a child process imports the modules again. It cannot change files.
 """
 
-from __future__ import annotations
-
 import ctypes
 import fcntl
 import importlib

@@ -4,8 +4,6 @@ them.
 Only protocols and topologies are loaded, to show the domains and defaults of their options.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 import tomllib
@@ -19,6 +17,10 @@ from agents.options import OptionInfo, suggest_names
 from testbed.errors import UsageError
 from testbed.experiment import plugin_modules
 from testbed.experiment.expect.metric_traits import PERCENTILES
+lazy from agents import registry
+lazy from agents.options import describe
+lazy from testbed.experiment.programs import catalog as programs
+lazy from topologies import catalog
 
 _TESTBED = Path(__file__).parents[1]
 FOLDERS = {
@@ -110,15 +112,10 @@ def _extract_summary(code: ast.Module | ast.FunctionDef) -> str:
 
 
 def _list_protocols() -> list[str]:
-    from agents import registry
-
     return registry.names()
 
 
 def _describe_protocol(name: str) -> dict[str, Any]:
-    from agents import registry
-    from agents.options import describe
-
     plugin = registry.load(name)
     return {
         "name": name,
@@ -128,31 +125,22 @@ def _describe_protocol(name: str) -> dict[str, Any]:
 
 
 def _list_programs() -> list[str]:
-    from testbed.experiment.programs import catalog
-
-    return catalog.names()
+    return programs.names()
 
 
 def _describe_program(name: str) -> dict[str, Any]:
-    from agents.options import describe
-    from testbed.experiment.programs import catalog
-
-    program = catalog.find(name)
+    program = programs.find(name)
     assert program is not None
-    options = _describe_options(describe(catalog.load(name).protocol.Options))
+    options = _describe_options(describe(programs.load(name).protocol.Options))
     about = {"name": name, "about": f"{program.about} ({program.package})"}
     return {**about, **({"options": options} if options else {})}
 
 
 def _list_topologies() -> list[str]:
-    from topologies import catalog
-
     return catalog.names()
 
 
 def _describe_topology(name: str) -> dict[str, Any]:
-    from topologies import catalog
-
     return {
         "name": name,
         "about": read_first_sentence(catalog.FOLDER / f"{name}.py"),

@@ -1,7 +1,5 @@
 """Finds the modules of claims and plots by their directories, without importing them."""
 
-from __future__ import annotations
-
 from functools import cache
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Fits the settings of a run to a program: refuses impossible ones, and names unused ones."""
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

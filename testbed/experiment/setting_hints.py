@@ -1,7 +1,5 @@
 """Leads from a guessed setting to the real one, or to the pages that list the settings."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -3,8 +3,6 @@
 The loader calls these checks once it has made the cells. None of them refuses an experiment.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 import warnings

@@ -5,8 +5,6 @@ experiment is loaded, so a later edit does not reach them. Only the files that a
 during its runs are added afterwards. A private file has only a name and a time there.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -1,7 +1,5 @@
 """The values that the grid has for the levels of a topology, and for fields of impairments."""
 
-from __future__ import annotations
-
 import itertools
 import math
 import warnings

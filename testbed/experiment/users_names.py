@@ -5,8 +5,6 @@ topology, whatever the order of the arguments. So a new setting takes no name fr
 A Mininet Topo was not written for the testbed, so its parameters yield instead.
 """
 
-from __future__ import annotations
-
 import re
 import warnings
 from collections.abc import Iterable, Sequence

@@ -5,8 +5,6 @@ and delay of links are compared with those before. Left out: sysctls, the older 
 flows of Open vSwitch.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import resource

@@ -3,8 +3,6 @@
 Each multicast is a run, as in experiments.
 """
 
-from __future__ import annotations
-
 import atexit
 import itertools
 import math
@@ -19,10 +17,11 @@ from dataclasses import replace
 from numbers import Integral, Real
 from pathlib import Path
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 import pandas as pd
+lazy from matplotlib.figure import Figure
 
 from agents.api import Protocol
 from agents.options import suggest_names
@@ -50,9 +49,7 @@ from testbed.live.spread_series import SpreadSeries
 from testbed.records.fidelity import health
 from topologies.formats.wiring import abbreviate_distinct_names
 from topologies.model.core_setting import suggest_core
-
-if TYPE_CHECKING:
-    from matplotlib.figure import Figure
+lazy from testbed.live import spread_plot
 
 _PATIENCE_ROUNDS = RunSettings().horizon_rounds
 _DIED_OUT_S = 10.0
@@ -436,8 +433,6 @@ class Gossip:
         gossips = [each for each in (self, *others) if each._list_runs()]
         if not gossips:
             raise UsageError("nothing to plot; multicast a rumor first")
-        from testbed.live import spread_plot
-
         return spread_plot.draw(gossips)
 
     def stop(self) -> None:

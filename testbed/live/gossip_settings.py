@@ -1,7 +1,5 @@
 """Checks the arguments of `start_gossip`, with the domains that experiments have."""
 
-from __future__ import annotations
-
 import random
 import warnings
 from collections.abc import Mapping

@@ -4,8 +4,6 @@ A network that Mininet has built is converted as for experiments. Only its shape
 links, routes and rules carry the packets.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Collection

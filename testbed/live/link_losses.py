@@ -1,7 +1,5 @@
 """The configured and the measured loss of a running network's links, and their queue overflows."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterator
 from typing import Any, NamedTuple

@@ -4,8 +4,6 @@
 Firewall rules need no comparison, because `packet_balance` finds the datagrams that they drop.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from socket import inet_aton

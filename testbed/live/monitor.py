@@ -4,8 +4,6 @@ It reads all counters once a round, and when a multicast begins or has reached e
 only so many of a run's records, so gossip can go on for hours.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import mmap

@@ -4,8 +4,6 @@ A graph is built in bulk, and its shaper changes the loss. A `Topo` is built by 
 own classes, and the cables of its links change the loss.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import warnings
@@ -18,10 +16,11 @@ from numbers import Integral, Real
 from pathlib import Path
 from socket import AF_INET, SOCK_DGRAM
 from socket import socket as Socket
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import mininet.topo
 from mininet.nodelib import NAT
+lazy import pandas as pd
 
 from agents.options import OptionError, suggest_names
 from testbed import sudo_command
@@ -48,11 +47,7 @@ from topologies.links.netem_options import convert_tclink_options
 from topologies.links.precedence import combine, make_layer
 from topologies.model import link_levels
 from topologies.parameters.signature import fill
-
-if TYPE_CHECKING:
-    import pandas as pd
-
-    from testbed.live.gossip import Gossip
+lazy from testbed.live.gossip import Gossip
 
 _Ways = Callable[[str, str], bool]
 """Selects directions of links by the names of their sending and receiving nodes."""
@@ -117,8 +112,6 @@ class InstrumentedNetwork(net.Network):
         As in the `latency` experiment, `retention` defaults to "forever" instead of "rounds",
         unless you set `c` or `k_counter`.
         """
-        from testbed.live.gossip import Gossip  # it loads pandas
-
         with _as_usage_error():
             layout = read_layout(self, self._list_end_hosts(), settings.get("core"))
             gossip = Gossip(self, layout, protocol, settings, self._read_losses)

@@ -4,8 +4,6 @@ The rules are those of experiments, in `testbed.runner.emulation.late_runs`. Dep
 keeps the length that the user has chosen.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

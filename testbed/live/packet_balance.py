@@ -9,8 +9,6 @@ Left out, and reported as not checked: programs, IP multicasts and broadcasts, a
 link is down or gets other impairments.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections import Counter, defaultdict

@@ -4,8 +4,6 @@ A segment is one direction of a link between two routers, or else the hosts, swi
 no router separates. Its name says where it is: "r0 to r2", or "between r2 and h3, h4".
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable
 from typing import Any

@@ -1,7 +1,5 @@
 """The session of experiments, on a network that is already up and outlives the session."""
 
-from __future__ import annotations
-
 import os
 import socket
 from collections import defaultdict

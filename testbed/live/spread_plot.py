@@ -1,8 +1,6 @@
 """The plot of live gossip: the hosts that each multicast has reached, a failure detector's
 convictions, and the core's load. Faults and changes of links are marked."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any

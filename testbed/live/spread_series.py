@@ -1,7 +1,5 @@
 """What the plot of live gossip shows of one multicast, or of a failure detector without one."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol

@@ -4,8 +4,6 @@ No shaper knows these queues. Their counts are left out, because `tc qdisc chang
 them, so they may include packets of an earlier setting.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any, NamedTuple

@@ -4,8 +4,6 @@ The file is only a cache. It is ignored if it is damaged, or if the tables or an
 code have changed since, and it may be deleted. It is JSON, because run directories are passed on.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import zlib

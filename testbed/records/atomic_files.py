@@ -8,8 +8,6 @@ Some drives lack features of Linux: vfat has no owners and no symbolic links, an
 may have no fsync for folders. That is not an error as long as no data can get lost.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

@@ -13,8 +13,6 @@ into Parquet files, in chunks that do not depend on the parts. So an interruptio
 them.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil
@@ -24,16 +22,16 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from io import FileIO
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy import pandas as pd
+lazy import pyarrow as pa
+lazy import pyarrow.parquet as pq
 
 from testbed.records import atomic_files
 from testbed.records.atomic_files import ResultsError
 from testbed.records.schema_checks import THREADS_BYTES, RunError
 from testbed.records.tables import COLUMNS
-
-if TYPE_CHECKING:
-    import pandas as pd
-    import pyarrow as pa
 
 LINES = "parts.jsonl"
 FILES = "files"
@@ -149,15 +147,11 @@ class Checkpoints:
 
     def table(self, name: str) -> pd.DataFrame:
         """Reads a whole table into memory."""
-        import pyarrow as pa
-
         frame: pd.DataFrame = pa.concat_tables(self._read_chunks(name)).to_pandas()
         return frame
 
     def save(self, folder: Path) -> None:
         """Writes the tables as Parquet files into a folder, and copies further files."""
-        import pyarrow.parquet as pq
-
         with atomic_files.catch_write_errors(folder):
             for name in COLUMNS:
                 chunks = self._read_chunks(name)
@@ -264,8 +258,6 @@ class Checkpoints:
 
     def _read_range(self, name: str, position: int, end: int) -> Iterator[pa.Table]:
         """Yields the Arrow streams between two offsets of a table's file."""
-        import pyarrow as pa
-
         while position < end:
             file = self._get_file(name).fileno()
             length = int.from_bytes(os.pread(file, _LENGTH_PREFIX_BYTES, position), "little")
@@ -285,8 +277,6 @@ class Checkpoints:
         The schemas of the checkpoints are unified, because a column may be all null in some of
         them.
         """
-        import pyarrow as pa
-
         schemas = dict.fromkeys(piece.schema for piece in self._read_streams(name))
         null_schema = pa.schema([(column, pa.null()) for column in COLUMNS[name]])
         schema = pa.unify_schemas([*schemas] or [null_schema], promote_options="permissive")
@@ -367,8 +357,6 @@ class Checkpoints:
 
 def _encode_stream(table: pd.DataFrame) -> Any:
     """Encodes a table as a compressed Arrow stream."""
-    import pyarrow as pa
-
     # `Table.from_pandas` would also describe each column, which takes as long for a small table.
     columns = {name: pa.array(column.values, from_pandas=True) for name, column in table.items()}
     arrow_table = pa.table(columns)

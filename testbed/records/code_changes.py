@@ -1,7 +1,5 @@
 """Finds out from their manifests whether results ran different code under one protocol name."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import combinations, product
 from pathlib import PurePath

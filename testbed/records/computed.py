@@ -1,7 +1,5 @@
 """Results that are computed once in a process. `analysis_cache` stores them with a run."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Makes copies of a result's tables in memory, with fewer cells or with labelled cells."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any

@@ -3,8 +3,6 @@
 Both are in `results/<experiment>/`, where `latest` stays with the user's own newest result.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Lists the runs, sweeps and validations of a results folder. It reads no tables."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterable, Mapping, Sequence

@@ -5,8 +5,6 @@ An interval is one round long. Whenever a run outlasts `MAX_INTERVALS` of them, 
 doubles, so neither the table nor the work of reading grows with the length of the run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from itertools import pairwise
 from typing import NamedTuple

@@ -5,8 +5,6 @@ A router's load is all that it forwards, also within its own subnets. A link's l
 router forwards to it, before any loss. A multicast counts once for each output.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Container, Iterable, Sequence
 from dataclasses import dataclass

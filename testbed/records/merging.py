@@ -4,8 +4,6 @@ The stored runs, batches and networks keep their numbers, and the new ones follo
 directory is only read.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Mapping
 from pathlib import Path

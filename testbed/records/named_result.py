@@ -1,7 +1,5 @@
 """Finds the run or sweep that a user names, and rejects new names that would be ambiguous."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import warnings

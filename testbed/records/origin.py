@@ -1,7 +1,5 @@
 """Where a stored result came from: its cells, seed and command, and the testbed's version."""
 
-from __future__ import annotations
-
 import json
 import platform
 import shlex

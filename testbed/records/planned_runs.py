@@ -4,8 +4,6 @@ The number of added runs depends on the data, so a test that assumes a fixed sam
 them. The manifest lists the plan of each cell that has added runs.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from weakref import WeakKeyDictionary

@@ -1,8 +1,6 @@
 """Everything that is needed to repeat a result: code, kernel, tools, machine and the exact
 command."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import platform

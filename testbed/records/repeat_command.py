@@ -1,7 +1,5 @@
 """The command that repeats a stored result, from the copies in its folder `sources`."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping
 from typing import Any

@@ -5,8 +5,6 @@ has the entry `name` in its manifest. The same sweep can be named again, so `swe
 `names`, which maps each name to the time at which it was given.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

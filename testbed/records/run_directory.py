@@ -7,8 +7,6 @@ A finished run is never lost. If the disk is full or the results folder is gone,
 elsewhere. On a drive without symbolic links, only the link `latest` is missing.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os
@@ -21,7 +19,9 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from operator import itemgetter
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy import pandas as pd
 
 from agents.options import suggest_names
 from testbed import spelling
@@ -39,9 +39,6 @@ from testbed.records import (
 from testbed.records.atomic_files import PARTIAL, ResultsError
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import RunTables
-
-if TYPE_CHECKING:
-    import pandas as pd
 
 MANIFEST = "manifest.json"
 """The file with a run's settings, seed and versions. A run directory is complete if it has this

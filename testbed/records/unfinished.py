@@ -8,8 +8,6 @@ The plan is everything that the manifest says before the first run. `asked` has 
 equal, and does not go into the manifest.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os
@@ -20,7 +18,9 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from itertools import filterfalse
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy import pandas as pd
 
 from testbed import spelling
 from testbed.errors import UsageError
@@ -28,9 +28,7 @@ from testbed.records import atomic_files, planned_runs, schema_checks, upgrade
 from testbed.records.checkpoints import LINES, LOOK, Checkpoints
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import COLUMNS, RunTables
-
-if TYPE_CHECKING:
-    import pandas as pd
+lazy from testbed.records.fidelity import health
 
 PREFIX = "unfinished-"
 PENDING = ".verdicts-pending"
@@ -196,8 +194,6 @@ def build_manifest(run: Checkpoints) -> dict[str, Any]:
 def summarize_health(run: Checkpoints, runs: pd.DataFrame) -> dict[str, Any]:
     """Returns the contents of `health.json` for the runs so far. The notes of all checkpoints are
     added up."""
-    from testbed.records.fidelity import health  # loads pandas
-
     notes: dict[str, Any] = {}
     for part in run.joined("notes"):
         notes |= {name: notes[name] + part[name] if name in notes else part[name] for name in part}

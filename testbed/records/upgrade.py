@@ -4,26 +4,27 @@ To raise `format`, append a `Step` to `STEPS`; `testbed.verdicts.upgrade` has th
 verdicts. A step adds what the older format lacks, and gives None to what was not recorded.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy import pandas as pd
 
 from testbed.records.schema_checks import RunError, check_columns
 from testbed.records.tables import UNRECORDED
 from testbed.spelling import read_option_values
 
-if TYPE_CHECKING:
-    import pandas as pd
-
 Document = dict[str, Any]
 
 _CODE_OF_0_6_0 = "4546d6ba09aa8c5b"
 """The `testbed_code` of the one release that stored its dry runs' findings without saying so."""
+
+
+type TableConversion = Callable[[str, pd.DataFrame], None]
+"""As an alias, it does not import pandas when a class is defined."""
 
 
 @dataclass(frozen=True)
@@ -33,7 +34,7 @@ class Step:
     run: Callable[[Document], None] = lambda manifest: None
     validation: Callable[[Document], None] = lambda manifest: None
     sweep: Callable[[Document], None] = lambda plan: None
-    table: Callable[[str, pd.DataFrame], None] = lambda name, table: None
+    table: TableConversion = lambda name, table: None
 
 
 # Format 2 was written by all versions up to 1.0.0, and gained many fields in that time.

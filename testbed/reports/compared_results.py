@@ -1,7 +1,5 @@
 """Reads and names the stored results of a comparison, for the terminal and the browser."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

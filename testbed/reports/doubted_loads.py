@@ -4,8 +4,6 @@ Tables and remarks are computed from the runs, but these verdicts are stored. A 
 a load and say that a claim on it holds. Other verdicts only get correct run counts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Prepares stored results for a plot: tells several results apart, and applies `--where`."""
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Draws one plot of stored results, for `plot --output` and for the method `plot` in Python."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import cache, partial

@@ -1,7 +1,5 @@
 """What every reader of a stored result must know before it tests the user's claims on it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path

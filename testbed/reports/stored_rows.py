@@ -1,7 +1,5 @@
 """Reads the summary of a stored result, for the files that `testbed report` makes of its table."""
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Sequence
 from pathlib import Path

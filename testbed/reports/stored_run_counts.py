@@ -4,8 +4,6 @@ Those versions counted every round of a load measurement, and every multicast or
 as a run. Only the counts are corrected; the verdicts and the stored files stay as they are.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The general plot of a sweep, from trials that are read one at a time to spare memory."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

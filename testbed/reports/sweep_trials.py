@@ -1,7 +1,5 @@
 """Reads the finished trials of a sweep, for its plots, its page and its table."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple

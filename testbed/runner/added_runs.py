@@ -8,8 +8,6 @@ Each look is recorded as a checkpoint before its runs begin. So an interrupted c
 within that look, and the result is an ordinary run directory with more repeats.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace

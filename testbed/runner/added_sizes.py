@@ -1,7 +1,5 @@
 """Adds the group sizes that a user's claim of a growth rate needs, if the user has set none."""
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -15,6 +13,11 @@ from testbed.experiment.expect.fitted_defaults import BUDGET_S
 from testbed.experiment.programs import catalog as programs
 from testbed.progress import Progress
 from testbed.spelling import join_words
+lazy from testbed.analysis import metrics
+lazy from testbed.records import run_directory
+lazy from testbed.runner import emulation, simulation
+lazy from testbed.runner.simulation import rounds
+lazy from testbed.verdicts.predicted_load import LAWS
 
 FLOOD_MESSAGES, FLOOD_SHARE = 40, 1 / 8
 """A protocol floods if a host sends more than so many messages, and more than this share of N.
@@ -75,9 +78,6 @@ def _complete_sizes(experiment: Experiment, sizes: list[int], least: int = 0) ->
 
 
 def _estimate_s(cells: Sequence[Cell], engine: str) -> float:
-    from testbed.runner import emulation, simulation  # they load pandas
-    from testbed.runner.simulation import rounds
-
     estimators = {"": emulation.expected_s, "event": simulation.expected_s}
     return sum(map(estimators.get(engine, rounds.expected_s), cells))
 
@@ -85,11 +85,6 @@ def _estimate_s(cells: Sequence[Cell], engine: str) -> float:
 def check_no_flooding(experiment: Experiment) -> None:
     """Raises `UsageError` if a protocol sends too many messages for larger groups. They are counted
     in one simulated run of its largest cell."""
-    from testbed.analysis import metrics  # these load pandas
-    from testbed.records import run_directory
-    from testbed.runner import simulation
-    from testbed.verdicts.predicted_load import LAWS
-
     by_size = sorted(experiment.cells, key=lambda cell: cell.nodes)
     for cell in {cell.protocol: cell for cell in by_size}.values():
         if cell.protocol_source in LAWS:

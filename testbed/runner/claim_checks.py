@@ -4,8 +4,6 @@ A claim on cells that the experiment lacks is refused, and so is a law on too fe
 claims that cannot hold get a notice, because the runs may still refute them or answer others.
 """
 
-from __future__ import annotations
-
 import math
 import shlex
 import warnings

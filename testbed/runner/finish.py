@@ -1,7 +1,5 @@
 """Concludes a saved experiment: summarizes its runs, judges its claims and draws its plots."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

@@ -1,7 +1,5 @@
 """Makes the entries of a manifest that are known before the first run."""
 
-from __future__ import annotations
-
 from dataclasses import asdict
 from typing import Any
 
@@ -13,6 +11,7 @@ from testbed.records import provenance, unfinished
 from testbed.records.upgrade import FORMAT
 from testbed.runner import message_types
 from testbed.runner.stored import repetition
+lazy from testbed.emulator.counters import program_ports
 
 
 def plan_manifest(
@@ -82,10 +81,6 @@ def describe_message_types(experiment: Experiment) -> dict[str, Any]:
     message_classes = message_types.list_numbered_classes(experiment)
     program_types: dict[str, str] = {}
     if any(map(catalog.find, sources)):
-        from testbed.emulator.counters import (
-            program_ports,  # a simulation has no programs, and spares this import
-        )
-
         program_types = program_ports.type_names()
     return {
         "message_types": {

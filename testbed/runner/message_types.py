@@ -4,8 +4,6 @@ A user's protocol may use a TYPE of any other protocol. In the tables, each furt
 such a type has its own numbers, so whoever reads them need not know the protocol.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 

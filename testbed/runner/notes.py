@@ -1,7 +1,5 @@
 """Words the notes that are printed below the table and the verdicts of a result."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Collection, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Simulates a few rounds of users' protocols before a long run, so that a mistake shows early."""
 
-from __future__ import annotations
-
 import pickle
 import random
 import warnings

@@ -3,8 +3,6 @@
 The emulator and the simulator's engine `event` both use this buffer.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import asdict

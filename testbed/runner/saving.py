@@ -1,8 +1,6 @@
 """Saves an experiment: opens its checkpoints before the runs, and makes the run directory from
 them afterwards."""
 
-from __future__ import annotations
-
 import copy
 import warnings
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """Chooses the seed before an experiment is loaded, because a topology file may draw from it."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing, suppress

@@ -1,7 +1,5 @@
 """Refuses simulations that do not fit into this machine's memory."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

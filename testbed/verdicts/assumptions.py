@@ -4,8 +4,6 @@ A claim, a prediction or a remark in a plot applies only to cells in which all i
 Otherwise `unmet` names the first that fails.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass

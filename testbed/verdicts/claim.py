@@ -1,7 +1,5 @@
 """The data that a claim file fixes before a validation: the claim, its parts and their margins."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,8 +1,6 @@
 """The basis of a verdict on a built-in claim: the evidence for its required parts, and its
 relation to the lecture."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from testbed.verdicts.claim_standing import Standing

@@ -7,8 +7,6 @@ A title holds only if runs have judged every part that it rests on, see `Claim.r
 of the protocol never stands in for such runs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 

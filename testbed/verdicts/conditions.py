@@ -3,8 +3,6 @@
 A text value keeps its name, `access delay_ms=10`, because alone it would not be clear.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any

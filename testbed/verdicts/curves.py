@@ -4,8 +4,6 @@ They are stored with the verdict. So a picture shows the very runs that were jud
 were samples of a model, which no run directory keeps.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from typing import Any

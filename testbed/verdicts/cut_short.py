@@ -4,8 +4,6 @@ They are the slowest runs, so a mean without them is too low, and a longer limit
 verdict on it. Runs that died out are different: no limit would let them finish.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from testbed.verdicts.selection import Arm

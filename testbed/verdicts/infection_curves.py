@@ -1,8 +1,6 @@
 """Infection curves of many runs: the number of missing nodes at a time, and the time for a given
 number."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

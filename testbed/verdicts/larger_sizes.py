@@ -4,8 +4,6 @@ They continue the series of `latency` with the protocols' own code. Only the gro
 missed hosts and C12's load while the multicast spreads are judged from them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

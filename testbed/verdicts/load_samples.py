@@ -7,8 +7,6 @@ scatter at most like Poisson counts. All other loads have the interval of the ta
 Claims and bounds share `list_omissions`, which has each reason with its remedy.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from typing import NamedTuple

@@ -1,8 +1,6 @@
 """Whether means support O(log N), in the words of a finding. `stats.growth_classes` has the
 tests."""
 
-from __future__ import annotations
-
 from testbed.analysis.stats import growth_classes
 from testbed.analysis.stats.growth_classes import SQRT, Growth
 from testbed.spelling import join_words

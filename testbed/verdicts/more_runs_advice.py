@@ -1,7 +1,5 @@
 """How many runs to ask for if a part is open, as a value of the setting `repeats` or `rounds`."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 

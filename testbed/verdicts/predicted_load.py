@@ -1,7 +1,5 @@
 """The load that theory predicts for a cell or an arm, and what that prediction assumes."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 

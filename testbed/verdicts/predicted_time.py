@@ -1,7 +1,5 @@
 """The time that the reference predicts on an arm's own network, and the rule for its growth."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from functools import partial

@@ -4,8 +4,6 @@ A verdict is about the claim as the testbed states it, which may be narrower tha
 sentence. The relation concerns the claim's title, and not its further parts.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 AS_STATED = "as stated"

@@ -4,8 +4,6 @@ The rules and their bounds are those of the registered claims. A claim file puts
 gives the reasons for its margins.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -5,8 +5,6 @@ conditions are one arm, even if they are in several run directories. But emulate
 are never in the same arm.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Series of networks of growing size, and whether a series can show a law of growth."""
 
-from __future__ import annotations
-
 from bisect import insort
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Tests of single sizes, so that a mean or a share over all sizes cannot hide a bad one."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Reads stored verdicts, and converts those of an older format. See `testbed.records.upgrade`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any

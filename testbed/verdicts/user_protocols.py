@@ -1,7 +1,5 @@
 """Protocols that a user wrote. A verdict on their runs says nothing about the lecture's claims."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace

@@ -6,8 +6,6 @@ test depends on the others. Holm's procedure runs over the claim's registered fa
 part was run, once for support and once for refutation.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Mapping, Sequence

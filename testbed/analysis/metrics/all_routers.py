@@ -1,7 +1,5 @@
 """The load of all routers together. A plot can divide it by router or by level."""
 
-from __future__ import annotations
-
 import numpy as np
 import pandas as pd
 

@@ -7,8 +7,6 @@ node has everything, so set `linger_rounds` to count the copies that are still u
 Over TCP, a node's bytes are those of all its segments and ACKs.
 """
 
-from __future__ import annotations
-
 from fractions import Fraction
 
 import pandas as pd

@@ -1,7 +1,5 @@
 """The load of a network without a core: the traffic between its top-level groups."""
 
-from __future__ import annotations
-
 import pandas as pd
 
 from testbed.analysis.metrics import metric

@@ -4,8 +4,6 @@ They are chosen once for a cell, by their mean. The highest count of each single
 measure chance. Among many that carry the same, the highest mean is still a little too high.
 """
 
-from __future__ import annotations
-
 import numpy as np
 import pandas as pd
 

@@ -5,8 +5,6 @@ packet counts where it leaves the core, unless the next router returns it. If it
 several interfaces, as a multicast does, it counts once for each.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -6,8 +6,6 @@ Counts per multicast are missing for a run that is not a stream. A count is a to
 protocol stops by itself; otherwise it ends when the last node has everything.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import pandas as pd

@@ -1,7 +1,5 @@
 """The decorator that makes a metric of a function."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Literal

@@ -1,7 +1,5 @@
 """How a reader sees a metric: its words, its unit, and the tables and plots that show it."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -8,8 +8,6 @@ has the value after d_i, the latency is at most t with the probability exp(-r su
 With r = 2 and 24 nodes at 0.1 s, the median is 0.1 - ln(2) / 48 = 0.0856 s.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

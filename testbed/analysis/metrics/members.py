@@ -4,8 +4,6 @@ A node that is away itself is no witness. The metrics are missing if the nodes d
 in the group.
 """
 
-from __future__ import annotations
-
 import pandas as pd
 
 from agents.parts.membership_notes import FAILED, JOINED, LEFT

@@ -3,8 +3,6 @@
 The hosts that are reached, missed, dead and cut off at the end of a run add up to N.
 """
 
-from __future__ import annotations
-
 import pandas as pd
 
 from testbed.analysis.metrics import metric

@@ -3,8 +3,6 @@
 The mean of each run's own percentile, such as `seconds_to_p99`, hides rare slow runs.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 import pandas as pd

@@ -4,8 +4,6 @@ messages that the testbed carries for nodes written for Maelstrom.
 The testbed measures memory and processor time every 2 s, so shorter runs have none.
 """
 
-from __future__ import annotations
-
 import pandas as pd
 
 from testbed.analysis.metrics import metric

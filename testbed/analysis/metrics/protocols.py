@@ -4,8 +4,6 @@ Missing for all others. Metrics of SRM are means over the losses of a run [Floyd
 they are missing if nothing was lost.
 """
 
-from __future__ import annotations
-
 import pandas as pd
 
 from agents.parts.buffer import AGE_AT_LOSS, INVERSIONS

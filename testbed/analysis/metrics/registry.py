@@ -1,7 +1,5 @@
 """Finds the metrics in the files of this folder, and computes them for runs and batches."""
 
-from __future__ import annotations
-
 import importlib
 import inspect
 import pkgutil

@@ -4,8 +4,6 @@ Only correct nodes count, those that are up and connected then. Missing for prot
 replicas (`AGREES` in `agents.api`).
 """
 
-from __future__ import annotations
-
 import pandas as pd
 
 from agents.parts.sessions import LOG

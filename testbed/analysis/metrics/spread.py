@@ -4,8 +4,6 @@ Correct nodes are those that are up and connected at the end of the run. Times a
 in which every node is a source. Shares and times are missing if no multicast was sent.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

@@ -3,8 +3,6 @@
 Missing for a run that is not a stream.
 """
 
-from __future__ import annotations
-
 import numpy as np
 import pandas as pd
 

@@ -1,7 +1,5 @@
 """When multicasts arrive, in seconds, for single multicasts and streams alike."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from fractions import Fraction

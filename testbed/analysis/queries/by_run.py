@@ -4,8 +4,6 @@ A `groupby` or a `map` of pandas takes up to a millisecond even for ten rows, an
 rows copies all columns. The metrics of a small run would spend most of their time there.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

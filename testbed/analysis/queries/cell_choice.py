@@ -5,8 +5,6 @@ A cell must have each named setting, with one of the values that are named for i
 need not know each other.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from decimal import Decimal

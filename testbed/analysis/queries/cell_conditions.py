@@ -5,8 +5,6 @@ the settings as they were given, and their combined effect: `path_loss`, for exa
 way to configure loss. Runs may be pooled only if their conditions are equal.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import math

@@ -6,8 +6,6 @@ neighbours that a program chooses when it starts. Runs share faults in real time
 and in results of older versions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 from weakref import WeakKeyDictionary

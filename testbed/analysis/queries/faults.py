@@ -1,7 +1,5 @@
 """The faults of the runs as data. The column `faults` has them in words."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import fields, replace
 from typing import Any

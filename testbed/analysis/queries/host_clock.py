@@ -1,7 +1,5 @@
 """Names the clock with which some runs on hosts were made."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from testbed.analysis.queries import cell_conditions

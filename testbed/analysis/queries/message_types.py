@@ -3,8 +3,6 @@
 A copy of a shipped protocol has numbers of its own for messages of the same names.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from agents.api import Message

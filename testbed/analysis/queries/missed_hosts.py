@@ -6,8 +6,6 @@ uniformly random set of its receivers, of the size that it did miss. That is tru
 Streams have no pattern, because a host that lacks one multicast may have received all the others.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Builds the network of a cell again from the manifest, and sums up its paths."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """The notes that protocols write into their traces (`agents.api.Note`), by name."""
 
-from __future__ import annotations
-
 from struct import Struct
 
 import numpy as np

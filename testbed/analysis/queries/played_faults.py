@@ -1,7 +1,5 @@
 """Plays the stored timelines of faults again, up to the end of each run."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """How late the times of a program may be, because the testbed polls it with `ask`."""
 
-from __future__ import annotations
-
 import pandas as pd
 
 from agents.parts.membership_notes import FAILED, JOINED, LEFT

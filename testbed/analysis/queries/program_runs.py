@@ -1,7 +1,5 @@
 """Runs whose nodes were programs. Such nodes write no trace, and some have no gossip period."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

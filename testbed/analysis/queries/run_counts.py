@@ -1,7 +1,5 @@
 """Counts the runs behind a table that may have several rows per run, or several runs per row."""
 
-from __future__ import annotations
-
 import pandas as pd
 
 

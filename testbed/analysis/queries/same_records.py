@@ -1,7 +1,5 @@
 """Compares runs on hosts with `clock = "skip"` and their simulation, record by record."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

@@ -5,8 +5,6 @@ A *pair* is a multicast and a node other than its origin. Only correct nodes cou
 up and connected at the end of the run.
 """
 
-from __future__ import annotations
-
 import numpy as np
 import pandas as pd
 from numpy.typing import ArrayLike, NDArray

@@ -4,8 +4,6 @@ Each metric keeps its definition in `testbed.analysis.metrics`, but covers only 
 subnet. Times still count from the multicast, wherever its source is.
 """
 
-from __future__ import annotations
-
 import math
 from typing import Any
 

@@ -11,8 +11,6 @@ Sharper bounds use this dependence. They would raise the last look from 0.035 to
 only for normal increments and a single test.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 POWER = 3.0

@@ -8,8 +8,6 @@ other side of the limit. With `worst` above the limit, it tests `mean < limit`; 
 `mean > limit`. The guarantee is about the mean in which a run beyond `worst` counts as `worst`.
 """
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

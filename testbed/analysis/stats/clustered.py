@@ -4,8 +4,6 @@ At worst, all runs of a cluster have the same result. So the exact interval and 
 of all runs, but only as many trials as there are clusters. The successes may then be a fraction.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -5,8 +5,6 @@ the sizes that ran, so its words come with their range. docs/internals/statistic
 rates. This module needs no `scipy.optimize`, unlike `growth_fit`, because headlines use it.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

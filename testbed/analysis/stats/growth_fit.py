@@ -7,8 +7,6 @@ counts, and with hundreds of them the small-sample correction does not matter. W
 would decide everything.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

@@ -8,8 +8,6 @@ Every comparison is Welch's test of a weighted sum of the means at four sizes.
 docs/internals/statistics.md has the error rates, and the curves that mislead the test.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from dataclasses import replace

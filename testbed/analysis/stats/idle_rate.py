@@ -4,8 +4,6 @@ Model: the counts of successive steps are independent. That overstates the error
 whose period does not divide the step. It knows nothing of traffic that the steps have not seen.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

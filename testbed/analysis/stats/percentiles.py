@@ -6,8 +6,6 @@ interval of as many independent trials as would vary equally [Korn and Graubard,
 24, 1998].
 """
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

@@ -5,8 +5,6 @@ the ratio [Fieller 1954]. A claim holds if every pair of cells shows it, which n
 [Berger 1982]. One pair refutes it, by Bonferroni's correction. Each test is one-sided at 2.5%.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 Leaves out: all timings except `sync` and `restart`. All logarithms are natural.
 """
 
-from __future__ import annotations
-
 from math import ceil, floor, log, log2
 
 

@@ -7,8 +7,6 @@ Processes, 1963, I.6]. Leaves out: targets that are drawn twice, which matters o
 a fair part of the group.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import exp
 

@@ -9,8 +9,6 @@ The simulator shares its link model with the emulator's userspace queue, so it c
 error in that model. This module shares no code with either of them. It omits delays.
 """
 
-from __future__ import annotations
-
 from functools import cache
 from random import Random
 

@@ -7,8 +7,6 @@ Introduction to Probability Theory, 1968, IX.3]. Left out: datagrams in flight, 
 without replacement within a round; both change the count by at most one round of sends.
 """
 
-from __future__ import annotations
-
 from testbed.simulator.rounds.distinct_hits import check_ratio
 
 

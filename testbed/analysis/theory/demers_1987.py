@@ -7,8 +7,6 @@ checked in any copy; what speaks for it is that its traffic agrees with measurem
 digits.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 SITES = 1000

@@ -8,8 +8,6 @@ loses more multicasts. Left out: senders that know which nodes lack a multicast,
 are not full.
 """
 
-from __future__ import annotations
-
 import math
 
 

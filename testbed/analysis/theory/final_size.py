@@ -6,8 +6,6 @@ until none is left. That is exact, and includes the epidemics that die out early
 groups it tends to the final size of `branching.reach` [Kermack & McKendrick 1927].
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 

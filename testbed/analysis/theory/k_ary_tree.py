@@ -5,8 +5,6 @@ Williams' heap, 1964]. The deepest node is the last one. Leaves out: trees that 
 themselves.
 """
 
-from __future__ import annotations
-
 
 def depth(nodes: int, arity: int) -> int:
     """Hops from the root to the deepest node, by walking up from it: depth(1000, 2) = 9

@@ -5,8 +5,6 @@ the nodes within distance d [Demers et al. 1987, section 3]. Distances are neste
 subnet, its site and so on.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 

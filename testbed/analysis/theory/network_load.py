@@ -9,8 +9,6 @@ Worked number: `hierarchy` with 16 hosts, uniform choice and b = 2 sends 16 * 2 
 round towards the core. If each link between routers loses 10%, the core counts 81% of them: 13.8.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass

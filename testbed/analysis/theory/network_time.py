@@ -6,8 +6,6 @@ mean delay of each path.
 Reference: lecture, "Topology-Aware Gossip", for the choice of targets in nested groups.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import lru_cache
 

@@ -10,8 +10,6 @@ The future depends only on the number of nodes that have it, so the distribution
 Leaves out: limits on retransmission, rounds of one's own, crashes.
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

@@ -5,8 +5,6 @@ of those that are infected answers it. The nodes ask independently, so the numbe
 susceptible is binomial [Demers et al., PODC 1987, 1.3: p_{i+1} = p_i^2 for one pull].
 """
 
-from __future__ import annotations
-
 import numpy as np
 import scipy
 from numpy.typing import NDArray

@@ -6,8 +6,6 @@ sender hits a hypergeometric number of them; sender after sender, that is the oc
 [Feller 1968, II.5; for fan-out 1 Pittel, On spreading a rumor, SIAM J. Appl. Math. 47(1), 1987].
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

@@ -6,8 +6,6 @@ spreading, FOCS 2000]. A call matters only between an infected and a susceptible
 pulls of the susceptible and the pushes of the infected are independent given the round's start.
 """
 
-from __future__ import annotations
-
 from testbed.analysis.theory.chain import Chain, check_nodes
 from testbed.analysis.theory.pull_chain import susceptible_after_pulls
 from testbed.analysis.theory.push_chain import apply_pushes

@@ -6,8 +6,6 @@ Xerox CSL-89-1, section 1.4]. The differential equations leave out cycles and fl
 recurrence of `push_coin_residue` keeps the cycles.
 """
 
-from __future__ import annotations
-
 from math import exp, expm1
 
 

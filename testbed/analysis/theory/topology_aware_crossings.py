@@ -5,8 +5,6 @@ Model: a node in a subnet of n_i members picks each target outside it with proba
 subnet sends `fan_out` datagrams through the core per round, however large it is.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 

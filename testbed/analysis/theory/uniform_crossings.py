@@ -6,8 +6,6 @@ crosses the core once, when its target lies in another subnet. Loss on the way i
 after the core and changes nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 

@@ -6,8 +6,6 @@ compares gossip with the other protocols. They also deliver, but the load of a c
 RMTP's source grows in proportion to the group.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -6,8 +6,6 @@ infected late gossip for as long as the others. So fewer nodes are missing in th
 rounds after the start (C2).
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 

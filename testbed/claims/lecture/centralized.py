@@ -5,8 +5,6 @@ sends, the acknowledgements that it receives, and the delay that each further re
 last one. That delay is compared with the time that the sender's link takes for a copy.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

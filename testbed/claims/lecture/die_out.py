@@ -11,8 +11,6 @@ round shows that the probability falls like q0^m: afterwards m nodes have the mu
 source, and the source is silent.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace

@@ -6,8 +6,6 @@ in a round. So there a single run can be faster, but each doubling of the group 
 mean.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from functools import lru_cache, partial

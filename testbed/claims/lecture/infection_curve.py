@@ -7,8 +7,6 @@ multicast. How long before that did a tenth of the nodes have it, and how long a
 tenths?
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 

@@ -4,8 +4,6 @@ The slide's table is arithmetic, so it gets a note and no verdict. Gossip over a
 takes some fifty rounds; that is sampled from the exact chain for the number of infected nodes.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 

@@ -10,8 +10,6 @@
   the losses of its subnet.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, replace

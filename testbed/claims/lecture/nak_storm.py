@@ -7,8 +7,6 @@ Suppression lowers the total but not the peak, because nodes that ask within the
 know of each other. In runs of the protocol, these mechanisms are switched off one at a time.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

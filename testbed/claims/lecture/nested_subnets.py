@@ -6,8 +6,6 @@ packets, which is O(1) in N and O(m) in m. With nested routers the rule holds fo
 own level, and only the groups directly below the core matter for its load.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -10,8 +10,6 @@ On hosts half of the agents are killed with SIGKILL before the start, in free ti
 engines are in synchronous rounds.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 

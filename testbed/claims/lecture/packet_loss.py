@@ -10,8 +10,6 @@ round.
 Runs on hosts are in free timing, samples of the engines in synchronous rounds.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace

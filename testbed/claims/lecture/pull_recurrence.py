@@ -6,8 +6,6 @@ rounds of all runs can be pooled, with the fraction as covariate. An uninfected 
 itself, so of s uninfected nodes, only s - 1 count.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 

@@ -7,8 +7,6 @@ tests on runs, up to 2^30 nodes. Runs show that pull is faster than push. With a
 round leaves at least a fixed share of the nodes, and the second half takes O(log N).
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -12,8 +12,6 @@ still be refuted, because no model is needed to see that a multicast did not rea
 too long.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

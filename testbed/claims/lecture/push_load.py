@@ -8,8 +8,6 @@ c ln n of their own rounds send the same number in total, whenever they begin. T
 received messages has no such bound: in each round some node gets about ln n / ln ln n messages.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -7,8 +7,6 @@ counter has stopped all nodes, more nodes are needed than a machine can run. The
 models of the same rules.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -6,8 +6,6 @@ e^b. So the first half of the nodes takes more rounds, and n^(1 + b/ln(1+b) - cb
 at round c ln n. The form also holds there, but the constant is not 2.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -10,8 +10,6 @@ draws whole cycles is compared with it. The formula s = e^(-m) for traffic m hol
 without a connection limit.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace

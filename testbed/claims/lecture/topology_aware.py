@@ -25,8 +25,6 @@ reference is drawn on that network. Each branch of the core adds b packets a rou
 O(1) only for a fixed number of branches.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -7,8 +7,6 @@ that are cut off are not exactly those below a dead node. Only the time before t
 repair itself counts.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter, deque
 from collections.abc import Mapping, Sequence

@@ -10,8 +10,6 @@ losses. If one side of the core does not grow with N, the exponent is far below 
 constant is tested. The growth rate does not depend on a fan-out, so it is tested for any protocol.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial

@@ -6,8 +6,6 @@ and not ln(1+b), and the time is O(log N) with a smaller factor. Runs in free ti
 with the exact chain of synchronous rounds.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any

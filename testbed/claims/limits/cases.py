@@ -1,7 +1,5 @@
 """One record for each limit: its condition, its decision rule, and its cause."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Measures the figure of each limit in the runs of its experiment or of its control."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ no code with the agents or the simulator's links. So a condition that does not t
 runs refutes its prediction.
 """
 
-from __future__ import annotations
-
 import math
 from functools import cache
 

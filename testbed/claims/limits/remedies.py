@@ -4,8 +4,6 @@ A remedy is a measurement and not a test: it has no verdict, and changes none. B
 measured in the same way without the remedy and with it.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ all nodes, gossip among all nodes, no limit on retransmissions, and equal loss f
 for all senders.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any

@@ -3,8 +3,6 @@
 A protocol may spread a single multicast well, and let one multicast keep another one back.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

@@ -3,8 +3,6 @@
 `add_growth_test` also serves other growth rates of the load.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import replace

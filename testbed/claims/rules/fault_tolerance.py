@@ -4,8 +4,6 @@ Links may have losses and delays of their own. Both claims compare runs on the s
 and without a further loss of 50%, or with half of the hosts dead.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import replace

@@ -5,8 +5,6 @@ same runs, no matter which other claims are judged. The manifest of the validati
 samples. The engines are models, so they can only support "verified (model)".
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What runs of a single size show of a claim about time: that a multicast reaches every host."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from dataclasses import replace

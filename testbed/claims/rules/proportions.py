@@ -4,8 +4,6 @@ Such a claim is about every variant that meets its assumptions. So their runs ar
 and a note has the count of each. Runs on hosts are counted separately from simulated ones.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import fields
 from typing import Any

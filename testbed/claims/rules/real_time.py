@@ -5,8 +5,6 @@ run. Of saturated cells, the core's packets a round are compared. The clocks dis
 difference is surely beyond a margin. So neither chance nor a busy machine leaves claims open.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

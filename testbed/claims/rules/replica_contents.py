@@ -5,8 +5,6 @@ of the data, so they are compared with the checksum of the data that should be t
 checksum of `agents.parts.replicas`. A database with another one is not judged.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 

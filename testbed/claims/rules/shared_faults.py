@@ -4,8 +4,6 @@ Claims count runs, because it does not matter which hosts die if targets are uni
 a user's protocol may have special hosts. At worst, all runs of a draw then have the same result.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,8 +1,6 @@
 """Arms for SRM's losses: by which receivers lost a packet, and by the parts of SRM that were
 switched off."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import pandas as pd

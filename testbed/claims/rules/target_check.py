@@ -6,8 +6,6 @@ protocol choose (`Choice`), and every protocol that takes part in the claim is c
 whatever its messages are and whatever it declares.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace

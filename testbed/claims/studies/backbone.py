@@ -6,8 +6,6 @@ On a ring of six equal subnets such a packet crosses 1.8 links on average. So ea
 b N^2 / (4 (N - 1)) packets a round with uniform choice, and 1.8 b with topology-aware choice.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 

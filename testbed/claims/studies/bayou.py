@@ -3,8 +3,6 @@
 In the experiment, all servers book the same room while the network is partitioned.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import permutations

@@ -5,8 +5,6 @@ death certificates; and near partners spare a long-distance link, here the links
 halves of a tree of routers.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -4,8 +4,6 @@ The four parts apply the rules of C1, C11 and C12 to another network. They are a
 own, so that they do not reduce the power of those claims' tests.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 

@@ -6,8 +6,6 @@ how `topology_aware` draws its targets. The package `testbed.claims.limits` has 
 their margins, and benchmarks/limits_power.py calculates the numbers of runs.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any

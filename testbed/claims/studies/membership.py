@@ -4,8 +4,6 @@ In SWIM, a member probes one other member in a round, whatever the size of the g
 digests name every member. In the runs that judge both, members die, pause and lose packets.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 

@@ -8,8 +8,6 @@ judged in other runs, at 10% loss. There GossipSub's mesh is a ring: its usual m
 many spare paths that gossip adds little, even at 50% loss.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace

@@ -13,8 +13,6 @@ nodes begin their rounds together, the exact distribution is known
   tests).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -4,8 +4,6 @@ Judged are what Haas, Halpern & Li say of their networks in the paper's summary,
 PBBF makes for nodes that sleep.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 

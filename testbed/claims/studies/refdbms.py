@@ -3,8 +3,6 @@
 In the experiment, a replica fails while others write. It returns after two seconds, or never.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 

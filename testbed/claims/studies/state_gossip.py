@@ -5,8 +5,6 @@ but gossip. A flip in the *name* of a state reproduces both. A flip in its value
 first.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 

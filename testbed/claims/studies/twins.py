@@ -23,8 +23,6 @@ three times as much (`STRETCH`) do not count. A run whose p99 of lateness is a t
 voided.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
 from typing import Any

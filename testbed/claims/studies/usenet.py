@@ -5,8 +5,6 @@ The first is judged from INN and from the small news server
 CHECK. Both run on hosts alone.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from itertools import product

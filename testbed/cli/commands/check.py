@@ -1,7 +1,5 @@
 """`testbed check`: looks for mistakes in a protocol, without a network."""
 
-from __future__ import annotations
-
 import click
 
 from testbed.cli.exits import print_json
@@ -10,6 +8,9 @@ from testbed.cli.options import (
     names_of,
     seed_option,
 )
+lazy from testbed import progress
+lazy from testbed.teaching.checker import report
+lazy from testbed.teaching.grading import assignment as assignments
 
 
 @click.command()
@@ -37,10 +38,6 @@ def check(protocol: str, schedules: int | None, task: str | None, seed: int, as_
     violates a guarantee or, unless it is a failure detector, if it reaches no other host. FILE is
     ./file.py or a name from `testbed list protocols`.
     """
-    from testbed import progress
-    from testbed.teaching.checker import report
-    from testbed.teaching.grading import assignment as assignments
-
     question = assignments.find_requirements(protocol, task)
     schedules = schedules or report.default_schedules(question)
     with progress.progress_bar() as shown:

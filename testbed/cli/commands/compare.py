@@ -1,20 +1,20 @@
 """`testbed compare`: what differs between two runs, or within one."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import asdict
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
 from testbed.cli.exits import print_json
 from testbed.cli.options import UserPathType, as_json, metric_option, results_option, runs
 from testbed.cli.screen import is_standard_output
-
-if TYPE_CHECKING:
-    from testbed.summary.answer.differences import Comparison
+lazy from testbed.reports import html
+lazy from testbed.reports.terminal import effects_table, table_layout, verdict_blocks
+lazy from testbed.reports.terminal.console import Terminal
+lazy from testbed.runner import tasks
+lazy from testbed.summary.answer.differences import Comparison, format_condition_value
 
 
 @click.command()
@@ -54,12 +54,8 @@ def compare(
     result, or two values of a setting that it varied: `testbed compare fan_out=1 fan_out=4 --run
     latency`. Only cells under the same conditions are compared, such as the same number of nodes.
     """
-    from testbed.runner import tasks
-
     comparison = tasks.compare(first, second, run=run, metrics=metrics, results=results)
     if output is not None:
-        from testbed.reports import html
-
         if is_standard_output(output, as_json):
             click.echo(html.comparison(comparison).encode(), nl=False)
             return 0
@@ -96,10 +92,6 @@ def _finite_or_none(value: Any) -> Any:
 
 
 def show(found: Comparison, output: Path | None) -> None:
-    from testbed.reports.terminal import effects_table, table_layout, verdict_blocks
-    from testbed.reports.terminal.console import Terminal
-    from testbed.summary.answer.differences import format_condition_value
-
     console = Terminal()
     answer, columns, notes = effects_table.prepare_comparison(found)
     if not found.has_chosen_metrics:

@@ -1,21 +1,20 @@
 """`testbed grade` and `testbed assignment`: programming assignments for a class."""
 
-from __future__ import annotations
-
 from pathlib import Path
-from typing import TYPE_CHECKING
+lazy from collections.abc import Sequence
+lazy from datetime import datetime
 
 import click
+lazy from rich.box import SIMPLE_HEAD
+lazy from rich.table import Table
 
 from testbed.cli.exits import in_lab, print_json
 from testbed.cli.options import UserPathType, as_json
 from testbed.errors import LabRefused, UsageError
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-    from datetime import datetime
-
-    from testbed.teaching.grading.grade import Grade
+lazy from testbed import progress
+lazy from testbed.reports.terminal.console import Terminal
+lazy from testbed.teaching.grading import assignment as assignments
+lazy from testbed.teaching.grading.grade import Grade
 
 
 @click.command()
@@ -80,8 +79,6 @@ def grade(
         raise UsageError("--hosts: emulation needs namespaces; remove --hosts or --no-isolation")
 
     def grade_and_print() -> int:
-        from testbed import progress
-
         with progress.progress_bar() as bar:
             grades = grade_class.grade(
                 folder, chosen, output, bar, on_hosts=hosts, due=due, isolated=not no_isolation
@@ -115,8 +112,6 @@ def assignment(name: str | None, folder: Path, answer: bool) -> int:
 
     Without NAME, lists the assignments.
     """
-    from testbed.teaching.grading import assignment as assignments
-
     if name is None:
         for each in assignments.names():
             click.echo(f"{each:<18}{assignments.load(each).title}")
@@ -139,11 +134,6 @@ def assignment(name: str | None, folder: Path, answer: bool) -> int:
 
 def _show_grades(grades: Sequence[Grade], most: float) -> None:
     """Prints a table of the grades, with only the first line of each feedback."""
-    from rich.box import SIMPLE_HEAD
-    from rich.table import Table
-
-    from testbed.reports.terminal.console import Terminal
-
     who = "student" if any(each.id for each in grades) else "file"
     table = Table(who, "points", "feedback", box=SIMPLE_HEAD, padding=(0, 1, 0, 0))
     for each in grades:

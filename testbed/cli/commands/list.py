@@ -1,24 +1,22 @@
 """`testbed list`: the protocols, topologies and other plug-ins, or the stored results."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 from collections.abc import Sequence
 from dataclasses import asdict
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
+lazy from rich import filesize
 
 from agents.options import suggest_names
 from testbed.cli.exits import print_json
 from testbed.cli.options import as_json, results_option
 from testbed.errors import UsageError
 from testbed.spelling import wrap_lines
-
-if TYPE_CHECKING:
-    from testbed.records.listing import StoredResult
+lazy from testbed.experiment import plugin_index
+lazy from testbed.records.listing import StoredResult, list_stored_results
 
 KINDS = ("protocols", "programs", "topologies", "experiments", "claims", "metrics", "plots")
 _CHOICES = (*KINDS, "results")
@@ -46,8 +44,6 @@ def list_(kind: str | None, as_json: bool, results: Path = Path("results")) -> i
     if kind == "results":
         _list_results(results, as_json)
         return 0
-    from testbed.experiment import plugin_index
-
     if kind not in KINDS:
         raise UsageError(f"unknown kind {kind}; {suggest_names(kind, _CHOICES)}")
     entries = plugin_index.list_entries(kind)
@@ -88,10 +84,6 @@ def _show_options(options: Sequence[dict[str, Any]]) -> None:
 
 
 def _list_results(folder: Path, as_json: bool) -> None:
-    from rich import filesize
-
-    from testbed.records.listing import list_stored_results
-
     stored = list_stored_results(folder)
     if as_json:
         print_json({"schema": 1, "kind": "results", "entries": [*map(asdict, stored)]})
@@ -117,8 +109,6 @@ def _print_results(stored: Sequence[StoredResult]) -> None:
 
 
 def _format_row(result: StoredResult) -> tuple[str, ...]:
-    from rich import filesize
-
     about = ": ".join(filter(None, [result.given_name, result.describe_settings()])) or "-"
     return (
         result.name,

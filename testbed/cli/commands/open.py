@@ -1,7 +1,5 @@
 """`testbed open`: all results in the browser."""
 
-from __future__ import annotations
-
 import os
 import signal
 import tempfile
@@ -13,6 +11,7 @@ import click
 
 from testbed.cli.options import results_option
 from testbed.errors import UsageError
+lazy from testbed.reports.html.results_server import ResultsServer
 
 
 @click.command("open")
@@ -31,8 +30,6 @@ def open_(port: int, results: Path) -> int:
     running experiments. It is accessible only from this machine, and only with the token in the
     printed address. Press Ctrl-C to stop the server.
     """
-    from testbed.reports.html.results_server import ResultsServer
-
     if not results.is_dir():
         raise UsageError(f"results folder {results}: not found; specify another with --results DIR")
     try:

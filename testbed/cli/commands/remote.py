@@ -1,13 +1,11 @@
 """`testbed remote`: experiments on other machines, over ssh."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 from click.shell_completion import CompletionItem
@@ -24,16 +22,19 @@ from testbed.cli.options import (
 )
 from testbed.cli.screen import details_option
 from testbed.errors import UsageError
-
-if TYPE_CHECKING:
-    from testbed.reports.terminal.outcome import Outcome
+lazy from testbed import progress
+lazy from testbed.records.named_result import check_new_name
+lazy from testbed.reports.terminal.outcome import Outcome
+lazy from testbed.runner import emulation
+lazy from testbed.runner.added_sizes import load_with_needed_sizes
+lazy from testbed.runner.remote import connection, dispatch, machines, terminal
+lazy from testbed.runner.seeded_loading import choose_seed
+lazy from topologies.file_reader_hook import use_seed
 
 
 def _complete_machine_name(
     _: click.Context, __: click.Parameter, typed: str
 ) -> list[CompletionItem]:
-    from testbed.runner.remote import machines
-
     return [CompletionItem(name) for name in machines.read_machines() if name.startswith(typed)]
 
 
@@ -62,8 +63,6 @@ def add(machine: str, address: str | None, vagrant: bool) -> int:
 
     HOST may be an alias from ~/.ssh/config.
     """
-    from testbed.runner.remote import connection, machines
-
     if (address is None) != vagrant:
         raise UsageError("specify either an address (USER@HOST) or --vagrant")
     named = machines.parse(machine, address or "vagrant")
@@ -82,8 +81,6 @@ def add(machine: str, address: str | None, vagrant: bool) -> int:
 @machine_argument
 def remove(machine: str) -> int:
     """Removes a machine from the list, without deleting its files."""
-    from testbed.runner.remote import machines
-
     machines.remove(machine)
     return 0
 
@@ -92,8 +89,6 @@ def remove(machine: str) -> int:
 @as_json
 def list_(as_json: bool) -> int:
     """Lists the machines that were added."""
-    from testbed.runner.remote import machines
-
     known = machines.read_machines()
     if as_json:
         entries = [{"name": name, "address": str(each)} for name, each in known.items()]
@@ -111,8 +106,6 @@ def setup(machine: str) -> int:
     The script setup.sh installs the libraries there. It lists missing Debian packages, and installs
     them with sudo.
     """
-    from testbed.runner.remote import dispatch, machines, terminal
-
     dispatch.set_up(machines.find(machine), terminal.execute)
     return 0
 
@@ -143,11 +136,6 @@ def run(
     Ctrl-C ends the run, and keeps its finished cells on that machine for --resume.
     """
     from testbed import experiment, progress
-    from testbed.records.named_result import check_new_name
-    from testbed.runner.added_sizes import load_with_needed_sizes
-    from testbed.runner.remote import dispatch, machines
-    from testbed.runner.seeded_loading import choose_seed
-    from topologies.file_reader_hook import use_seed
 
     target = machines.find(machine)
 
@@ -179,8 +167,6 @@ def _conclude_runs(run_dirs: Sequence[Path]) -> list[Outcome]:
     """Judges runs that have arrived, and draws their plots."""
     if not run_dirs:
         return []
-    from testbed.runner import emulation  # loads pandas
-
     return [emulation.conclude(run_dir) for run_dir in run_dirs]
 
 
@@ -191,9 +177,6 @@ def _conclude_runs(run_dirs: Sequence[Path]) -> list[Outcome]:
 @details_option
 def fetch(machine: str, results: Path, as_json: bool, details: bool = False) -> int:
     """Fetches the results of runs whose connection broke. Waits until the runs have ended."""
-    from testbed import progress
-    from testbed.runner.remote import dispatch, machines
-
     target = machines.find(machine)
     check_results(results)
     with progress.progress_bar() as bar:
@@ -213,8 +196,6 @@ def fetch(machine: str, results: Path, as_json: bool, details: bool = False) -> 
 @machine_argument
 def stop(machine: str) -> int:
     """Stops the run that is in progress on a machine."""
-    from testbed.runner.remote import dispatch, machines
-
     if not dispatch.stop(machines.find(machine)):
         say(f"{machine}: no run is in progress", 0)
     return 0
@@ -224,7 +205,5 @@ def stop(machine: str) -> int:
 @machine_argument
 def shell(machine: str) -> int:
     """Opens a shell on a machine, as ssh does."""
-    from testbed.runner.remote import connection, machines, terminal
-
     with connection.connect(machines.find(machine)) as connected:
         return terminal.execute(connected, None)

@@ -1,11 +1,8 @@
 """`testbed plot` and `testbed report`: plots and a page of a stored result."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
@@ -13,9 +10,16 @@ from testbed.cli.exits import print_json, say
 from testbed.cli.options import UserPathType, as_json, metric_option, names_of, results_option, runs
 from testbed.cli.screen import is_standard_output
 from testbed.errors import UsageError
-
-if TYPE_CHECKING:
-    from testbed.reports.plots import View
+lazy from testbed.experiment.expect.metric_names import parse_names
+lazy from testbed.progress import progress_bar
+lazy from testbed.records.named_result import find_result
+lazy from testbed.reports import html, redraw, single_plot
+lazy from testbed.reports.export import runs_csv
+lazy from testbed.reports.plots import View
+lazy from testbed.reports.plots.style import theme
+lazy from testbed.reports.terminal import run_verdicts
+lazy from testbed.runner import fast_imports
+lazy from testbed.runner.workers import background
 
 _SCALES = click.Choice(["linear", "log"], case_sensitive=False)
 
@@ -125,10 +129,6 @@ def plot(
     of each plot is saved next to it as CSV, except with --output. The infection_curve plot also
     accepts --hue, and the options for scales and axis labels.
     """
-    from testbed.progress import progress_bar
-    from testbed.runner import fast_imports
-    from testbed.runner.workers import background
-
     with fast_imports.pause_gc_for_import("pandas"):
         from testbed.records.named_result import find_result
         from testbed.reports import plots, redraw
@@ -189,10 +189,6 @@ def _write_one_plot(
     file: Path,
 ) -> str:
     """Writes one plot to a file, and returns its caption."""
-    from testbed.reports import redraw, single_plot
-    from testbed.reports.plots.style import theme
-    from testbed.reports.terminal import run_verdicts
-
     if {*formats} - {single_plot.check_output(file)}:
         raise UsageError(f"--output {file}: its suffix selects the format; leave out --format")
     if len(names) > 1:
@@ -239,12 +235,6 @@ def report(
 
     RUN is named as for `testbed plot`. The default is `latest`.
     """
-    from testbed.experiment.expect.metric_names import parse_names
-    from testbed.progress import progress_bar
-    from testbed.records.named_result import find_result
-    from testbed.reports import html
-    from testbed.reports.export import runs_csv
-
     run_dir = find_result(run, results)
     if is_standard_output(output, as_json):
         format_text = runs_csv.format_stored_csv if per_run else html.text

@@ -1,7 +1,5 @@
 """`testbed run`: an experiment on emulated hosts."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +15,9 @@ from testbed.cli.options import (
     seed_option,
 )
 from testbed.cli.screen import Screen, details_option
+lazy from testbed import progress
+lazy from testbed.reports.terminal import live as live_display
+lazy from testbed.runner import tasks
 
 
 @click.command()
@@ -50,14 +51,9 @@ def run(
     With --expect or [expect], the command exits with 3 if a claim is refuted, and with 4 if one is
     open.
     """
-    from testbed.runner import tasks
-
     screen = Screen(as_json=as_json, plots=not no_plots, junit=junit, details=details)
 
     def emulate() -> int:
-        from testbed import progress
-        from testbed.reports.terminal import live as live_display
-
         return screen.present(
             task.work, live_display.show_live_progress() if live else progress.progress_bar()
         )

@@ -1,10 +1,10 @@
 """`testbed setup`: the Debian packages that are missing."""
 
-from __future__ import annotations
-
 import subprocess
 
 import click
+
+lazy from testbed.install import commit
 
 
 @click.command()
@@ -13,7 +13,5 @@ def setup() -> int:
 
     It also prints the command that installs them. In a clone, `make setup-all` does it for you.
     """
-    from testbed.install import commit
-
     script = commit.set_up_file("setup.sh")
     return subprocess.run(["sh", str(script), "--packages"], check=False).returncode

@@ -1,7 +1,5 @@
 """`testbed show`: prints a stored result, and tests new claims on it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -12,6 +10,12 @@ from testbed.cli import exits
 from testbed.cli.options import as_json, junit_option, metric_option, results_option, runs
 from testbed.cli.screen import details_option, present_sweep
 from testbed.errors import UsageError
+lazy from testbed.experiment.expect.metric_names import parse_names
+lazy from testbed.records import named_result, run_directory
+lazy from testbed.reports.export import table_files
+lazy from testbed.reports.terminal import summary_screen
+lazy from testbed.runner import fast_imports
+lazy from testbed.runner.stored.stored_outcome import read_validation
 
 
 @click.command()
@@ -53,10 +57,6 @@ def show(
     Nothing is run again, and no stored file changes. The exit status is 3 if a claim is refuted,
     and 4 if one is open (inconclusive).
     """
-    from testbed.experiment.expect.metric_names import parse_names
-    from testbed.records import named_result, run_directory
-    from testbed.runner import fast_imports
-
     folder, metrics = named_result.find_result(run, results), parse_names(metrics)
     with fast_imports.pause_gc_for_import("pandas"):
         from testbed.records import analysis_cache
@@ -87,11 +87,6 @@ def _show_validation(
     folder: Path, metrics: Sequence[str], as_json: bool, details: bool, junit: Path | None
 ) -> int:
     """Prints a validation's verdicts. With `metrics`, each experiment's table comes first."""
-    from testbed.records import run_directory
-    from testbed.reports.export import table_files
-    from testbed.reports.terminal import summary_screen
-    from testbed.runner.stored.stored_outcome import read_validation
-
     if metrics and not as_json:
         click.echo(table_files.format_stored(folder, ".txt", metrics))
     outcome = replace(read_validation(folder, metrics, with_summary=as_json), details=details)

@@ -1,7 +1,5 @@
 """`testbed simulate`: an experiment in the simulator."""
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path
@@ -20,6 +18,8 @@ from testbed.cli.options import (
 )
 from testbed.cli.screen import Screen, details_option
 from testbed.errors import LabRefused
+lazy from testbed import progress
+lazy from testbed.runner import tasks
 
 ENGINES = ("event", "rounds", "counts")
 """The same as in `testbed.runner.simulation`, which takes a second to import. A test compares
@@ -68,13 +68,9 @@ def simulate(
     node. `counts` stores only the number of infected nodes, for up to 2^32 nodes. These two engines
     reject settings that they do not model.
     """
-    from testbed.runner import tasks
-
     screen = Screen(as_json=as_json, plots=not no_plots, junit=junit, details=details)
 
     def run_simulation() -> int:
-        from testbed import progress
-
         if "numpy" not in sys.modules:
             os.environ.update(LEAN | os.environ)
 

@@ -1,12 +1,11 @@
 """`testbed site`: the lecture as a web page."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click
 
 from testbed.cli.options import UserPathType
+lazy from testbed.teaching import site as pages
 
 
 @click.command()
@@ -30,7 +29,5 @@ def site(folder: Path, pyodide: Path, one_file: bool) -> int:
     The command writes static files to DIR, which any web server can serve. Readers need only a
     browser.
     """
-    from testbed.teaching import site as pages
-
     click.echo(pages.write(folder, pyodide, one_file=one_file))
     return 0

@@ -1,7 +1,5 @@
 """`testbed sweep`: an experiment at many points of its parameters."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 
@@ -10,6 +8,9 @@ import click
 from testbed.cli.exits import INTERRUPTED, in_lab, say
 from testbed.cli.options import cluster_options, experiment_options, plots_option, seed_option
 from testbed.cli.screen import details_option, present_sweep
+lazy from testbed import progress
+lazy from testbed.emulator import lab
+lazy from testbed.runner import tasks
 
 KEPT = "finished trials are kept; repeat the command to continue the sweep"
 
@@ -73,12 +74,8 @@ def sweep(
     With --expect or [expect], the command exits with 3 if a claim is refuted, and with 4 if one is
     open.
     """
-    from testbed.emulator import lab
-    from testbed.runner import tasks
 
     def run_sweep() -> int:
-        from testbed import progress
-
         try:
             with progress.progress_bar() as bar:
                 outcome = task.work(bar)

@@ -1,7 +1,5 @@
 """`testbed validate`: judges claims. Its exit status sums up the verdicts."""
 
-from __future__ import annotations
-
 import dataclasses
 import shlex
 from pathlib import Path
@@ -20,6 +18,11 @@ from testbed.cli.options import (
     variant_option,
 )
 from testbed.errors import TestbedError, UsageError
+lazy from testbed import progress
+lazy from testbed.cli import sudo_restart
+lazy from testbed.reports import html
+lazy from testbed.reports.terminal import summary_screen
+lazy from testbed.runner import tasks
 
 
 @click.command()
@@ -90,21 +93,15 @@ def validate(
     The exit status is 3 if a claim is refuted. Otherwise it is 4 if a claim is open (inconclusive),
     or if a claim that you named could not be tested.
     """
-    from testbed.runner import tasks
-
     if simulate and hosts:
         raise UsageError("--simulate cannot be combined with --hosts; remove one")
     if sudo and not (simulate or cluster or remote):
-        from testbed.cli import sudo_restart
-
         sudo_restart.restart_if_apparmor_refuses()
 
     from testbed.records import run_directory
 
     @run_directory.cache_loaded_tables()  # for verdicts and page
     def run_validation() -> int:
-        from testbed import progress
-
         try:
             with progress.progress_bar() as shown:
                 outcome = task.work(shown)
@@ -140,9 +137,6 @@ def validate(
 def _write_page(run_dir: Path, *, quiet: bool) -> None:
     """Writes the validation's HTML page. A failure is only reported, because the verdicts have been
     shown already."""
-    from testbed.reports import html
-    from testbed.reports.terminal import summary_screen
-
     try:
         html.write(run_dir)
     except (TestbedError, OSError) as error:

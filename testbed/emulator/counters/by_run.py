@@ -8,8 +8,6 @@ The sets are emptied after each group of runs. A plain counter of the same datag
 every reading, because a full set drops keys silently.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, closing

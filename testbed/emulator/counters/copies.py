@@ -4,8 +4,6 @@ A copy leaves through the output hook, where it has no input device. So its key 
 the device through which the multicast arrived.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from testbed.records.fidelity.packet_counts import Count

@@ -4,8 +4,6 @@ It needs no graph, so it works on any node of a Mininet network. Packets are cou
 link can lose them.
 """
 
-from __future__ import annotations
-
 import os
 
 from testbed.emulator.counters import routers

@@ -4,8 +4,6 @@ This file is also the script that writes the packets, run inside the router. tcp
 for a plain user: it tries to change its user, which the kernel denies in a user's namespaces.
 """
 
-from __future__ import annotations
-
 import math
 import signal
 import socket

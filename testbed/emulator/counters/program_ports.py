@@ -6,8 +6,6 @@ all other packets. Hosts also count the UDP datagrams that they send to themselv
 /proc/net/dev has only one count for all packets of `lo`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 

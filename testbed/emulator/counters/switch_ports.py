@@ -1,7 +1,5 @@
 """Counts the packets that leave each port of a Linux bridge, before the link can lose them."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from contextlib import closing, suppress

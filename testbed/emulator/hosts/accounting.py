@@ -5,8 +5,6 @@ agree with each other only while no datagram is under way, so the network is dra
 read. `testbed.records.fidelity` compares the counts.
 """
 
-from __future__ import annotations
-
 import signal
 import time
 from collections.abc import Callable, Sized

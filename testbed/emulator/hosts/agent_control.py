@@ -4,8 +4,6 @@
 `Session`.
 """
 
-from __future__ import annotations
-
 import json
 import select
 import signal

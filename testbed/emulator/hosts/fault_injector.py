@@ -10,8 +10,6 @@ that lateness is excused, see `testbed.records.fidelity.expected_lateness`. Afte
 faults are undone.
 """
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext

@@ -13,8 +13,6 @@ packets that a router forwards, and for hosts whose link is down, are in the for
 for the router's copies of multicasts are in the output hook.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from ipaddress import IPv4Address

@@ -6,8 +6,6 @@ runs all agents in one process, in virtual time. `program_fleet` runs external p
 agents.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from pathlib import Path

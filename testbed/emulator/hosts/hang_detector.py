@@ -5,8 +5,6 @@ take its place. Agents confirm the end of each run. The missing confirmations of
 which runs are void because of it, even if these runs seemed to be over.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable
 from pathlib import Path
 from typing import NamedTuple

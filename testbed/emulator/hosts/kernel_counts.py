@@ -5,8 +5,6 @@ are read through /proc/thread-self, which shows the namespace of the calling thr
 keeps a descriptor of each namespace open, so this works even if the host's agent is dead.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Mapping
 from typing import NamedTuple

@@ -4,8 +4,6 @@ Its switches may be of any kind, so the rules of `fault_rules` have no place the
 a packet crosses all routers before it is dropped.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing

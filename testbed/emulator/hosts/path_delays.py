@@ -1,7 +1,5 @@
 """The time that a datagram takes from host to host, computed from its ticket."""
 
-from __future__ import annotations
-
 import pickle
 from collections.abc import Iterable
 from itertools import pairwise

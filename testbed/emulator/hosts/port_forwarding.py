@@ -8,8 +8,6 @@ Rewriting the headers without connection tracking would be simpler, but Linux re
 user namespace.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor

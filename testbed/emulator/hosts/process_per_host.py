@@ -1,8 +1,6 @@
 """A process for each host, all of them forked from one. `agents.runtime.fork_server` is its
 program."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from signal import SIGKILL, SIGSTOP
 from typing import Any

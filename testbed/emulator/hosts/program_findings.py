@@ -1,7 +1,5 @@
 """The driver's diagnosis of a program, weighed by what only the runner knows about the network."""
 
-from __future__ import annotations
-
 import sys
 import threading
 import warnings

@@ -3,8 +3,6 @@
 That process is `testbed.emulator.programs.driver`, which accepts the same orders as a process.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from pathlib import Path

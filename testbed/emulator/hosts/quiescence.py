@@ -5,8 +5,6 @@ number of queued packets reaches a new minimum. The wait fails if agents go on s
 does not release its packets.
 """
 
-from __future__ import annotations
-
 from math import inf
 
 

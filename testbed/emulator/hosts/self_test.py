@@ -5,8 +5,6 @@ exception if the kernel refuses something. They work only inside a lab, which re
 that they make.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import tempfile

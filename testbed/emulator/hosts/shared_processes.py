@@ -4,8 +4,6 @@
 Nodes are assigned to the processes in turn, so that each process has a part of every subnet.
 """
 
-from __future__ import annotations
-
 import json
 import socket
 import subprocess

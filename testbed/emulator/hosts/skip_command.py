@@ -1,8 +1,6 @@
 """The command that moves a skipping clock. It stands apart from `skipping_process`, which
 only Linux can import."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

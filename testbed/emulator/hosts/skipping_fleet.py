@@ -1,7 +1,5 @@
 """The runner's side of `skipping_process`: one process for all agents, with a clock of its own."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -5,8 +5,6 @@ Any other name becomes an attribute of each route, as with `ip route change ... 
 is the second choice, because a route also overrides what a program chooses before it connects.
 """
 
-from __future__ import annotations
-
 from errno import EINVAL
 from pathlib import Path
 

@@ -6,8 +6,6 @@ bridge has copied a multicast and before any queueing discipline. Linux has the 
 5.16.
 """
 
-from __future__ import annotations
-
 import functools
 import os
 from collections.abc import Sequence

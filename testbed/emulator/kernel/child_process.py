@@ -4,8 +4,6 @@ The process has the modules and data of its parent, so only the answer must be p
 ends it together with its parent.
 """
 
-from __future__ import annotations
-
 import os
 import pickle
 import signal

@@ -4,8 +4,6 @@ They stay for a minute or more, mostly in TIME_WAIT. Meanwhile a program without
 bind their port. Source: sock_diag(7) and linux/inet_diag.h.
 """
 
-from __future__ import annotations
-
 import platform
 import re
 import socket

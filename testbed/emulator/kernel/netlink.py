@@ -6,8 +6,6 @@ objects would take 3.3 s. The kernel handles requests in order and reports each 
 request of a batch asks for an acknowledgement.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

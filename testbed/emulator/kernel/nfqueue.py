@@ -8,8 +8,6 @@ fraction of a millisecond. Only IP packets go into the queue. A rule leaves out 
 owner of the queue has sent.
 """
 
-from __future__ import annotations
-
 import errno
 import socket
 import struct

@@ -6,8 +6,6 @@ which the kernel makes completely or not at all, on a socket that stays in its n
 <linux/netfilter/nf_tables.h>.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import struct

@@ -1,7 +1,5 @@
 """The ports on which a network namespace takes datagrams or connections, from /proc/PID/net."""
 
-from __future__ import annotations
-
 import struct
 from ipaddress import ip_address
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Damages IP packets (version 4), and cuts them into fragments."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterator
 from random import Random

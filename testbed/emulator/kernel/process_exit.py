@@ -4,8 +4,6 @@ The states and CPU times come from /proc; see proc_pid_stat(5). Without /proc, a
 timeout counts elapsed time.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import time

@@ -4,8 +4,6 @@ Source: linux/pkt_sched.h, linux/pkt_cls.h, tc-htb(8), tc-u32(8). Left out: filt
 hash tables, actions, and matches on anything but the two addresses.
 """
 
-from __future__ import annotations
-
 import socket
 import struct
 from collections.abc import Iterable, Sequence

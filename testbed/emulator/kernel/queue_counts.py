@@ -3,8 +3,6 @@
 Source: linux/gen_stats.h, linux/rtnetlink.h.
 """
 
-from __future__ import annotations
-
 import struct
 from typing import NamedTuple
 

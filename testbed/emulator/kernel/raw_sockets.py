@@ -5,8 +5,6 @@ a packet to the network card, which they do not have. So each frame begins with 
 that says which checksum is still missing; the kernel needs it again when the frame is sent.
 """
 
-from __future__ import annotations
-
 import socket
 import struct
 

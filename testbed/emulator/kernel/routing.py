@@ -3,8 +3,6 @@
 Source: linux/fib_rules.h, linux/rtnetlink.h, ip-rule(8), and `ip route get` in ip-route(8).
 """
 
-from __future__ import annotations
-
 import socket
 import struct
 from collections.abc import Iterable

@@ -4,8 +4,6 @@ Source: rtnetlink(7), linux/if_link.h, linux/neighbour.h. Each interface gets it
 created. So it can be configured without asking for the index.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import socket
 import struct

@@ -4,8 +4,6 @@
 They are read through /proc/thread-self, which shows the namespace of the calling thread.
 """
 
-from __future__ import annotations
-
 from testbed.errors import TestbedError
 
 Counts = dict[str, dict[str, int]]

@@ -1,7 +1,5 @@
 """Writes the kernel settings of a node into its network namespace, and reads them back."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 

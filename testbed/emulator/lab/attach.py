@@ -6,8 +6,6 @@ process: the command enters the network namespace, which the payload holds open.
 user cannot be entered. For a lab that was started with sudo, use sudo.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

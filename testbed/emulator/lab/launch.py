@@ -1,7 +1,5 @@
 """Runs a function in a new lab."""
 
-from __future__ import annotations
-
 import os
 import pickle
 import signal

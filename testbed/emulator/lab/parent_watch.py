@@ -9,8 +9,6 @@ while Python was starting, the command is an orphan. That can be seen, because a
 belongs to another session.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

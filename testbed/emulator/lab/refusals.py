@@ -8,8 +8,6 @@ Ubuntu 24.04 lets a plain user make namespaces, but denies all privileges in the
 succeeds, and the next step is refused.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 A notebook's kernel shows text through threads and TCP sockets. A lab has neither of them.
 """
 
-from __future__ import annotations
-
 import io
 import pickle
 import socket

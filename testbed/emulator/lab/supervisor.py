@@ -5,8 +5,6 @@ only a process outside may do, forwards signals, watches the command's ancestors
 the kernel has ended every process of the lab.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Limits the bandwidth of an interface by `tc`, as Mininet does, and reads the limit back."""
 
-from __future__ import annotations
-
 import math
 import re
 import subprocess

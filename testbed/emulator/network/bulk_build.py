@@ -15,8 +15,6 @@ A Linux bridge has 1,023 ports. A larger subnet has several bridges. All of them
 first one, which has the gateway's address.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 import time

@@ -5,8 +5,6 @@ routing daemons rely on that. A cable has two pairs, so a thread sets the cable'
 while its near device has no carrier.
 """
 
-from __future__ import annotations
-
 import os
 import selectors
 import socket

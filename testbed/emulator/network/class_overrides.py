@@ -3,8 +3,6 @@
 `from mininet.link import TCLink` is in every script. `Network` looks up here which class to use.
 """
 
-from __future__ import annotations
-
 import inspect
 from functools import partial
 from pathlib import Path

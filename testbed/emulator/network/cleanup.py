@@ -6,8 +6,6 @@ gets an alias that names a socket of the program. The kernel closes the socket w
 ends, however that happens, and the next program can tell.
 """
 
-from __future__ import annotations
-
 import errno
 import functools
 import os

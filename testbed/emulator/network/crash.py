@@ -4,8 +4,6 @@ Its processes get SIGTERM and can write their files, but the datagrams that they
 are dropped. The links stay up, so a TCP peer sees its connection close, as after SIGKILL.
 """
 
-from __future__ import annotations
-
 import signal
 import subprocess
 from collections.abc import Sequence

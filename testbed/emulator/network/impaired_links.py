@@ -5,8 +5,6 @@ themselves stay free for a limit of the bandwidth, and packets look the same at 
 backend delays them. Nobody can see the cable from a node. It ends with the process that made it.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 import random

@@ -5,8 +5,6 @@ of them about telnet. Since version 2.1, iperf does not make that report, so Min
 ever. Here the kernel's socket table shows when the server listens, without telnet or killall.
 """
 
-from __future__ import annotations
-
 import re
 import select
 import time

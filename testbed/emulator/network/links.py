@@ -4,8 +4,6 @@ They join nodes of testbed.emulator.network.nodes and stock nodes. The namespace
 found through the pid of its shell.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import time

@@ -5,8 +5,6 @@ This one changes nothing but the forwarding of the namespace it is in, and resto
 there is no network outside, so hosts reach only the NAT itself.
 """
 
-from __future__ import annotations
-
 import shutil
 from typing import Any
 

@@ -6,8 +6,6 @@
 from the same classes. benchmarks/bringup.py measures both methods.
 """
 
-from __future__ import annotations
-
 import resource
 import sys
 from collections.abc import Iterator, Sequence

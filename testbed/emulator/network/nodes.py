@@ -6,8 +6,6 @@ first asked for, so all of Mininet's methods work as they are. A stock node call
 route; these nodes use netlink. When a node is stopped, its processes end.
 """
 
-from __future__ import annotations
-
 import errno
 import functools
 import ipaddress

@@ -3,8 +3,6 @@
 Each router has a /run/frr of its own, where its daemons keep their sockets.
 """
 
-from __future__ import annotations
-
 import errno
 import subprocess
 import time

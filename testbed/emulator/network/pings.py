@@ -5,8 +5,6 @@ order while the other hosts do the same. Mininet still counts and prints the ans
 network keeps Mininet's order, because ARP and learning switches depend on it.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import re

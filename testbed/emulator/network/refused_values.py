@@ -3,8 +3,6 @@
 Mininet goes on without a word, so working scripts have such values.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from mininet.log import error

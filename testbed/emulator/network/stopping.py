@@ -4,8 +4,6 @@ They get SIGTERM first, so that a program such as tcpdump can write its buffers,
 outlast a grace period.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

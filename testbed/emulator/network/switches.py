@@ -1,7 +1,5 @@
 """Mininet's Linux bridge as a switch, made over netlink."""
 
-from __future__ import annotations
-
 import itertools
 from typing import Any
 

@@ -5,8 +5,6 @@ Mininet's own commands. Loss, delay and jitter are those of the link's cable, so
 sch_netem. An option that the kernel does not apply is an error.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import subprocess

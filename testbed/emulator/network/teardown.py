@@ -5,8 +5,6 @@ interfaces later, in a work queue, for all ended namespaces together. A network 
 meanwhile would wait for the same locks.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import time

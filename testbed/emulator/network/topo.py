@@ -6,8 +6,6 @@ class Campus(Topo):
         self.addLinks((r1, r2, {"delay": "5ms"}), (r1, self.addHost("h1")))
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import mininet.topo

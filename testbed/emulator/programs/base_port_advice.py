@@ -1,7 +1,5 @@
 """Proposes the lines that give a description the key `base_port`, for its user to paste."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Sequence

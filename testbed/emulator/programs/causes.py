@@ -4,8 +4,6 @@ Loss, a fault or a slow protocol can have the same effect, and that is a result.
 how sure it is.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress

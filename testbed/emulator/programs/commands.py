@@ -1,7 +1,5 @@
 """Runs commands on hosts beside their programs: to multicast, to join, to ask, and for good."""
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Callable, Sequence

@@ -9,8 +9,6 @@ source does, the source has had it since time 0. It also has a multicast that no
 sources are known to report their own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from random import Random

@@ -11,8 +11,6 @@ It watches the programs until the first multicast has reached another host. The 
     warning   a possible cause, for the user who waits
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any

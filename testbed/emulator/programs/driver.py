@@ -14,8 +14,6 @@ time for that host.
 Each node has a `NodeState`, whose table says how starts, faults and exits follow one another.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

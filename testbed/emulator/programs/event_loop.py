@@ -1,7 +1,5 @@
 """Waits for descriptors and for times, in the single thread of the driver."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from heapq import heappop, heappush
 from itertools import count

@@ -7,8 +7,6 @@ included. A program sees the files of the real machine, /tmp included, but it ha
 waits for one.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

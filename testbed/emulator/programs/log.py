@@ -1,7 +1,5 @@
 """The file with all that the program of one host has said."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 LOG_BYTES, TAIL_BYTES = 1_000_000, 50_000

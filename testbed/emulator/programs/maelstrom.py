@@ -8,8 +8,6 @@ The protocol is described in doc/protocol.md and doc/workloads.md of jepsen-io/m
 `broadcast`. Maelstrom's services, such as `seq-kv`, do not exist here.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections import deque

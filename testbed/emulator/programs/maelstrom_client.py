@@ -5,8 +5,6 @@ a timeout fails one `broadcast` or `read`, and the run goes on. Departure: Maels
 times. This client reads whenever the node may have a new value, so it sees each arrival.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import Any, NamedTuple

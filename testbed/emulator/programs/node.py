@@ -1,8 +1,6 @@
 """One program on one host: starts and ends it, reads its output, and decides whether it is
 ready."""
 
-from __future__ import annotations
-
 import json
 import os
 import random

@@ -5,8 +5,6 @@ gets a block of the ephemeral ports, from which the kernel numbers a socket that
 port. So a port alone names a host, also as the destination of a reply.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import cached_property
 

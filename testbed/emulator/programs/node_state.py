@@ -8,8 +8,6 @@ says whether an exit was asked for, and so what the driver must report:
                       RUNNING -> LEAVING -> LEFT -> DOWN    report nothing until the kill follows
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum, auto
 

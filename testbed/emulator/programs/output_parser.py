@@ -5,8 +5,6 @@ A program written for the testbed prints JSON: {"deliver": ID}, {"joined": HOST}
 All other lines are just log.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -5,8 +5,6 @@ port (raw(7)). The kernel drops the copies that do not fit, so a busy program co
 than a quiet one. A packet socket would also see departures, but takes milliseconds to close.
 """
 
-from __future__ import annotations
-
 import socket
 import struct
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ Not everything that a program knows is in its log. An answer is read like a log,
 patterns. What it repeats from the answer before is no news.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterable
 from select import EPOLLIN, EPOLLOUT, epoll

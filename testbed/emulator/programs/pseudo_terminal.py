@@ -9,8 +9,6 @@ The line reader of Node.js looks only at the output. On a terminal it would echo
 by letter, which takes 10 ms for each kB. So Node.js first loads a file that prevents this.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

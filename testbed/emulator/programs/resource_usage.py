@@ -3,8 +3,6 @@
 Every process of a host descends from the host's first process, which also adopts the orphans.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import time

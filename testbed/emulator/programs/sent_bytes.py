@@ -1,7 +1,5 @@
 """Counts the bytes that a host sends to the network while its program runs."""
 
-from __future__ import annotations
-
 import os
 
 ETHERNET_BYTES = 14

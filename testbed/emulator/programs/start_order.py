@@ -4,8 +4,6 @@ The first host starts alone, because the others may join it. Then a few start at
 program may be ready only when it has peers, so none holds the others back for long.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from testbed.emulator.programs.node import HostProgram

@@ -4,8 +4,6 @@ A message is one line of text. Both kinds are made in the network namespace of t
 `fileno` is readable when `receive` has something to do.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import Callable, Iterator, Sequence

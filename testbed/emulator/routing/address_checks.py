@@ -4,8 +4,6 @@ An address that the kernel cannot use is an error. Any other choice gets a warni
 may repair it later with its own routes, NAT or proxy ARP.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network

@@ -9,8 +9,6 @@ The routes are the shortest ones by the links' `igp_metric` (1 by default), as O
 They are static. Only IPv4 is configured.
 """
 
-from __future__ import annotations
-
 import heapq
 import itertools
 from collections.abc import Collection, Iterable, Iterator, Sequence

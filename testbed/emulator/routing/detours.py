@@ -7,8 +7,6 @@ A static path keeps its rules unless it has a link that is avoided. Rules change
 so at that moment a packet of such a path may take further hops.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import ExitStack

@@ -4,8 +4,6 @@ Static ARP is restored when the interface returns. A script's own routes are onl
 loses them too, so scripts add them again, or rely on a route with a higher metric.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable
 from contextlib import suppress

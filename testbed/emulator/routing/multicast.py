@@ -20,8 +20,6 @@ most as many copies as multicasts that arrived at the router during that time: s
 `resume`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from ipaddress import IPv4Address, IPv4Network

@@ -8,8 +8,6 @@ Other networks keep dynamic ARP, as in Mininet, which raises the table's limit f
 machine. A lab cannot, so their entries are reserved outside that limit.
 """
 
-from __future__ import annotations
-
 import math
 import socket
 import sys

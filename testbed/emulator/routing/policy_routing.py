@@ -5,8 +5,6 @@ differs from the router's main table, a rule selects such a table. A second rule
 packets. Without it they would fall through to the main table while their link is down.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from ipaddress import IPv4Network

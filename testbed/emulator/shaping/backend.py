@@ -7,8 +7,6 @@ its own access link. So it hits each packet once, whether the packet comes from 
 from the host's own.
 """
 
-from __future__ import annotations
-
 import abc
 import dataclasses
 from collections.abc import Iterator, Mapping, Sequence

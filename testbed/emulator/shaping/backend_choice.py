@@ -6,8 +6,6 @@ images) lack netem. netem comes before nfqueue, because it needs no process. nfq
 kernel with netfilter's queue. It is required where netem differs from the simulator.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 

@@ -5,8 +5,6 @@ passes frames between them by a bridge, where nftables can lose them. This backe
 Unlike nfqueue, it needs no netfilter, works between two switches, and impairs ARP and IPv6, too.
 """
 
-from __future__ import annotations
-
 import os
 from collections import Counter
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 It delays nothing. `testbed.emulator.hosts.skipping_process` holds each datagram for its delay.
 """
 
-from __future__ import annotations
-
 import warnings
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Sums the packets that a network's lossy links have dropped, by kind of link, for its manifest."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from typing import Any, NamedTuple
 

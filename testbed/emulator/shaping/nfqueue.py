@@ -18,8 +18,6 @@ there. The NetfilterQueue library is not used: it needs a compiler, and would sa
 most of the time per packet is spent in system calls.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import socket

@@ -11,8 +11,6 @@
 A network has one such process, because packets from all routers may share the rate of a link.
 """
 
-from __future__ import annotations
-
 import gc
 import json
 import pickle

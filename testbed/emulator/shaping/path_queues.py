@@ -11,8 +11,6 @@ packet that still waits for its sender's rate. So such a packet waits twice: for
 enters the first router, and then for the rest of its path.
 """
 
-from __future__ import annotations
-
 import pickle
 import socket
 import tempfile

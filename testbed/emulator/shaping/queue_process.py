@@ -18,8 +18,6 @@ The process ends when the socket is closed. The kernel then drops all packets fo
 because a lab that cannot impair its links must not pass packets.
 """
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import fcntl

@@ -1,7 +1,5 @@
 """Changes the impairments of a running network, so that no packet escapes them meanwhile."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 

@@ -1,8 +1,6 @@
 """The shaping of a live network: applies it, reads it back from the kernel, and counts its
 losses."""
 
-from __future__ import annotations
-
 import dataclasses
 import math
 from collections import Counter

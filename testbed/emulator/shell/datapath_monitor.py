@@ -6,8 +6,6 @@ change `net.core.rmem_default`. So the monitor enlarges the daemon's sockets, an
 drops. It also stops a script whose settings in the database have no effect.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import re

@@ -8,8 +8,6 @@ Where the kernel refuses an overlay, a write fails instead: for a plain user bef
 directly in a folder that has another mount below it, except /tmp.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -4,8 +4,6 @@ Only the kernel can evaluate every rule of nftables, iptables and ebtables. The 
 their impairments first, so a probe spoils the network for any other use.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import time

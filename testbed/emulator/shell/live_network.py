@@ -3,8 +3,6 @@
 It asks the kernel and the cables, never a node's shell, so the script may be busy meanwhile.
 """
 
-from __future__ import annotations
-
 import os
 from collections import defaultdict
 from collections.abc import Iterable, Iterator

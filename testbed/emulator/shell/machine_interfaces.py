@@ -3,8 +3,6 @@
 A lab has none of them. With a stand-in, the rest of the script's network works.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any

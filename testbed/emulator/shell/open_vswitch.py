@@ -4,8 +4,6 @@ The userspace datapath needs no kernel module and no root. The daemons end with 
 see the Open vSwitch of the machine.
 """
 
-from __future__ import annotations
-
 import ctypes
 import fcntl
 import os

@@ -4,8 +4,6 @@ A script gets its classes when it imports them, so this must be known before it 
 missed, the commands of Open vSwitch stop the script and name the remedy.
 """
 
-from __future__ import annotations
-
 import ast
 import os
 import re

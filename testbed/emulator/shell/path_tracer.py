@@ -4,8 +4,6 @@ The kernel of each node names the next hop, given the datagram's addresses and i
 From there the frame crosses links and bridges, up to the node that would answer the ARP request.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import ExitStack

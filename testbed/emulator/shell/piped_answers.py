@@ -3,8 +3,6 @@
 A script runs several times while it is read. So the answers are taken once, and given to each run.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import select

@@ -5,8 +5,6 @@ or while nothing in the lab runs. Short commands do not count, because a busy ma
 them, and the script would be cut off at another line.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

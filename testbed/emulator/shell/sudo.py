@@ -1,7 +1,5 @@
 """The `sudo` of a script's lab, whose user is root already. The options are those of sudo(8)."""
 
-from __future__ import annotations
-
 import os
 import pwd
 import shlex

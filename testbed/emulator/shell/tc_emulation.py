@@ -9,8 +9,6 @@ shows queues changes nothing: `tc_listing` adds the cable's options and counters
 Left out without netem: netem for only some packets, and what `netem_options` does not know.
 """
 
-from __future__ import annotations
-
 import functools
 import json
 import os

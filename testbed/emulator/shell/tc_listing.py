@@ -4,8 +4,6 @@ The format is that of iproute2 6.1 (tc/q_netem.c). Left out: the counters of cla
 that later versions print, and the rounding of some backlogs to `Kb`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The `Topo` classes of a file, and the arguments with which `mn --custom FILE` would make one."""
 
-from __future__ import annotations
-
 import argparse
 import inspect
 import re

@@ -3,8 +3,6 @@
 The file is imported, so its main program does not run, and neither do the classes of its nodes.
 """
 
-from __future__ import annotations
-
 import inspect
 import os
 import shlex

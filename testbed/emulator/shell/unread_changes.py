@@ -7,8 +7,6 @@ of a condition count, unless it depends only on values that the script never cha
 Left out: worker processes and programs that are running already, and `eval`.
 """
 
-from __future__ import annotations
-
 import argparse
 import ast
 import inspect

@@ -1,7 +1,5 @@
 """One claim of `[expect]`. The analysis needs it without `expectations`, which reads files."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, replace

@@ -9,8 +9,6 @@ A formula may replace a NUMBER. Each claim becomes a table of `[expect]`, which 
 checks.
 """
 
-from __future__ import annotations
-
 import re
 import warnings
 from collections.abc import Sequence

@@ -13,8 +13,6 @@
 `testbed.verdicts.bounds.thresholds` judges the runs by them.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator, Mapping

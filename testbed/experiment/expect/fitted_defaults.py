@@ -1,7 +1,5 @@
 """Fits an experiment's defaults to the user's claims, so that the runs can decide them."""
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Sequence
 from dataclasses import replace

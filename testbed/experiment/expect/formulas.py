@@ -3,8 +3,6 @@
 A formula is parsed with `ast`, and its tree is interpreted here. It is never evaluated as Python.
 """
 
-from __future__ import annotations
-
 import ast
 import math
 import operator

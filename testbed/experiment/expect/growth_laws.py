@@ -1,7 +1,5 @@
 """The laws of growth that a user can claim: their spellings, and the sizes that a verdict needs."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Collection

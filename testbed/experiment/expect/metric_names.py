@@ -1,7 +1,5 @@
 """Finds the metrics that a user has named, without importing the analysis."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Any

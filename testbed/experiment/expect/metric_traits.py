@@ -3,8 +3,6 @@
 `@metric` may declare each of them. This is the only place that derives them from a unit.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Collection

@@ -1,7 +1,5 @@
 """Compares the names of metrics by their words, and guesses which metric a wrong name means."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 from difflib import get_close_matches

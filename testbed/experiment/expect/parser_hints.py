@@ -3,8 +3,6 @@
 A sentence is never judged, because it leaves the metric or the limit to a guess.
 """
 
-from __future__ import annotations
-
 import re
 
 from testbed.experiment.expect import metric_names

@@ -1,7 +1,5 @@
 """Decides whether a claim depends on the length of a round, before and after the runs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from testbed.experiment.expect.metric_traits import Traits

@@ -1,7 +1,5 @@
 """Converts a number that a user has typed with a unit, such as 500 ms, to a metric's own unit."""
 
-from __future__ import annotations
-
 import re
 from decimal import Decimal
 

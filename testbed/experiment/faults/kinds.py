@@ -6,8 +6,6 @@ the drivers know how to do: `testbed.emulator.hosts.fault_injector` on hosts,
 kind, with an example.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, fields

@@ -3,8 +3,6 @@
 A mistake in a table is a `UsageError` of one line, before a network is built.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Mapping, Sequence

@@ -10,8 +10,6 @@ fixes both, their times in rounds are independent. Their loads are not, because 
 subnets of the nodes. So only claims rely on this; elsewhere, runs that share a draw are one sample.
 """
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Iterator, Sequence
 from itertools import chain, islice, pairwise

@@ -6,8 +6,6 @@ steps when they are due. A `State` knows which nodes are up and which can reach 
 players for hosts and for the simulator both use them.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace

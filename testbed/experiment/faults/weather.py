@@ -14,8 +14,6 @@ of it) or "r1>r0". Packets that are on a link when it changes are not affected. 
 says note, comment, remark or description is ignored.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import warnings

@@ -4,8 +4,6 @@ Only opened files are copied, so code that lists the copy of a folder may find f
 stored runs did. A fingerprint shows that, and gives away no name of a file.
 """
 
-from __future__ import annotations
-
 import glob
 import hashlib
 import os

@@ -5,8 +5,6 @@ plain value. Computed values are left out, because a time or a path would differ
 Within one process, they can be compared with their earlier hashes.
 """
 
-from __future__ import annotations
-
 import ast
 import hashlib
 import json

@@ -4,8 +4,6 @@ They have the parameters of all topologies. Each assumption about the data is a 
 stored with the network.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import warnings

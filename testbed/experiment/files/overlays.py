@@ -3,8 +3,6 @@
 Agents get the plain form of `agents.edge_list`. Each assumption is a `Notice`.
 """
 
-from __future__ import annotations
-
 import re
 import warnings
 from collections.abc import Iterator
@@ -13,6 +11,8 @@ from functools import lru_cache
 from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
+
+lazy import networkx as nx
 
 from agents import edge_list
 from agents.options import OptionError
@@ -75,8 +75,6 @@ def _read_cached(path: Path, _changed_ns: int, _reading: int) -> Overlay:
 def _report_size(path: Path, edges: list[tuple[str, str]]) -> None:
     """Issues a notice with the overlay's numbers of nodes, edges and components, so that the user
     can spot a misread file."""
-    import networkx as nx  # it takes 0.2 s, and few experiments have an overlay
-
     graph = nx.from_edgelist(edges)
     parts = nx.number_connected_components(graph)
     split = f", in {parts:,} disconnected components" if parts > 1 else ""

@@ -4,8 +4,6 @@ Both are made to be passed on. The rules hold for the files that the testbed fin
 for a protocol, network or experiment that the user names.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import stat

@@ -1,7 +1,5 @@
 """Parses Python source that the testbed inspects without running it."""
 
-from __future__ import annotations
-
 import ast
 import warnings
 

@@ -4,8 +4,6 @@ A file in the code page of one language is rejected, because a guess could be wr
 Files may be packed by gzip or xz.
 """
 
-from __future__ import annotations
-
 import gzip
 import io
 import json

@@ -5,8 +5,6 @@ refuses to print more than 4,300 digits, so an error message with the value woul
 error.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import tomllib

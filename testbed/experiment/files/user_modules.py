@@ -1,8 +1,6 @@
 """The user's own modules that a protocol imports. They are part of its code: they count for the
 hash in the manifest, and are read again after an edit. Installed libraries are left out."""
 
-from __future__ import annotations
-
 import ast
 import hashlib
 import importlib

@@ -6,8 +6,6 @@ batch, while each multicast draws its own source and targets. If no fault happen
 the runs of a batch may also take place one after another.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 from itertools import pairwise

@@ -4,8 +4,6 @@ A saturated run counts after its warm-up, when every host has the multicast. It 
 that a host forwards on its first copy, and an early phase with other targets.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -6,8 +6,6 @@ forever and only loss or randomly killed hosts delay them, if a protocol that st
 not stopped yet, or if simulated TCP is still transferring.
 """
 
-from __future__ import annotations
-
 from testbed.experiment.cells import Cell
 from testbed.experiment.faults import Fault
 from testbed.experiment.faults.kinds import GOODBYE_S, generate_lasting_steps, generate_leave_steps

@@ -5,8 +5,6 @@ each other's bursts, so that each run sees nearly independent loss. In the simul
 the links to itself.
 """
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Sequence
 from itertools import filterfalse

@@ -3,8 +3,6 @@
 A session is one emulated network with its agents, from start to shutdown.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any

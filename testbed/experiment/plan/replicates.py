@@ -4,8 +4,6 @@ Seeds and sources depend only on the experiment's seed, the cell and the repeat.
 same ones on hosts and in the simulator.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field

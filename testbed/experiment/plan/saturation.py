@@ -8,8 +8,6 @@ queue. More runs do not remove this initialization bias; only longer ones do. `d
 the rule, and `plan_runs` lengthens its runs to whole periods of the protocol's timers.
 """
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Callable
 from dataclasses import replace

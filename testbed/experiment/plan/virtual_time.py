@@ -5,8 +5,6 @@ keep time during a run, and nothing but the seed may decide what happens to a da
 queue limits are left out; `testbed.runner.emulation.neglected_limits` checks that afterwards.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Reasons why a run is voided: a text for people, and a cause that code can act on."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 LATE, FAILED, STOPPED, OTHER = "late", "failed", "stopped", "other"

@@ -5,8 +5,6 @@ child process drops these too, loads the protocol, and runs it for a few rounds.
 function counts only if the function is called, and an optional import does not count.
 """
 
-from __future__ import annotations
-
 import os
 import pickle
 import sys

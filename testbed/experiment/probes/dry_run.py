@@ -6,8 +6,6 @@ protocol may print, hang or change its globals. `timer_search.py`, `send_schedul
 `early_load.py` use the same group.
 """
 
-from __future__ import annotations
-
 import os
 import pickle
 import signal

@@ -4,8 +4,6 @@ All three are monotone in each link's amount. So only the extremes of a group of
 the N (N - 1) pairs need not be visited.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from functools import reduce

@@ -1,8 +1,6 @@
 """What the protocol of a cell declares: whether it stops by itself, and how long its nodes keep a
 multicast. A subclass inherits no declaration that its own code may have made untrue."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any

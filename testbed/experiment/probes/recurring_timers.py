@@ -3,8 +3,6 @@
 `timer_search.py` finds the timers before the runs. The manifest keeps them for the analysis.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Both tests remove chance: each round and timer begins with a known state of the 
 node without a schedule sends the same in every round, and any difference has a cause.
 """
 
-from __future__ import annotations
-
 import time
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence

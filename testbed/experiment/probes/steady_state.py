@@ -1,7 +1,5 @@
 """How soon the load of a saturated run is steady. Both the runners and the analysis need this."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from math import ceil, inf
 from typing import Any
@@ -9,6 +7,7 @@ from typing import Any
 from agents.large_messages import wire_bytes
 from testbed.experiment.settings import RunSettings
 from topologies.graph import Graph
+lazy from testbed.experiment.probes.path_ranges import DELAY_MS, compute_path_range
 
 MEMORYLESS_PROTOCOLS = ("push", "topology_aware", "subnet_first")
 """They draw new targets in each round, and have no timers."""
@@ -56,9 +55,4 @@ def compute_default_warm_up(graph: Graph, settings: RunSettings) -> int:
 
 
 def compute_longest_delay_s(graph: Graph) -> float:
-    from testbed.experiment.probes.path_ranges import (  # NumPy is slow to import
-        DELAY_MS,
-        compute_path_range,
-    )
-
     return compute_path_range(graph, DELAY_MS)[1] / 1e3

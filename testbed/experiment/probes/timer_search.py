@@ -6,8 +6,6 @@ a few retries from an endless series. `send_schedule.py` finds the schedules tha
 or firings, and the timers that change no send.
 """
 
-from __future__ import annotations
-
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence

@@ -7,8 +7,6 @@ runner treats a program as a protocol without messages, because it cannot see th
 and datagrams.
 """
 
-from __future__ import annotations
-
 import os
 from dataclasses import dataclass, make_dataclass
 from functools import cache

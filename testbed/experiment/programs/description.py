@@ -14,8 +14,6 @@ Without `multicast` and `tell`, the program gets just the id as a line. All word
 docs/reference/programs.md explains each key.
 """
 
-from __future__ import annotations
-
 import os
 import pwd
 import re

@@ -4,8 +4,6 @@ To load a protocol is to run its file. A program would then open its ports on th
 and might never return. So this reads the source first.
 """
 
-from __future__ import annotations
-
 import ast
 import builtins
 import json

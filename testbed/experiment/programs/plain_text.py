@@ -1,7 +1,5 @@
 """A program's output without the codes that are meant for a terminal (ECMA-48)."""
 
-from __future__ import annotations
-
 import re
 
 _ESCAPES = re.compile(

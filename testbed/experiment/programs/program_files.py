@@ -8,8 +8,6 @@ a folder above are sent too. A notice names the files that stay. Private files a
 environments always stay, see `testbed.experiment.files.private_files`.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Collection, Iterable, Iterator

@@ -1,14 +1,12 @@
 """The commands for gossip at Mininet's prompt. Their docstrings are their help."""
 
-from __future__ import annotations
-
 import importlib
 import re
 import shlex
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from agents.options import OptionError, suggest_names
 from testbed.errors import UsageError
@@ -19,9 +17,8 @@ from testbed.live.prompt import progress_tables
 from testbed.records import atomic_files, lab_boundary
 from topologies.formats.wiring import abbreviate_distinct_names
 from topologies.parameters.setting_names import parse_level_number
-
-if TYPE_CHECKING:
-    from testbed.live.gossip import Gossip, Spread
+lazy from testbed.live.gossip import Gossip, Spread
+lazy from testbed.live.link_losses import describe_drops
 
 NAMES = (
     *("gossip", "rumor", "watch", "loss", "kill", "restart", "partition", "heal"),
@@ -286,8 +283,6 @@ class GossipCommands:
         """Prints the loss and the overflows on the links of these routers, or else on all. Returns
         whether there are any."""
         _import_uninterrupted("pandas")
-        from testbed.live.link_losses import describe_drops
-
         if lines := describe_drops(self.mn, routers):
             self._print("\n".join(lines))
         return bool(lines)

@@ -1,7 +1,5 @@
 """Opens Mininet's command line on a network, in a lab, or runs a script that does."""
 
-from __future__ import annotations
-
 import os
 import sys
 import tempfile

@@ -4,8 +4,6 @@ A command that fails says why, and the network stays up. Lines that are pasted t
 commands, one after the other. Mininet's own gives all but the first to the first one's program.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import select

@@ -1,22 +1,17 @@
 """The prompt's tables of gossip: a rumor's spread and a detector's decisions round by round, and
 the load by level."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Iterator
 from itertools import chain, islice
-from typing import TYPE_CHECKING
+
+lazy import pandas as pd
 
 from topologies.formats.wiring import abbreviate_distinct_names
 from topologies.model.link_levels import group_routers_by_level
-
-if TYPE_CHECKING:
-    import pandas as pd
-
-    from testbed.live.gossip import Gossip, Spread
-    from topologies.graph import Graph
+lazy from testbed.live.gossip import Gossip, Spread
+lazy from topologies.graph import Graph
 
 _COLUMNS = 8
 """The most subnets that get a column each."""

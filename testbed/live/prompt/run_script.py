@@ -3,8 +3,6 @@
 A file that only defines a `Topo` gets a command line on it.
 """
 
-from __future__ import annotations
-
 import signal
 import sys
 import threading

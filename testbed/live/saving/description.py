@@ -4,8 +4,6 @@ A network that Mininet has built is read as `testbed run` reads a script. Links 
 faults, and no part of the description.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

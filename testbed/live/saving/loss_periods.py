@@ -1,7 +1,5 @@
 """Counts the drops of a running network's lossy links in consecutive periods, for saved runs."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """One run of live gossip, as the data from which `testbed.live.saving.writer` makes its rows."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Decides which stretch of a live run is stored, as which kind of run, and whether it is void."""
 
-from __future__ import annotations
-
 import itertools
 import time
 import warnings

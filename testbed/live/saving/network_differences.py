@@ -4,8 +4,6 @@ The names become parameters of the cells, so that a row says `subnets = 4`, or
 `impaired_links = r0-r1 loss_ratio=0.3`.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Sequence

@@ -6,8 +6,6 @@ run directory is used, or when the program ends. Until then, the directory has n
 or plots. After a kill, its readers compute them.
 """
 
-from __future__ import annotations
-
 import atexit
 import ctypes
 import multiprocessing

@@ -4,8 +4,6 @@ A fault names only the round in which it happened, so that the repeats of a scri
 timeline has the exact times.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, replace

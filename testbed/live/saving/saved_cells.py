@@ -4,8 +4,6 @@ Tables, plots and claims tell cells apart by their settings. If a script varies 
 no setting, such as the loss of a link in its `Topo`, that becomes a parameter of the topology.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections import defaultdict

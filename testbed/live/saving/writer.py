@@ -4,8 +4,6 @@ The directory itself is the only state, so the saves may come from several labs.
 its seed and its start. If it has gone on since it was saved, its rows are replaced.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -7,8 +7,6 @@ repeat lost packets. That does not invalidate the test: the losses in excess of 
 martingale, so large deviations are just as rare.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import scipy

@@ -1,7 +1,5 @@
 """Counts the datagrams that agents sent and read, from the records of their traces."""
 
-from __future__ import annotations
-
 import time
 from typing import Any
 

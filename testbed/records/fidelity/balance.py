@@ -1,7 +1,5 @@
 """Compares the datagrams that arrived at a place with those that left it."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 

@@ -15,8 +15,6 @@ other host, each router a copy for each side with members, and the bridge of ano
 for each host. `testbed.records.fidelity.multicast_reach` says how many copies there must be.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
 from testbed.records.fidelity import multicast_reach

@@ -6,8 +6,6 @@ link is down. All other events count, at this node and at all others. So a run i
 the machine cannot keep up.
 """
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple

@@ -14,8 +14,6 @@ pressure and steal are reported, but they void nothing: on the reference machine
 distinguish good runs from bad ones, while lateness did.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ A reason is stored as one text, in checkpoints and in `health.json`. The separat
 of the stored format, and only this module knows it.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 _SEPARATOR = "; the remedy is "

@@ -4,8 +4,6 @@ Each count covers the time since the previous one, because different losses may 
 `testbed.records.fidelity.conservation.unplanned_losses` says which losses count.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from testbed.experiment.plan.void_reasons import summarize_errors

@@ -1,7 +1,5 @@
 """Finds deliveries of multicasts that nobody sent. No node can tell: only the source knows."""
 
-from __future__ import annotations
-
 import numpy as np
 import pandas as pd
 from numpy.typing import NDArray

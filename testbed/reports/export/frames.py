@@ -1,7 +1,5 @@
 """Summaries and verdicts as tidy DataFrames: a row for each observation, a value in each field."""
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Mapping, Sequence

@@ -6,20 +6,20 @@ does not hold, but has no part in the exit status, is skipped. A claim whose tit
 is a test of its own: an error if the user asked for it, and otherwise skipped.
 """
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 from xml.etree import ElementTree
 
 from testbed.records import atomic_files
-
-if TYPE_CHECKING:
-    from testbed.reports.terminal.outcome import Outcome
-    from testbed.verdicts.claim_standing import Standing
+lazy from testbed.reports.terminal.outcome import Outcome
+lazy from testbed.summary.answer import standing_lines
+lazy from testbed.summary.expect import claim_text, user_claims
+lazy from testbed.summary.rows import wording
+lazy from testbed.verdicts.claim_standing import Standing
+lazy from testbed.verdicts.verdict import BOUND, NOT_RUN, REFUTED
 
 WORDS = {"refuted": "failure", "inconclusive": "error", "not run": "skipped"}
 """The elements of JUnit for verdicts that do not hold."""
@@ -58,11 +58,6 @@ def write(
     `claims` has the standing of each claim of a validation, with its exit status.
     """
     # These load numpy, which `begin` must not wait for.
-    from testbed.summary.answer import standing_lines
-    from testbed.summary.expect import claim_text, user_claims
-    from testbed.summary.rows import wording
-    from testbed.verdicts.verdict import BOUND, NOT_RUN, REFUTED
-
     rows, cases = outcome.verdicts, []
     for place, row in enumerate(rows):
         element, reasons = WORDS.get(row.verdict, _PASSED), "; ".join(row.reasons)

@@ -4,8 +4,6 @@ The mean of a column over a cell's rows is the mean in the table. So a void run 
 time that a run never reached is `inf`: an empty field would hide the failure.
 """
 
-from __future__ import annotations
-
 import math
 import warnings
 from collections import Counter

@@ -4,8 +4,6 @@ Each metric has its own name and unit, as in `Result.cells`: seconds and bytes, 
 shows ms and kB. The terminal's marks, such as `*` and `>`, become a column of notes.
 """
 
-from __future__ import annotations
-
 import csv
 import io
 import math

@@ -3,8 +3,6 @@
 A file has all cells, also if the terminal shows only some.
 """
 
-from __future__ import annotations
-
 import io
 from collections.abc import Iterator, Sequence
 from pathlib import Path

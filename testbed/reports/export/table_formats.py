@@ -4,8 +4,6 @@ A document is a list of tables and paragraphs. All their texts are escaped, so a
 becomes markup.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 

@@ -3,8 +3,6 @@
 matplotlib would add some seconds to each validation, and its text would be tiny at this size.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@
 where there is no pandas.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_right
 from collections.abc import Sequence

@@ -7,8 +7,6 @@ shows one of those. Of a stream it shows the first multicast. Times are in round
 which the source sends.
 """
 
-from __future__ import annotations
-
 import math
 from cmath import rect
 from collections.abc import Mapping, Sequence

@@ -4,8 +4,6 @@ It shows the first two epidemics of a run beside each other on one clock: the ne
 page, and below it how many hosts have the multicast.
 """
 
-from __future__ import annotations
-
 import io
 from collections.abc import Sequence
 from pathlib import Path

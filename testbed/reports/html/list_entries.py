@@ -1,7 +1,5 @@
 """The rows in the list of `testbed open`. They are read from manifests, without any table."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shlex

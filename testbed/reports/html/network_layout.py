@@ -4,8 +4,6 @@ A subnet is a block of dots, one for each host in the order of their numbers. It
 above it, and the routers of each level in one row. The layout depends on the graph alone.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, field
 

@@ -5,8 +5,6 @@ All text is escaped, whatever its source. The page's own security policy forbids
 anything, and to run any script except its own.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import io

@@ -4,8 +4,6 @@ The page lists all runs with their headlines. A click on a run opens its report,
 can be compared. The page asks the server now and then how far the runs have got that go on.
 """
 
-from __future__ import annotations
-
 import json
 import secrets
 import threading
@@ -23,6 +21,9 @@ from testbed.errors import TestbedError, UsageError
 from testbed.records import listing, run_directory, unfinished
 from testbed.reports.html import list_entries, rendering
 from testbed.reports.html.list_entries import Entry
+lazy from testbed.reports import compared_results, html, redraw
+lazy from testbed.reports.html import content
+lazy from testbed.reports.terminal import text_tables
 
 LOOPBACK = "127.0.0.1"
 ANSWER_S = 1.0
@@ -99,8 +100,6 @@ class ResultsServer(ThreadingHTTPServer):
 
     def _compute_headline(self, run_dir: Path) -> str:
         """Computes and stores the headline of a run that an older version made."""
-        from testbed.reports.html import content
-
         try:
             with self.reading:
                 headline = content.load_content(run_dir)[0].headline
@@ -145,9 +144,6 @@ class ResultsServer(ThreadingHTTPServer):
 
     def _render_comparison(self, chosen: list[Entry]) -> str:
         """Returns the page that compares the newer of two results with the older."""
-        from testbed.reports import compared_results, html
-        from testbed.reports.terminal import text_tables
-
         chosen = sorted(chosen, key=lambda each: each.order)
         paths = [run_directory.find(str(self.folder / each.path), self.folder) for each in chosen]
         with self.reading:
@@ -160,16 +156,12 @@ def _render_version(run_dir: Path, home: str, _files: object) -> str:
 
     A stored `report.html` is never served: it may be outdated, or have a stranger's scripts.
     """
-    from testbed.reports import html
-
     return html.text(run_dir, home=home)
 
 
 def _describe_files(run_dir: Path) -> frozenset[tuple[Path, int, int]]:
     """Returns the path, size and time of change of each file that a result's report may show. Those
     of a validation's experiments are outside its own directory."""
-    from testbed.reports import redraw
-
     folders = {run_dir}
     if not (run_dir / run_directory.SWEEP).is_file():
         folders.update(redraw.list_judged_directories(run_dir))

@@ -3,8 +3,6 @@
 pyplot is not used, so the program's backend stays as it is.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial

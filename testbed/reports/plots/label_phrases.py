@@ -1,7 +1,5 @@
 """Finds the phrases that a user's label stands for: `loss_ratio=0.2` is `loss 20%` in a legend."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any

@@ -5,8 +5,6 @@ resemble hops (stress majorization [Gansner, Koren, North 2004]). The same graph
 y grows downwards.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass

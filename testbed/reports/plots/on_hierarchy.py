@@ -1,7 +1,5 @@
 """Draws another plot for the lossy hierarchy of a validation."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from matplotlib.figure import Figure

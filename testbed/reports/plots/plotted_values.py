@@ -1,7 +1,5 @@
 """The numbers of a figure, for the CSV file beside it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Any
 from weakref import WeakKeyDictionary

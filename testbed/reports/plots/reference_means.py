@@ -1,8 +1,6 @@
 """Means of the reference's epidemics. A run stores them, so that its plots can be drawn again
 without drawing the epidemics again."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

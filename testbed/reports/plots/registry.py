@@ -1,8 +1,6 @@
 """Finds the plots, draws those for which the runs have
 data, and saves them."""
 
-from __future__ import annotations
-
 import importlib
 import shutil
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -11,7 +9,10 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from types import ModuleType
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
+
+lazy import pandas as pd
+lazy from matplotlib.figure import Figure
 
 from agents.options import suggest_names
 from testbed.analysis.queries import host_clock
@@ -20,12 +21,12 @@ from testbed.experiment import plugin_modules
 from testbed.experiment.files import spreadsheet
 from testbed.records.tables import RunTables
 from testbed.reports.plots.view import BOX, FORMATS, OVERVIEW, WITH_HUE, View, make_file_name, names
+lazy from testbed.reports.plots import label_phrases, plotted_values, scope
+lazy from testbed.reports.plots.style import renaming, theme
+lazy from testbed.reports.plots.style.theme import Begun
 
-if TYPE_CHECKING:
-    import pandas as pd
-    from matplotlib.figure import Figure
-
-    from testbed.reports.plots.style.theme import Begun
+type Figures = Mapping[str, Figure]
+"""As an alias, it does not import matplotlib when a class is defined."""
 
 
 class PendingPlot(NamedTuple):
@@ -35,7 +36,7 @@ class PendingPlot(NamedTuple):
     module: ModuleType
     shown: Sequence[RunTables]
     """The tables of the run directories that the plot shows."""
-    figures: Mapping[str, Figure]
+    figures: Figures
     """The plot's figures, by the suffix for each one's file name. The suffix of a single figure is
     ""."""
 
@@ -111,8 +112,6 @@ def _name_plot(name: str, view: View, *, is_unique: bool) -> str:
 
 def _copy_plot(path: Path, stem: str, formats: Sequence[str]) -> None:
     """Copies a saved plot's images, data and caption to another name."""
-    from testbed.reports.plots.style import theme
-
     for ending in (*formats, "csv", "txt"):
         if (file := path.with_suffix(f".{ending}")).exists():
             theme.write_atomically(file.with_stem(stem), partial(shutil.copyfile, file))
@@ -128,9 +127,6 @@ def sketches(
     for `draw`. Raises `UsageError` before the first plot if a label of `view` renames nothing."""
     plots: Iterable[PendingPlot] = _draw_in_memory(tables, chosen, of, view)
     if view and view.labels:
-        from testbed.reports.plots import label_phrases
-        from testbed.reports.plots.style import renaming
-
         with renaming.apply_labels(label_phrases.find_label_phrases(view.labels, tables)):
             plots = [*plots]
     yield from plots
@@ -142,9 +138,6 @@ def _draw_in_memory(
     of: Mapping[str, Collection[str]] | None,
     view: View | None,
 ) -> Iterator[PendingPlot]:
-    from testbed.reports.plots import scope
-    from testbed.reports.plots.style import theme
-
     modules = {name: load(name) for name in chosen} or every()
     for name, module in modules.items():
         experiments = {name for claim in module.CLAIMS for name in (of or {}).get(claim, ())}
@@ -199,9 +192,6 @@ def write(
     starts the task that renders a figure's last format. With `background.in_background`, a second
     processor does that task; by default, the formats are rendered one after another.
     """
-    from testbed.reports.plots import plotted_values
-    from testbed.reports.plots.style import theme
-
     paths = {}
     size_suffix = f"_{theme.paper_size()}" if theme.paper_size() else ""
     for name, module, shown_tables, figures in sketched:

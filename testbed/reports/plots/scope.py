@@ -1,7 +1,5 @@
 """Says which runs a plot shows: the user's filter, and the settings that the user changed."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Chooses the runs of a special plot by their `Conditions`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Sequence
 
 import pandas as pd

@@ -1,7 +1,5 @@
 """What a user may choose of a plot. This module loads no matplotlib."""
 
-from __future__ import annotations
-
 import re
 import zlib
 from collections.abc import Sequence
@@ -11,6 +9,7 @@ from pathlib import Path
 from testbed.errors import UsageError
 from testbed.experiment import plugin_modules
 from testbed.spelling import choose_spelling, spell_option
+lazy from testbed.analysis import metrics
 
 OVERVIEW = "overview"
 """The name of the general plot."""
@@ -128,8 +127,6 @@ class View:
 
     def _suggest_command(self) -> str:
         """Returns the command of the general plot, with a setting that was given as y as hue."""
-        from testbed.analysis import metrics
-
         settings = [name for name in self.y if name not in metrics.names()]
         roles = [("x", self.x or "SETTING"), *(("y", n) for n in self.y if n not in settings)]
         roles.append(("hue", self.hue or next(iter(settings), "SETTING")))

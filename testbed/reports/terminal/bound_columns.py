@@ -1,7 +1,5 @@
 """The means of the metrics that have a bound, for the table and for a single cell."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 

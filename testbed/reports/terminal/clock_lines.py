@@ -1,7 +1,5 @@
 """The lines in which a result says that its hosts skipped idle time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from decimal import ROUND_CEILING, Context
 from typing import Any

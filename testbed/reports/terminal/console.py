@@ -1,7 +1,5 @@
 """The terminal, for text that may contain users' names and paths."""
 
-from __future__ import annotations
-
 import os
 
 from rich.console import Console

@@ -4,8 +4,6 @@ Each cell is a row. Each measure has its mean, and its factor against the baseli
 with a row for the change from its first cell to its last.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from operator import methodcaller

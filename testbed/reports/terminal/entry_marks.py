@@ -1,7 +1,5 @@
 """An entry of a table, and the signs that mark a time which some runs did not reach."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Lays out the results of `testbed validate limits` for a terminal of 80 columns."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 

@@ -5,8 +5,6 @@ start. When all hosts have it, another multicast follows. Below the curve are th
 router and the number of judged runs. If standard error is not a terminal, nothing is shown.
 """
 
-from __future__ import annotations
-
 import math
 import sys
 import time

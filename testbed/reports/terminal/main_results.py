@@ -4,8 +4,6 @@ They are data for the terminal, the HTML report and the published pages. The fig
 protocols' code, emulated if possible, and never from a model or from unreliable runs.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The result of a command: verdicts, a summary, the health of the runs, and the run directory."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator, Mapping, Sequence

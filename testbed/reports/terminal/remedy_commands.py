@@ -1,7 +1,5 @@
 """Writes the command that would decide an open claim, for a stored result."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import warnings

@@ -1,7 +1,5 @@
 """The verdicts on the claims that the experiment of a run directory names."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Lays out a validation's summary for a terminal of 80 columns and 32 lines."""
 
-from __future__ import annotations
-
 import shlex
 import shutil
 from collections.abc import Iterator, Sequence

@@ -4,8 +4,6 @@ Signs in the entries, such as `-` and `>`, have fixed meanings. Any other caveat
 the columns that it is about. Caveats on the same columns share a mark.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace

@@ -4,8 +4,6 @@ If it is too wide, its heads wrap first. Then the columns move closer, then the 
 get lines of their own, and then the measures go into several blocks. No number is ever broken.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import product

@@ -1,7 +1,5 @@
 """Formats results as the columns of tables: a row for each cell, with its name and mean values."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Collection, Mapping, Sequence

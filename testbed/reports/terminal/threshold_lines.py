@@ -4,8 +4,6 @@ push  no loss   open     met by 20 of 20 runs, but 59 are needed
 push  40% loss  refuted  met by 14 of 20 runs
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace

@@ -5,8 +5,6 @@ emulation, simulation or a model. Partly tested, refuted and open claims follow,
 relation of each claim to the lecture.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ The terminal, the HTML report and the published pages all show this record. It n
 verdicts and the manifest, so a stored validation has the same summary as a new one.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -9,8 +9,6 @@ Mean rounds to all <= 12, at 40% loss
   topology_aware  holds    5.6±0.7
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from contextlib import suppress

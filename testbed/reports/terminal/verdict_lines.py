@@ -1,7 +1,5 @@
 """The few lines on an experiment's health and claims. `--details` prints tables in their place."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 

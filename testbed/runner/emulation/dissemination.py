@@ -5,8 +5,6 @@ node will come back, `linger_rounds` have passed, and a protocol that stops by i
 At the latest, it ends at its time limit, the `Horizon`.
 """
 
-from __future__ import annotations
-
 import time
 from collections import deque
 from collections.abc import Callable

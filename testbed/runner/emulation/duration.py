@@ -1,7 +1,5 @@
 """Estimates how long the cells of an experiment take on emulated hosts."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from math import inf, log, log1p
 

@@ -5,8 +5,6 @@ is *quiet* if no agent has anything left to send, and every message in flight ha
 arrive.
 """
 
-from __future__ import annotations
-
 from agents.runtime.activity import SPACING_NS
 from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session

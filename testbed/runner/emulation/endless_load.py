@@ -5,8 +5,6 @@ says nothing about the protocol. In the simulator, the clock of such a run never
 run is simulated once, to distinguish it from a run that merely sends many messages.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from inspect import signature
 
@@ -21,6 +19,8 @@ from testbed.experiment.plan.void_reasons import FAILED, VoidReason
 from testbed.experiment.programs import catalog
 from testbed.simulator.sandbox import captured_output
 from testbed.simulator.sandbox.watchdog import time_limit
+lazy from testbed.simulator.events.engine import Simulation, StandstillError
+lazy from testbed.simulator.events.unicast_paths import Network
 
 BUSY_SENDS_PER_ROUND = 5
 """A run is simulated if a host has sent more than this many messages a round. An endless exchange
@@ -63,9 +63,6 @@ def _is_users_protocol_in_real_time(replicate: Replicate) -> bool:
 def _does_simulation_stall(replicate: Replicate) -> bool:
     """Simulates a run without its faults, and returns whether endless events at one instant keep
     the clock from advancing."""
-    from testbed.simulator.events.engine import Simulation, StandstillError  # rarely needed
-    from testbed.simulator.events.unicast_paths import Network
-
     order, network = replicate.order, Network(replicate.cell.graph())
     arguments = order._arguments(signature(Simulation).parameters)
     arguments["sources"] = order.sources if order.messages else []

@@ -5,8 +5,6 @@ counters. They are read in steps of equal length. Every measurement lasts a whol
 so a heartbeat whose period divides the step cancels exactly.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 

@@ -4,8 +4,6 @@ A run is *late* if its agents or links fell too far behind their schedule; that 
 Whether a run is repeated depends on its lateness, never on its result.
 """
 
-from __future__ import annotations
-
 import pandas as pd
 
 from testbed.records.fidelity import health

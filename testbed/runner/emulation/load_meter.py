@@ -4,8 +4,6 @@ The packets of agents carry their run number, so each run is counted separately.
 external program do not, so its runs are counted together, as one batch.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Iterator, Sequence

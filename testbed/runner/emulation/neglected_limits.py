@@ -5,8 +5,6 @@ decides whether that matters. Each run is assumed to have the links to itself, a
 time on links with limits.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import asdict, replace
 from typing import Any

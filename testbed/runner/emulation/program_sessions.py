@@ -5,8 +5,6 @@ none of its output on a terminal matches the patterns in its description, it get
 with a pipe.
 """
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Callable, Sequence
 from contextlib import suppress

@@ -1,8 +1,6 @@
 """Compares runs on hosts with their replays in the simulator, host by host, for the claim
 `twins`."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from math import inf, nan

@@ -12,8 +12,6 @@ In real time, the retry depends on the cell:
 - For streams with a fixed round length, only the late batches are repeated.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import count

@@ -8,8 +8,6 @@ Because run numbers are fixed in advance, a finished cell never waits in memory 
 network. A retried cell gets numbers above all planned ones.
 """
 
-from __future__ import annotations
-
 import importlib
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial

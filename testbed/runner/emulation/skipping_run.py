@@ -4,8 +4,6 @@ Each decision is taken at the same instant as in `testbed.runner.simulation.work
 hosts and simulator have the same records.
 """
 
-from __future__ import annotations
-
 from math import inf
 
 from testbed.emulator.hosts.fault_injector import FaultInjector

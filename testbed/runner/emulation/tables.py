@@ -1,7 +1,5 @@
 """Collects the results of emulated runs, with the events from the traces of their agents."""
 
-from __future__ import annotations
-
 import itertools
 from collections import Counter
 from dataclasses import dataclass, field

@@ -10,8 +10,6 @@ counters are read while the runs go on: the core usually in each round, and the 
 often.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Iterator, Sequence

@@ -13,8 +13,6 @@ paramiko logs in. If it cannot, OpenSSH is tried, and its error is reported if i
 OpenSSH succeeds, it is tried first for that machine from then on.
 """
 
-from __future__ import annotations
-
 import getpass
 import json
 import logging

@@ -5,8 +5,6 @@ and further commands of ssh share that connection. paramiko cannot do so. Theref
 starts a process of ssh for each command on such a machine.
 """
 
-from __future__ import annotations
-
 import socket
 import subprocess
 import tempfile

@@ -8,8 +8,6 @@ Dask is an optional dependency (the extra `cluster`). It is imported only when a
 asked for.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import shlex
@@ -29,6 +27,7 @@ from testbed.records import provenance
 from testbed.runner.remote import dask_worker, job_archive
 from testbed.runner.remote.job import Job
 from testbed.runner.workers.process_pool import Answer, Pool
+lazy from testbed.runner.remote.connection import connect
 
 CONNECT_S = 10
 EXAMINE_S = 60
@@ -138,7 +137,6 @@ def _start_workers(names: Sequence[str], simulated: bool) -> Iterator[ClusterWor
     context. They listen only on loopback, and accept only connections with a temporary key, because
     other users of these machines could otherwise run code on them."""
     from testbed.runner.remote import machines, tunnel
-    from testbed.runner.remote.connection import connect
 
     option = spelling.spell_option("remote", ",".join(names))
     dask = _import_dask(option)

@@ -3,8 +3,6 @@
 Each job runs in a process of its own. The reason is that a lab is forked, and a worker has threads.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import platform
@@ -18,6 +16,7 @@ from typing import Any
 from testbed.emulator import lab
 from testbed.records import provenance
 from testbed.runner.remote import fork_server
+lazy from testbed.emulator.shaping import backend_choice
 
 LAB = "lab"
 """A Dask resource. Each worker has one of it, so it runs one lab at a time."""
@@ -68,8 +67,6 @@ def perform(data: bytes) -> dict[str, Any]:
 def describe_machine() -> dict[str, Any]:
     """Returns the kernel, Python version and shaping backends, on which runs on hosts depend. An
     ordinary user can test the backends only in a lab."""
-    from testbed.emulator.shaping import backend_choice
-
     return {
         "kernel": platform.release(),
         "python": platform.python_version(),

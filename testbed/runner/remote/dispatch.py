@@ -5,8 +5,6 @@ again, and continues to read the job's log where it stopped. It checks the hash 
 before the rename that completes the copy. Only then does it remove the remote directory.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

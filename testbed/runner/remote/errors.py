@@ -1,7 +1,5 @@
 """Errors of remote machines. Each message begins with the machine's name."""
 
-from __future__ import annotations
-
 from testbed.errors import TestbedError
 
 

@@ -5,8 +5,6 @@ them once, and then forks a process for each job. It reads the folder of each jo
 input, and answers with the job's exit status. It ends with the worker, and so does its job.
 """
 
-from __future__ import annotations
-
 import gc
 import json
 import os

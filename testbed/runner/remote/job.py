@@ -10,8 +10,6 @@ standard input open. So does a job with `--tied`.
 A job that is started again in the same folder continues after its last finished cell.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import pickle
@@ -27,6 +25,7 @@ from testbed.experiment import Experiment
 from testbed.experiment.sources import FOLDER
 from testbed.progress import RemoteProgress
 from testbed.records import unfinished
+lazy from testbed.runner import emulation, simulation
 
 FILE = "job.pickle"
 
@@ -61,8 +60,6 @@ def _run_job(folder: Path) -> Path:
     job: Job = pickle.loads((folder / FILE).read_bytes())
     if not job.simulated and (problem := lab.problem()):
         raise TestbedError(problem)
-    from testbed.runner import emulation, simulation  # they load pandas
-
     sys.argv = list(job.command)
     if job.experiment.sources.opened and (folder / FOLDER).is_dir():
         os.chdir(folder / FOLDER)  # a protocol may open its data by a relative path

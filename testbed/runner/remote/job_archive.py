@@ -4,8 +4,6 @@ The files of the user's own protocols are sent with the experiment. The remote c
 soon, so the manifest of the run gets the original paths again.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

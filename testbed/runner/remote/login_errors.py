@@ -1,7 +1,5 @@
 """Says why a login failed, and what helps. The patterns are messages of OpenSSH's ssh."""
 
-from __future__ import annotations
-
 import re
 import shlex
 

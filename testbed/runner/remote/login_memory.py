@@ -5,8 +5,6 @@ later (`PerSourcePenalties`), or by fail2ban. The file is apart from the list of
 older versions read, too.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 

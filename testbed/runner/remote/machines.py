@@ -4,8 +4,6 @@ lists them.
 The file has no secrets, because ssh and its agent keep the keys.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import asdict, dataclass

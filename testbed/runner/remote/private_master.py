@@ -4,8 +4,6 @@ patterns among the known hosts, and whatever else ssh_config(5) allows.
 ssh becomes the master of a connection that only this process shares. It asks no questions.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import tempfile

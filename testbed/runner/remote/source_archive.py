@@ -3,8 +3,6 @@
 A wheel has the files of the clone's own folder in `testbed/clone/` (setup.py puts them there).
 """
 
-from __future__ import annotations
-
 import io
 import tarfile
 from collections.abc import Iterator

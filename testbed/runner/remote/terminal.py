@@ -1,7 +1,5 @@
 """Runs a command on a remote machine, and shows its output in the user's terminal."""
 
-from __future__ import annotations
-
 import os
 import select
 import shutil

@@ -2,8 +2,6 @@
 other machines cannot connect to these ports.
 """
 
-from __future__ import annotations
-
 import select
 import socket
 import threading

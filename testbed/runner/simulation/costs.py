@@ -1,7 +1,5 @@
 """Estimates the time and the memory that the event engine needs for a cell."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from agents import large_messages

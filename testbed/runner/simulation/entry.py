@@ -5,8 +5,6 @@ network is simulated. Metrics, claims and plots see a difference only in the man
 No lab is needed.
 """
 
-from __future__ import annotations
-
 import secrets
 from contextlib import redirect_stdout
 from pathlib import Path

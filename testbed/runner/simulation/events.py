@@ -4,8 +4,6 @@ Batches of runs do not depend on each other, so several processes may simulate t
 written in the order of the batches, and the tables are the same with any number of processes.
 """
 
-from __future__ import annotations
-
 import gc
 import time
 from collections.abc import Iterator, Sequence

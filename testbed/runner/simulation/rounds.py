@@ -8,8 +8,6 @@ run directory is thin: it has the metrics of each run, but no events. Settings t
 model are refused, because the result would belong to another experiment.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from itertools import count

@@ -7,8 +7,6 @@ This is a guess from pickled globals and closures, and no such guess can be comp
 cases: the remedy for other state is to move it into the protocol's object.
 """
 
-from __future__ import annotations
-
 import inspect
 import io
 import pickle

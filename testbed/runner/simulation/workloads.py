@@ -4,8 +4,6 @@ On hosts, several multicasts spread at the same time. Here they are simulated on
 because they do not affect each other. Each has its own counts at the routers.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

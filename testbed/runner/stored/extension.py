@@ -6,8 +6,6 @@ changed settings of `[run]` are rejected, because the old and the new runs are a
 `testbed.records.merging` joins their tables.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re

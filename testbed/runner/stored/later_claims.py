@@ -6,8 +6,6 @@ length, and adds repeats and measurements of a program's load. If the stored run
 usual checks leave the claim open.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from contextlib import suppress

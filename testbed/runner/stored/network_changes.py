@@ -1,7 +1,5 @@
 """Finds and words the differences between the networks of a command and of a stored result."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple

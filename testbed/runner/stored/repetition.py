@@ -1,7 +1,5 @@
 """Stores what reproduces a result: its arguments, its command lines and the user's files."""
 
-from __future__ import annotations
-
 import fnmatch
 import os
 import stat

@@ -3,8 +3,6 @@
 The user's code may write files, so it does not run inside a stored result.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

@@ -4,13 +4,11 @@ Nothing is written. In each function, `metrics` and `expect` replace the stored 
 unless they are empty.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from testbed import claims, spelling
 from testbed.claims.rules.real_time import is_real_time_copy
@@ -26,9 +24,7 @@ from testbed.summary.effects import chosen_metrics
 from testbed.summary.rows import wording
 from testbed.verdicts.upgrade import read_stored_verdicts
 from testbed.verdicts.verdict import BOUND
-
-if TYPE_CHECKING:
-    from testbed.runner.sweep import Sweep
+lazy from testbed.runner.sweep import Sweep
 
 _CORRECTED = "An older version stored different verdicts; these replace them."
 
@@ -74,8 +70,6 @@ def adapt_to_script(outcome: Outcome, script: Mapping[str, Any] | None) -> Outco
 
 def read_sweep(folder: Path, metrics: Sequence[str], expect: Sequence[str]) -> Sweep:
     """Returns the outcome of a sweep's finished trials."""
-    from testbed.runner.sweep import Sweep  # slow, because it imports the emulator
-
     trials = sweep_trials.load(folder, metrics)
     tables = later_claims.apply_claims(folder, [each.tables for each in trials], expect)
     sweep = Sweep.from_trials(

@@ -7,8 +7,6 @@ it takes the values that "auto" has chosen. `testbed.runner.stored.extension` as
 experiment.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

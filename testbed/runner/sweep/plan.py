@@ -6,8 +6,6 @@ and, on hosts, from the same kernel. Otherwise, or if the format of run director
 unfinished sweep is refused. A finished one stays, and the new folder's name gets a number.
 """
 
-from __future__ import annotations
-
 import fcntl
 import glob
 import hashlib

@@ -6,8 +6,6 @@ includes both ends. Random points are a Latin hypercube (scipy.stats.qmc), so th
 axis evenly, even if they are few.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import math

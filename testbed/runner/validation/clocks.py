@@ -1,7 +1,5 @@
 """The clock of a validation: whether its hosts skip idle time, and the check in real time."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 from dataclasses import asdict, replace

@@ -5,8 +5,6 @@ registered parts of the family, so the other findings can hardly change that ver
 enlarge the family, a check may fail at a second look, and later runs may disagree with real time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path

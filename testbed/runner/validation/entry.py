@@ -1,8 +1,6 @@
 """Judges claims: runs the experiments that they need, applies their decision rules, and draws their
 plots."""
 
-from __future__ import annotations
-
 import sys
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence

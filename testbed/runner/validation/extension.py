@@ -3,8 +3,6 @@
 `testbed.verdicts.larger_sizes` has the other half: how claims use these runs.
 """
 
-from __future__ import annotations
-
 import math
 import warnings
 from collections import Counter

@@ -5,8 +5,6 @@ agents late. On a busy machine it may not get far. So the caller asks for the an
 are done, and does the rest itself. A task that failed is part of the rest, and fails again there.
 """
 
-from __future__ import annotations
-
 import pickle
 import tempfile
 from collections.abc import Callable, Mapping

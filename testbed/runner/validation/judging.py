@@ -3,8 +3,6 @@
 Families that register looks are judged as soon as their runs are made, the others at the end.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

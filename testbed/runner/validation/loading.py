@@ -4,8 +4,6 @@ out, and loads them with the user's settings.
 A quick validation *borrows* experiments from a longer one for a named claim that would have none.
 """
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

@@ -1,8 +1,6 @@
 """Sees to it, before anything runs, that a validation has the sizes to judge growth, or enough
 runs of a single size to judge the rest."""
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress

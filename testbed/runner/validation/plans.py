@@ -8,8 +8,6 @@ still open, they double the runs of that part's experiments and look again: up t
 once if the user chose the number of runs.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -9,8 +9,6 @@ Lines are only added, and a rename puts the file with the first line into place.
 power loss costs at most the experiment that was running.
 """
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import json

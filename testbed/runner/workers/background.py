@@ -4,8 +4,6 @@ The task runs in a forked process. If it fails there, the command does it again 
 are raised as if there were only one process, and a task must do no harm when it runs twice.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 

@@ -5,8 +5,6 @@ empty tmpfs, into which programs, libraries and the solution are mounted read-on
 a new user namespace, in which it cannot change these mounts; see mount_namespaces(7).
 """
 
-from __future__ import annotations
-
 import os
 import runpy
 import signal

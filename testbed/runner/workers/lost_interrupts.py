@@ -4,8 +4,6 @@ Python raises `KeyboardInterrupt` in whichever code is running. In `__del__` or 
 weak reference, it only passes the exception to `sys.unraisablehook`, and the program goes on.
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ The sequence comes in chunks, and each chunk gets a forked process. The work may
 chunk, for example because a checkpoint is due. The rest is then divided into chunks of that length.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial

@@ -5,8 +5,6 @@ The testbed's own work returns its status. So a `SystemExit` within that work is
 a signal or a closed pipe caused it.
 """
 
-from __future__ import annotations
-
 import signal
 import sysconfig
 import threading

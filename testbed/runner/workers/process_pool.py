@@ -7,8 +7,6 @@ correct it, or memory, files or disk space are missing. The traceback of a bug g
 error, and the command ends.
 """
 
-from __future__ import annotations
-
 import os
 import pickle
 import signal

@@ -5,8 +5,6 @@ the next task itself, and a thread of the caller receives its progress. So neith
 progress bar waits for the caller.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Callable, Iterable, Mapping

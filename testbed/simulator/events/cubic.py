@@ -4,8 +4,6 @@ Model: RFC 9438, with the constants of Linux. Slow start ends at a loss or by Hy
 window that is not used stops growing, and decays [RFC 2861]. Windows are counted in segments.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from math import cbrt, inf
 

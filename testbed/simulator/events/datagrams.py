@@ -4,8 +4,6 @@ A datagram that meets no queue has its fate drawn when it is sent. All others mo
 `testbed.simulator.events.queues`.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from errno import ENETUNREACH

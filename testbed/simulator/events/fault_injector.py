@@ -5,8 +5,6 @@ hosts its sends fail. The queue of a slow node never overflows. All routers chan
 once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence, Set
 
 from agents.api import NodeId

@@ -1,7 +1,5 @@
 """Links that lose and delay the same datagrams as those of hosts with `clock = "skip"`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import cast
 

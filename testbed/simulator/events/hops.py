@@ -1,8 +1,6 @@
 """The effect of one link on the copies of a datagram in the simulator, and the count of the
 datagrams that cross the core router."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 

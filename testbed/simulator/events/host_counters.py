@@ -3,8 +3,6 @@
 A packet counts as sent when the rate of its link has carried it. Until then it is backlog.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict, deque
 from collections.abc import Container
 

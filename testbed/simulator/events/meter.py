@@ -1,7 +1,5 @@
 """Reads the core's load while a simulated run goes on."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from testbed.simulator.events.hops import HEADERS_BYTES

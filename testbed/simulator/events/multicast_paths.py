@@ -7,8 +7,6 @@ copy, so a packet with three outputs counts three times. If a copy is lost on a 
 behind that link miss it. A loss on the way into a host affects only this host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """One simulated node: the driver's data about it, and its clock."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence, Set
 from dataclasses import replace

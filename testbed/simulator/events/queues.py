@@ -11,8 +11,6 @@ Where messages meet at a queue, they take turns by trains and not by packets. Lo
 drawn for each packet. A link with `queue_packets` or duplicates splits a train into its packets.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 from heapq import heapify, heappop, heappush

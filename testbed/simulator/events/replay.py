@@ -8,8 +8,6 @@ Left out: delays, queues and copies on links, and IP multicast. A replay takes t
 were, so it cannot show that their pattern was wrong.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -7,8 +7,6 @@ resets the node's connections at once, and their unsent messages are lost.
 Messages to a group remain datagrams, in the same queues.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace

@@ -8,8 +8,6 @@ Departure: an ACK names all segments that have arrived, where SACK has room for 
 out: the receiver's window, pacing, Nagle's algorithm, and ACKs that ride on data.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict, deque
 from collections.abc import Sequence
 from copy import copy

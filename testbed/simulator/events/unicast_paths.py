@@ -10,8 +10,6 @@ UDP checksum detects that.
 along these paths step by step, see `testbed.simulator.events.queues`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cache, lru_cache, partial
 from itertools import pairwise, permutations

@@ -7,8 +7,6 @@ delay of its path, or is lost. This is the timing `free` of `agents.timing`.
 Reference: lecture, "Topology-Aware Gossip", for the choice of targets in nested groups.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Model: see `testbed.simulator.oracles.epidemics`. There is no formula for it, so
 compared with these samples.
 """
 
-from __future__ import annotations
-
 import math
 from functools import lru_cache
 from itertools import pairwise

@@ -8,8 +8,6 @@ hear a repair first. After a repair they ignore requests for a while [Floyd et a
 5(6), 1997]. Times are in units of d. Leaves out: members that notice the loss late, or give up.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from functools import cache
 from math import inf

@@ -7,8 +7,6 @@ backoff. A request that arrives before the timer fires suppresses it [Floyd et a
 requests, different distances.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import numpy as np

@@ -6,8 +6,6 @@ some 20 binomial and occupancy draws at any size. A run of 2^32 nodes, as many a
 addresses, takes a fraction of a second. The only approximation is double precision.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 import numpy as np

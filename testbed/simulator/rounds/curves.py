@@ -1,7 +1,5 @@
 """The result of the engines of synchronous rounds: curves with a row for each run."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import numpy as np

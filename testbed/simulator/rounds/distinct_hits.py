@@ -6,8 +6,6 @@ probability `success_ratio`, independently. The number of marked targets that ar
 hypergeometric, thinned by a binomial [Feller, An Introduction to Probability Theory, 1968, II.6].
 """
 
-from __future__ import annotations
-
 from math import comb
 
 import numpy as np

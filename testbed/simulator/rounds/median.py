@@ -5,8 +5,6 @@ the next round begins. In each round every node calls another one. A transmissio
 rumor, sent by a caller or in answer to a call. Left out: loss, several rumors.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import numpy as np

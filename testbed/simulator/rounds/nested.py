@@ -8,8 +8,6 @@ levels [the lecture's topology-aware gossip; for one level of subnets P(outside)
 where it leaves the sender's group, before loss.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from itertools import pairwise
 

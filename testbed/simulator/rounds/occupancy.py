@@ -7,8 +7,6 @@ a few binomial draws place nearly all balls. The missing balls are placed in the
 This is exact, whatever the first total was.
 """
 
-from __future__ import annotations
-
 from math import exp, sqrt
 
 import numpy as np

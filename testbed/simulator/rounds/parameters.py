@@ -6,8 +6,6 @@ single nodes (`rounds.uniform`), the counts engine (`counts`) and the exact chai
 (`testbed.analysis.theory`).
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from agents.options import suggest_names

@@ -7,8 +7,6 @@ Nodes are selected with `compress` and `take`. Indexing with a random mask takes
 long, because the processor cannot predict its branches.
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

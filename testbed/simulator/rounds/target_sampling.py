@@ -1,7 +1,5 @@
 """Targets for many nodes at once."""
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

@@ -4,8 +4,6 @@ Model: see `testbed.simulator.rounds.parameters`. NumPy draws many runs of a sma
 The source and the dead nodes have fixed numbers, which makes no difference if targets are uniform.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import numpy as np

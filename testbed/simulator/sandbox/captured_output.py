@@ -1,7 +1,5 @@
 """Keeps what a protocol prints, so that its author can read it and nothing else is disturbed."""
 
-from __future__ import annotations
-
 import io
 from collections.abc import Iterator
 from contextlib import contextmanager, redirect_stdout

@@ -3,8 +3,6 @@
 They gossip only ids, or encode their payloads without `ENCODES`, as version 0.1.0 allowed.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The faults of one run, as a value that a test can simplify and a report can repeat."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from itertools import pairwise
 from random import Random

@@ -1,7 +1,5 @@
 """Ends a protocol that never returns, and names the line where it was."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager

@@ -4,8 +4,6 @@ The headline has all sentences. On the screen, the verdicts on the user's claims
 and the others are placed by `caveat`. A single cell has sentences in place of a table.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial

@@ -5,8 +5,6 @@ script have no such list, so their cells are compared with the defaults. The scr
 a validation and the captions of plots all use `describe_changed_settings`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any

@@ -6,8 +6,6 @@ examined, so no line says that there was no congestion. An overload that ends wi
 burst that the queue absorbs, and gets no line.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple

@@ -11,8 +11,6 @@ counts is shown, but not tested. Nor is a total against a partial cost, or secon
 differ by our own choice.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

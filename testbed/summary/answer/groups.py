@@ -1,7 +1,5 @@
 """Finds the cells of a run directory that a user names for `compare`: `push`, or `fan_out=2`."""
 
-from __future__ import annotations
-
 from agents.options import suggest_names
 from testbed.analysis.queries.cell_choice import text_matches_value
 from testbed.errors import UsageError

@@ -7,8 +7,6 @@ main comparison of the effects is a sentence in one fixed wording:
     the core's load went from 17 to 16 packets a round (unclear), and the cost rose from ...
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from testbed.summary.answer import assembly

@@ -1,7 +1,5 @@
 """The lines that name the core and the groups of a network."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from itertools import starmap

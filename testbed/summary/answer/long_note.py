@@ -1,7 +1,5 @@
 """A note that the terminal shortens, unless the user asks for `--details`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Self
 

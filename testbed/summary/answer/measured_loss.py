@@ -1,7 +1,5 @@
 """The lines that compare the configured loss of an emulated result with the measured loss."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -4,8 +4,6 @@ It says on which side of the core links lose packets, since this explains the co
 that is lost after the core has already been counted.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence

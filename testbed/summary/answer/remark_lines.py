@@ -1,7 +1,5 @@
 """The sentences that qualify the effects. They count hosts and runs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import compress
 from operator import itemgetter

@@ -1,7 +1,5 @@
 """Says of which runs a table has the means: how many, how they were measured, and the fan-out."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from testbed.spelling import join_words

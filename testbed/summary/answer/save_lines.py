@@ -4,8 +4,6 @@ The saves of a row are compared by the test of Kruskal and Wallis. It uses only 
 never reached all hosts counts as the slowest.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The standing of a claim in sentences: what was shown, what decided it, and what to do."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 from typing import Any

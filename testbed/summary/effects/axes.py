@@ -5,8 +5,6 @@ An axis is a setting that varied for one protocol. A setting that changed only t
 earlier axes, as a list in `[run]` does with the size, is no axis of its own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any

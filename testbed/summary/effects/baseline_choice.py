@@ -4,8 +4,6 @@ It is a protocol. If only one ran, it is the first value of a setting without an
 point of a random search. A user's comparison names its baseline, and is paired by the same rule.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from testbed.analysis.queries.cell_choice import has_protocol

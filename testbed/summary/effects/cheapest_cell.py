@@ -3,8 +3,6 @@
 Each row of a summary has the verdicts on its `bounds`.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -4,8 +4,6 @@ The manifest has the choice, and each row of a summary repeats it. So the termin
 overview and the CSV file show the same metrics.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator, Sequence

@@ -4,8 +4,6 @@ The table, `compare`, the CSV file, the cheapest cell, the plots and users' clai
 `find_mismatches`, so a new rule reaches all of them.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from enum import StrEnum

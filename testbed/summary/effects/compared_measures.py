@@ -3,8 +3,6 @@
 `compare` uses the same test for these measures, so it agrees with the effects of a run.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

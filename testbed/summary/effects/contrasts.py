@@ -4,8 +4,6 @@ Nothing is ranked. A ratio, a law or a peak is stated only if a test has shown t
 lines of one setting share the error rate of each measure by Holm's procedure.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ A cell beats a rival if its means are worse in no metric, and its advantage in o
 chance. So cells that differ only by chance are all on the front.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

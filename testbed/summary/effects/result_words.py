@@ -1,7 +1,5 @@
 """The result of one cell in words: how many hosts it reached, in what time, and at what cost."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -1,8 +1,6 @@
 """Times that polling makes too long, or that ignored rates make too short: whether that shift
 decides a comparison, and the warnings about it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 

@@ -5,8 +5,6 @@ The others are held: at the largest size, and at the middle loss. The report pag
 epidemics of these cells first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any

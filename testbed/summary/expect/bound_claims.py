@@ -3,8 +3,6 @@
 `bounds/thresholds.py` judges each cell, and each summary row has the results as its `bounds`.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace

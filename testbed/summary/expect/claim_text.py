@@ -8,8 +8,6 @@ they print a threshold as an inequality, with `format_threshold`.
     seconds_to_all < 1.5     under 1.5 s to all, in 95% of the runs, with rounds of 0.5 s
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

@@ -5,8 +5,6 @@ are tested alike. `stats/ratio_tests.py` has the rule. It needs a fixed sample, 
 added for other claims are left out.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ Each series of sizes in the table gets a verdict, from the very means that the t
 sweep, a script's runs and a stored result are tested alike. `stats/growth_tests.py` has the rule.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

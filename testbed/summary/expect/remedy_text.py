@@ -1,7 +1,5 @@
 """Words what would decide an open claim. `reports/terminal/remedy_commands.py` makes commands."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Finds the reasons why the means of some cells cannot decide a law or a comparison."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

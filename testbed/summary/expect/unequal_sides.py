@@ -4,8 +4,6 @@ A protocol that never stops is counted only until the run ends, and one that giv
 the slowest hosts. Such a side can lose a comparison, but cannot win it.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple

@@ -3,8 +3,6 @@
 Every command and script gets its verdicts from `judge_all`, or from `judge_sweep` for a sweep.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress

@@ -5,8 +5,6 @@ about, or in its other place if the table has no such column. A plain `str` is a
 whole, such as late faults, and has a line of its own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from enum import Enum, auto
 from typing import Self

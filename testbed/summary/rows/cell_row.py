@@ -6,8 +6,6 @@ applies to its cell. Users choose the names of their settings, so these are neve
 Only `flatten` joins the two, for the forms that users read.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Any, TypedDict, cast
 

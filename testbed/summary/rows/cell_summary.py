@@ -1,8 +1,6 @@
 """Summarises each cell in one row: the mean, standard deviation and 95% confidence interval of each
 metric, over the cell's runs that are not void."""
 
-from __future__ import annotations
-
 import json
 import math
 from collections import Counter
@@ -47,6 +45,7 @@ from testbed.records.tables import CELL, RunTables, cached_frame
 from testbed.summary.rows import intervals, percentile_entries, row_settings, run_values
 from testbed.summary.rows.cell_row import Row
 from testbed.verdicts.bounds import cell_evidence, censoring, means, thresholds
+lazy from testbed.analysis.queries.load.core_rivals import find_busier_than_core
 
 LEVEL = 0.95
 """The confidence level of the intervals."""
@@ -448,10 +447,6 @@ def _describe_routers(
     graph = networks.rebuild_graph(cell)
     core_fields: dict[str, Any] = {"core_routers": len(graph.cores)} if graph.cores else {}
     if graph.core_is_chosen:
-        from testbed.analysis.queries.load.core_rivals import (
-            find_busier_than_core,  # it imports networkx
-        )
-
         spares_core = cell["protocol"] in core_counts.SPARE_CORE
         if busier := find_busier_than_core(tables, cell["index"], graph, spares_core=spares_core):
             core_fields["busier_than_core"] = busier

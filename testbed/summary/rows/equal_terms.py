@@ -1,7 +1,5 @@
 """Whether the costs and the seconds of some rows can be compared, and the words that say so."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from itertools import compress
 

@@ -6,8 +6,6 @@ Each kind of fault has its sentence in `KINDS`, and this module fills in the bla
 differ between cells are joined by "or".
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence

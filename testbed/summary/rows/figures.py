@@ -4,8 +4,6 @@ Headline, table and comparison all take their figures from `of`. A `Figure` has 
 metric, and a `Topic` the words for its population, so they cannot disagree in either.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace

@@ -6,8 +6,6 @@ corrects for skewness [Hall 1992], and cut at the ends of the metric's range. A 
 to 0.99. Other equal runs say nothing about the variance, and get no interval.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from typing import Any

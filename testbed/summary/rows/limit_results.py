@@ -4,8 +4,6 @@ The terminal, the HTML report and the published pages all show these rows. They 
 instead of "holds", which would read like a verdict on the lecture's claim.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

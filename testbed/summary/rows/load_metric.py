@@ -4,8 +4,6 @@ Only what routers counted has that name. The senders' traces stand in for the co
 counts confirm them in every cell.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 

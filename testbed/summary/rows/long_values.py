@@ -4,8 +4,6 @@ Such a value is named by the fields in which it differs from the others: `r0-r1 
 If that is too long as well, or the value is a whole file, it gets a number: `no. 2`.
 """
 
-from __future__ import annotations
-
 import re
 import textwrap
 from collections.abc import Mapping, Sequence

@@ -1,8 +1,6 @@
 """Gives all cells the parameters that only some were given: levels, and a hierarchy's `branches`.
 Otherwise nothing would tell a cell with `level1` from one without it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

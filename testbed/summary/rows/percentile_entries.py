@@ -1,7 +1,5 @@
 """The entries of a summary row for the percentiles of all deliveries, and the words for them."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterator, Sequence
 

@@ -8,8 +8,6 @@ protocols send control as long as a run lasts, and would otherwise pay for the w
 node has everything.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 

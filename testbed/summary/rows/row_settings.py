@@ -5,8 +5,6 @@ spelled as the user types it. Settings that come with a protocol or a topology s
 `format_fixed_settings`. Tables, answers and legends take their names from this module.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re

@@ -1,8 +1,6 @@
 """Divides the cells of a result by what they measure. Only live gossip saves several kinds of run
 together, and their figures must not be compared. The kind also decides what a load means."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from testbed.analysis.queries.load import cost_period

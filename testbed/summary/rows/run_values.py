@@ -1,7 +1,5 @@
 """The metrics of single runs, of which a cell's row has the means."""
 
-from __future__ import annotations
-
 import pandas as pd
 
 from testbed.analysis import metrics

@@ -5,8 +5,6 @@ make a variant. The name of a variant says how it differs from the others of its
 `adaptive` and `fixed` for SRM, `kill at_s = 0.5` for a tree.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, fields
 from itertools import combinations

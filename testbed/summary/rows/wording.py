@@ -1,7 +1,5 @@
 """Verdicts in words and numbers, for a table in the terminal and for a page."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Mapping, Sequence

@@ -4,8 +4,6 @@ Both must return the same actions, in any order. A random receiver only has to b
 the group; `distributions` compares how often each host is chosen.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterator
 from functools import partial

@@ -5,8 +5,6 @@ solution may send all multicasts of a round to the same hosts. A solution may al
 replacement.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from functools import cache

@@ -4,8 +4,6 @@ A history does not depend on the hosts' actions, so a solution and the model ans
 one. It contains only situations for which the assignment's text says what to do.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from random import Random

@@ -4,8 +4,6 @@ Gossip does not guarantee delivery to all hosts, so a single delivery passes thi
 with another purpose, such as failure detectors, need not deliver anything.
 """
 
-from __future__ import annotations
-
 import inspect
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Drives a solution or a model answer through a history, and records what each step causes."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from functools import cache

@@ -4,8 +4,6 @@ A variable of the module or of a class, and a default argument, exist once for a
 process. Real nodes have no such common memory.
 """
 
-from __future__ import annotations
-
 import ast
 import sys
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """The one verdict on a protocol that `testbed check`, `testbed grade` and the web page all give."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

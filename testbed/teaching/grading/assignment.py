@@ -13,8 +13,6 @@ may write a TOML file of their own:
     runs = 3
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterable, Mapping
 from contextlib import suppress

@@ -5,8 +5,6 @@ Sources: `content_zipper.rb` and `gradebook_importer.rb` of Canvas, `downloader.
 The exports of Blackboard and Gradescope follow public programs that read them.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence

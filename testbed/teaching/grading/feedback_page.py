@@ -4,8 +4,6 @@ It has the findings, the smallest run that shows the first of them, the spread o
 the log.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """The grade of one solution, as the table of a course and the student's page show it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

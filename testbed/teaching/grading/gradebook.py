@@ -1,7 +1,5 @@
 """Writes the grades of a class as CSV: `grades.csv`, and a table that its course system imports."""
 
-from __future__ import annotations
-
 import csv
 import io
 from collections.abc import Iterable, Iterator, Sequence

@@ -3,8 +3,6 @@
 python -m testbed.teaching.grading.on_hosts FILE FOLDER
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

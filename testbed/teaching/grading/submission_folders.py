@@ -1,7 +1,5 @@
 """Groups the files of a class by student, and chooses the solution of each student."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Sequence

@@ -3,8 +3,6 @@
 Archives are read in memory and never unpacked, so no path in them can lead to another place.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import re

@@ -1,7 +1,5 @@
 """Writes the files of the lecture's page, with the skeletons that its editor offers."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass

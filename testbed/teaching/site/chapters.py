@@ -4,8 +4,6 @@ The texts have no measured number. All numbers of the page come from runs. `mark
 marks code and formulas.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace

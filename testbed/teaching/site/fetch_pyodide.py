@@ -5,8 +5,6 @@ the package comes from the registry that the variable `npm_config_registry` name
 would need some 400 other packages.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import io

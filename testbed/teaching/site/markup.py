@@ -4,8 +4,6 @@ A formula is an expression of Python, such as $y == n / (1 + x)$. So a test can 
 see. It becomes MathML, which browsers draw and screen readers read out.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 

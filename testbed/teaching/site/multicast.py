@@ -3,8 +3,6 @@
 The run is the one that `testbed simulate latency` makes of the same protocol, settings and seed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from random import Random

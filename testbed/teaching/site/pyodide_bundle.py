@@ -1,7 +1,5 @@
 """The files of Python in the browser: Pyodide, and the part of the project that runs there."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import io

@@ -3,8 +3,6 @@
 This code runs in the browser, too. So nothing that it imports needs numpy, pandas, scipy or click.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping, Sequence

@@ -3,8 +3,6 @@
 These are the `laws` and `comparisons` of a summary row. `user_claims` judges them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Any
 

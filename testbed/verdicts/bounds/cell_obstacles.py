@@ -1,8 +1,6 @@
 """The changes to an experiment that would decide a user's open claim. Numbers' bounds, laws and
 comparisons share them, and `summary/expect/remedy_text.py` words them."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import replace

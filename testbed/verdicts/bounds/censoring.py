@@ -6,8 +6,6 @@ run that ended before a fault does not show that a bound is kept under that faul
 metric that is measured up to the horizon names it.
 """
 
-from __future__ import annotations
-
 import math
 
 import pandas as pd

@@ -1,7 +1,5 @@
 """The terms on which a cell's runs answer a user's claim. The verdict's words repeat them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pandas as pd

@@ -4,8 +4,6 @@ Cells with equal conditions are pooled, except for a mean, because each has its 
 table. A script can save several kinds of run under equal conditions, and these are never pooled.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from testbed.analysis.metrics.registry import per_batch, traits

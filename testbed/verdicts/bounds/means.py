@@ -4,8 +4,6 @@ The test allows for rare runs that the sample lacks, up to a cap. Without a cap,
 could confirm an upper limit. Loads have Student's test instead, see `is_load`.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from typing import NamedTuple

@@ -4,8 +4,6 @@ That claim says that at most 1% of the deliveries take longer. So it is a limit 
 run's fraction of later deliveries, which `means` tests.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 

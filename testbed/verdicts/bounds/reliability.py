@@ -4,8 +4,6 @@ Each reason against a figure states the direction of its bias. A load that can o
 example, still breaks an upper limit and keeps a lower limit.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from dataclasses import replace

@@ -9,8 +9,6 @@ rate `ALPHA`. A bound on the load of a router or link is about the mean, as is a
 `summary/expect/user_claims.py` judges laws of growth and comparisons.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress

@@ -4,8 +4,6 @@ A batch has a row for the time in which its multicasts spread, and a tail until 
 idle again. docs/reference/programs.md has the method.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, replace
 from weakref import WeakKeyDictionary

@@ -6,8 +6,6 @@ Packets that a full queue has dropped are in it, too: the link has not carried t
 TCP, the simulator counts the backlog, with the bytes that wait for a window.
 """
 
-from __future__ import annotations
-
 import numpy as np
 import pandas as pd
 

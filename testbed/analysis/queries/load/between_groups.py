@@ -4,8 +4,6 @@ There, the hosts of each router are a top-level group. A packet counts once: on 
 leaves its sender's group, before any loss on that link.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import product
 

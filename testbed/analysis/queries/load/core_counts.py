@@ -1,7 +1,5 @@
 """Counts the core's load from the senders' traces, and checks them against the core's counts."""
 
-from __future__ import annotations
-
 import numpy as np
 import pandas as pd
 from numpy.typing import NDArray

@@ -1,7 +1,5 @@
 """Checks a core that the testbed chose against the counts of the other routers and of the rings."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Set
 from itertools import combinations
 

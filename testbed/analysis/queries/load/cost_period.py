@@ -4,8 +4,6 @@ They are totals only if the protocol had stopped by the end of the run. Runs of 
 not say so, and count as partial.
 """
 
-from __future__ import annotations
-
 import re
 
 import pandas as pd

@@ -6,8 +6,6 @@ from `make_samples`. Claims may take rounds if nothing has a memory; see
 `verdicts/load_samples.py`.
 """
 
-from __future__ import annotations
-
 from math import inf
 from typing import Any
 

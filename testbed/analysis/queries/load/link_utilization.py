@@ -6,8 +6,6 @@ subnets, and a packet to a group is taken to pass every link. A burst may span t
 so rounds that begin halfway count, too.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

@@ -10,8 +10,6 @@ events lacks these, and is not tested. A bound also tests its own load: bytes fo
 packets sent to other subnets for the busiest link, and all sent packets for the busiest router.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Hashable, Sequence
 

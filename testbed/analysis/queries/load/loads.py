@@ -7,8 +7,6 @@ Rates per round are taken over the window of `outcomes`. A link carries no more 
 was forwarded to it beyond that still waited at the end, and is its `backlog_bytes`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from itertools import permutations

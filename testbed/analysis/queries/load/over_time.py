@@ -1,7 +1,5 @@
 """The core's load over time, from the table `timeline`."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 As at the core, a packet counts where it leaves the group.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Set
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The rows of `batches` that have the counts of a single run of the agents."""
 
-from __future__ import annotations
-
 import numpy as np
 import numpy.typing as npt
 

@@ -1,7 +1,5 @@
 """The packets on the hosts' links in simulated runs over TCP, with ACKs and retransmissions."""
 
-from __future__ import annotations
-
 import pandas as pd
 
 from agents import tcp_notes

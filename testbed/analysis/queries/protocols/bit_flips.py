@@ -5,8 +5,6 @@ The right data are the data that most nodes had when the bit flipped. While righ
 spread, a state does not tell right data from wrong, and the metric `misled` is missing.
 """
 
-from __future__ import annotations
-
 import numpy as np
 import pandas as pd
 

@@ -6,8 +6,6 @@ or the end of the run. The nodes that should be cut off follow from the node num
 the group forms a complete K-ary tree that begins at the source. So the protocol is not asked.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from typing import Any

@@ -8,8 +8,6 @@ Each failure report has one class, by the state of its subject at that moment: *
 is dead or out of reach, else *pause* if it is paused, else *false*.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Only correct nodes count: those that are up and connected at the end of the run.
 """
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

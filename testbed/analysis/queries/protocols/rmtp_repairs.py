@@ -5,8 +5,6 @@ first member. A DR gets its own repairs from the DR of the next larger group. Th
 the DRs from the network and does not rely on the protocol.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pandas as pd

@@ -4,8 +4,6 @@ Only messages between the first multicast of a run and its last one count. The n
 after depends on how long the runner waits.
 """
 
-from __future__ import annotations
-
 import pandas as pd
 
 from agents.protocols.rmtp import RmtpAckTxNow, RmtpData, RmtpStatus

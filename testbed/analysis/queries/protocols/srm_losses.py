@@ -5,8 +5,6 @@ losses of one run are as independent as those of several runs. The one-way delay
 of the first copies in a run, as measured, not as configured.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

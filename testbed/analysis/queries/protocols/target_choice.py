@@ -5,8 +5,6 @@ and copies that are passed on at once are no contacts. So contacts are found wha
 protocol has. If a node sends different datagrams to the same node in a row, they are one contact.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping
 from typing import Any

@@ -1,8 +1,6 @@
 """Prepares the plot of results that mix kinds of run, such as single multicasts and saturated runs.
 Interactive sessions have such results. Each metric is drawn from the cells of one kind."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

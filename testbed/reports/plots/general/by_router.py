@@ -1,8 +1,6 @@
 """Splits the load of each cell by router, or by level, which is a router's distance from the core
 in hops. The plot treats `router` and `level` like settings of the cells."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any

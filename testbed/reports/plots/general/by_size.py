@@ -4,8 +4,6 @@ Simulated means would cover the emulated ones of the same series. So they are dr
 emulated sizes, and the others are only in the CSV file.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace

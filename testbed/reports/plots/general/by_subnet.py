@@ -6,8 +6,6 @@ reached in most runs, but the first in those that begin in it. A mean over all r
 bad link, so the two kinds of run get separate points.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

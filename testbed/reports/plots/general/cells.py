@@ -1,8 +1,6 @@
 """Reads the cells of run directories for the general plot, and groups them by their settings.
 Settings have the names that users type on the command line."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -5,8 +5,6 @@ that moment. A run that ended with hosts cut off contributes the time to reach t
 run whose multicast died out has no time, and is left out.
 """
 
-from __future__ import annotations
-
 import math
 from typing import NamedTuple
 

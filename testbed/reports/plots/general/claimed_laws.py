@@ -4,8 +4,6 @@ A line is fitted to the smaller sizes, and continued to the largest size. So a l
 the line shows the excess.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

@@ -5,8 +5,6 @@ sending ends with the measurement. The results table does not compare the two, s
 plot. The same applies to the times to reach different percentages of the hosts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from testbed.reports.plots.general.cells import PlotCell

@@ -1,7 +1,5 @@
 """Makes the figure of the general plot: its panels, their axes, the legend and the footnote."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,8 +1,6 @@
 """Makes the texts of the general plot: axis labels with units, legend entries, the title, and the
 footnote on conditions."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence

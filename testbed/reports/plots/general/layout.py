@@ -5,8 +5,6 @@ The numeric setting with the most values is the x axis. Protocols and their opti
 and the other settings become panels. The user's choices take precedence.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field

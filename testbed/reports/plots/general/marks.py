@@ -3,8 +3,6 @@
 All sizes follow the font size, so that a plot for a paper has finer marks than one for a screen.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,8 +1,6 @@
 """The general plot with the time on the x axis: the core's mean load in each interval, with its
 confidence band. Faults and changes of loss are shaded."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

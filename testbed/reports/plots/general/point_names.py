@@ -4,8 +4,6 @@ A name is nearest to its own point. If there is no such place, a line joins the 
 Lengths are in font sizes, from the panel's lower left corner.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import product
 from typing import Any, NamedTuple

@@ -4,8 +4,6 @@ as in the terminal's table.
 If a run did not finish, the point is censored, and is drawn at a lower bound.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

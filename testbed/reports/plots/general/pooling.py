@@ -1,7 +1,5 @@
 """Joins cells that have the same conditions, such as the runs that a validation added later."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The mean that theory predicts for a metric in a cell, where the theory's assumptions hold."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 

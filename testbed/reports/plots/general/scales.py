@@ -1,7 +1,5 @@
 """Chooses the scale, the limits and the ticks of an axis from the numbers on it."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace

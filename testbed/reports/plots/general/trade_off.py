@@ -5,8 +5,6 @@ rivals if they differ only in the protocol and its options. A ring marks each ce
 beats.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -3,8 +3,6 @@
 They are judged on all cells of a result, because a plot may show only some of these.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from itertools import zip_longest

@@ -7,8 +7,6 @@ it sends, and the time until the last node has the multicast. Theory has no pred
 in a tree. Each variant has its own line.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import replace

@@ -5,8 +5,6 @@ size does not vary or there would be too many lines, the general plot chooses th
 of external programs are counted per multicast.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from statistics import fmean

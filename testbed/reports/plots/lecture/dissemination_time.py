@@ -4,8 +4,6 @@ The plot shows the mean of each size with its interval, and the mean that the in
 predicts under the same conditions. Single runs are dots where there is room.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

@@ -4,8 +4,6 @@ A multicast that dies out has reached almost nobody, and one that does not has r
 Because of this gap, "died out" can be defined clearly: fewer than a tenth of the nodes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

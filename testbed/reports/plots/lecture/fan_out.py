@@ -4,8 +4,6 @@ Every node spreads for one round (infect and die), so only the fan-out matters: 
 sends b messages, and a share of the nodes receives none.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -5,8 +5,6 @@ runs of n/2 nodes under 50% loss are drawn at n, and should lie on those with ha
 dead. The independent reference stands in for missing runs under loss or without failures.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Sequence
 from dataclasses import replace

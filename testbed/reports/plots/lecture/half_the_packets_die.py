@@ -5,8 +5,6 @@ The plot also shows twice the time of the runs without loss, which is what the l
 fan-out").
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

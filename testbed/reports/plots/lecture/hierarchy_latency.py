@@ -1,7 +1,5 @@
 """The plot `dissemination_time` for the lossy hierarchy of a validation."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from matplotlib.figure import Figure

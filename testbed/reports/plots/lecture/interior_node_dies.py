@@ -6,8 +6,6 @@ empty until the orphans have a new parent, which then sends what they missed. Go
 rows. One run of the largest group is drawn, and the text above the panels is about all its runs.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from typing import Any

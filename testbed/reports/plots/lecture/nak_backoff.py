@@ -5,8 +5,6 @@ new window of requests opens every few delays. With backoff, each window is twic
 previous one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import product
 

@@ -4,8 +4,6 @@ SRM runs in a star where all receivers lose the packet: complete, without suppre
 random delays. Theory expects N-1 requests without one of them, and 1 + (N-1)/C2 with both.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

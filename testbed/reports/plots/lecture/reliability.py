@@ -1,7 +1,5 @@
 """The fraction of nodes that push misses if nodes stop after a fixed number of rounds."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

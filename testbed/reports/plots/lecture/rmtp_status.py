@@ -5,8 +5,6 @@ of designated receivers looks like. The source only receives those of its own su
 designated receivers of the other subnets.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from matplotlib.figure import Figure

@@ -6,8 +6,6 @@ asks one question. The table beside them has every number, and growth as an expo
 interval.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple

@@ -4,8 +4,6 @@ A line is the mean over the runs of a cell, and its band the interval of that me
 the metric `p95`. Of several sizes, the largest is drawn.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 It is the general plot's dot plot, with a box in place of each mean.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -4,8 +4,6 @@ The cells are rivals under the same conditions: at the largest size and the midd
 grey if it is beaten in every panel. The others are the choice.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property

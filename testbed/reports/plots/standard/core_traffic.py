@@ -4,8 +4,6 @@ A program also sends packets when nobody multicasts. A second panel shows this p
 program without a period, the first panel has the packets of a whole multicast.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from matplotlib.figure import Figure

@@ -5,8 +5,6 @@ as the band that holds 80% of the runs at each time. Over it: the lecture's cont
 which averages the slow and lucky starts away, and the median of the independent reference.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import Any, NamedTuple

@@ -3,8 +3,6 @@
 Each topology gets a figure, at the largest size that the most protocols have.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Latency, coverage and load against the varied setting, or on the axes that you specify."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from matplotlib.figure import Figure

@@ -1,7 +1,5 @@
 """Which nodes consider which others dead during a run, compared with the actual outages."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 

@@ -6,8 +6,6 @@ lowest priority, the age of the multicasts that a full buffer evicts, and how ma
 lower priorities take from higher ones. Each variant of a policy has its own line.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The length of the replicas' logs while one replica is dead."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from matplotlib.figure import Figure

@@ -3,8 +3,6 @@
 One panel for each length of the outage in which these nodes missed the deletion.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

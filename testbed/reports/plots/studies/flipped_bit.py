@@ -4,8 +4,6 @@ The upper panels show the share of the servers with a wrong state, and the lower
 with data that they send. Each column is for one flipped bit.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

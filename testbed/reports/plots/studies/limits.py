@@ -4,8 +4,6 @@ Each figure shows the measurement under the condition, the control, the lecture'
 independent prediction. Loads and latencies that grow like N get linear axes.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Nodes compare their replicas all the time. The prediction is the formula for the
 the link. While an update spreads, there are also answers.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import replace

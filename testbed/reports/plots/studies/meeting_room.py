@@ -1,7 +1,5 @@
 """How conflicting bookings on both sides of a partition become one calendar."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Detection time for departures and failures, false positives, and membership traffic."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from matplotlib.figure import Figure

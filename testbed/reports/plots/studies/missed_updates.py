@@ -1,7 +1,5 @@
 """How many nodes mail and rumors miss, and how much anti-entropy costs as a backup."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from matplotlib.figure import Figure

@@ -1,7 +1,5 @@
 """Gossip over overlays after many nodes have died at once: deliveries, duplicates and hops."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from matplotlib.figure import Figure

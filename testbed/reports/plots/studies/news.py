@@ -1,7 +1,5 @@
 """The time for an article to reach the other news servers, with and without packet loss."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

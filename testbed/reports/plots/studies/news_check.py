@@ -1,7 +1,5 @@
 """Bytes through the core router for each news article, with and without CHECK, against N."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from matplotlib.figure import Figure

@@ -4,8 +4,6 @@ The plot shows the share of the nodes that have had the multicast, as a median w
 of the runs. Behind it are the time of the partition (grey) and the share of the nodes that are up.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

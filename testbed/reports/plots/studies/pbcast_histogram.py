@@ -5,8 +5,6 @@ lost near the source. Counts in between are rare, so the axis is logarithmic [Bi
 TOCS 17(2), 1999].
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -10,8 +10,6 @@ et al., ACM TOCS 17(2), 1999]. RMTP's source only waits for members that report 
 a window behind.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any

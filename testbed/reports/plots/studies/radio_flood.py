@@ -3,8 +3,6 @@
 For each p stands a histogram on its side: runs of almost none, runs of almost all, few in between.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

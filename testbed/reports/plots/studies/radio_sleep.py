@@ -1,7 +1,5 @@
 """Coverage, latency and cost as sleeping wireless nodes stay awake for longer."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from matplotlib.figure import Figure

@@ -7,8 +7,6 @@ finish without the sender, because every node that has a multicast can send it a
 multicast is the one that the sender was sending when it died.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import pandas as pd

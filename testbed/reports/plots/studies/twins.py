@@ -5,8 +5,6 @@ the share of the runs that are at or below a value. Where the coloured line cove
 the two agree.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any

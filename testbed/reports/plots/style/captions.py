@@ -1,7 +1,5 @@
 """The conditions in the footnote of a special plot, its legend, and the claims in its title."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 

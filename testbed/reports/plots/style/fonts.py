@@ -1,7 +1,5 @@
 """Finds installed fonts for the letters that matplotlib's own font lacks, such as Japanese."""
 
-from __future__ import annotations
-
 import logging
 import warnings
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ At most six lines are in colour. The others are grey, in the background, and nam
 A line from hosts and its simulated twin share one name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 

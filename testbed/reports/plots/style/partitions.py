@@ -1,7 +1,5 @@
 """Marks on an axis of time when a partition heals."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import Any
 

@@ -5,8 +5,6 @@ A label replaces whole parts, so `push` leaves `push_pull` alone. A plot passes 
 `rename` once, just before it shows that name.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager

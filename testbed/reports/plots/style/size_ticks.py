@@ -1,7 +1,5 @@
 """Labels an axis of network sizes, so that a reader can tell the size of every point."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

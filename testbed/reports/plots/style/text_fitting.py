@@ -1,8 +1,6 @@
 """Fits text around the axes: folds it by its real width, and puts a legend above the panels, where
 it covers no data."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Sequence
 from functools import cache

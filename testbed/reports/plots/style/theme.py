@@ -5,8 +5,6 @@ Colours are those of Okabe & Ito (Color Universal Design, 2008); protocols also 
 line, so that nothing depends on colour alone.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import shutil

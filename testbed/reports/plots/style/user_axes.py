@@ -1,8 +1,6 @@
 """The texts that go with a user's choice of axes: `--xlabel`, `--ylabel` and a logarithmic axis
 that cannot show every value."""
 
-from __future__ import annotations
-
 import warnings
 
 from testbed.errors import Notice
