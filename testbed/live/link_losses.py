@@ -79,15 +79,15 @@ def list_shaped_directions(net: Any) -> Iterator[Direction]:
         for side in 0, 1:
             if (way := cable.impairment(side)).loss_ratio:
                 ends = intfs[side].node.name, intfs[1 - side].node.name
-                measured = cable._measure_sides()[side]
-                yield _make_direction(ends, way, cable._shaping.backend, measured)
+                measured = cable.measure_sides()[side]
+                yield _make_direction(ends, way, cable.shaping.backend, measured)
 
 
 def _list_port_directions(net: Any, chosen: Callable[[Impairment], bool]) -> Iterator[Direction]:
     """Yields the directions of a graph's links whose impairment is `chosen`."""
     ports = net._select_ports(lambda *_: True) if net.graph is not None and net.shaping else {}
     ports = {key: port for key, port in ports.items() if chosen(port.impairment)}
-    counts = net.shaping._measure_loss() if ports else {}
+    counts = net.shaping.measure_loss() if ports else {}
     for key, port in ports.items():
         ends = (port.to, port.router) if port.inward else (port.router, port.to)
         yield _make_direction(ends, port.impairment, net.shaping.backend, counts.get(key))

@@ -36,7 +36,7 @@ def _list_foreign_queues(net: Any) -> Iterator[str]:
     yield from map("->".join, net._list_altered_directions())
     own = set()
     if net.shaping and net.shaping.backend == Netem.name:
-        own = {(port.router, port.way) for port in net.shaping._placed.values()}
+        own = {(port.router, port.way) for port in net.shaping.placed.values()}
     for node in (*net.hosts, *net.routers):
         with channel_of(node) as channel:
             for device, queues in queue_counts.read(channel).items():

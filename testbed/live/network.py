@@ -72,7 +72,7 @@ class InstrumentedNetwork(net.Network):
         self._ports: dict[tuple[str, str], Port] = {}
         for node in self.values():
             for intf in filter(lambda each: each.link, node.intfList()):
-                intf._impair = self._configure_interface
+                intf.apply_tc_options = self._configure_interface
         self._counters: dict[str, ForwardCounter] = {}
         self._count_at_new_routers()
 
@@ -301,32 +301,32 @@ class InstrumentedNetwork(net.Network):
         queue."""
         if self.shaping is None:
             return []
-        ports = self.shaping._wanted
-        altered = self.shaping._find_altered(ports)
+        ports = self.shaping.wanted
+        altered = self.shaping.find_altered(ports)
         return sorted(_get_direction(ports[key]) for key in altered)
 
     def _list_shapers(self) -> list[Shaper]:
         cables = (link.cable for link in self.links if getattr(link, "cable", None))
-        return [*filter(None, [self.shaping]), *(cable._shaping for cable in cables)]
+        return [*filter(None, [self.shaping]), *(cable.shaping for cable in cables)]
 
     def _count_links(self) -> Iterator[tuple[str, str, ShapingCounts]]:
         """Yields the sender, the receiver and the shaper's counts of each direction of a link."""
         if self.graph and self.shaping:
             ports = self._select_ports(lambda *_: True)
-            for key, shaped in self.shaping._count_ports(self.shaping._placed).items():
+            for key, shaped in self.shaping.count_ports(self.shaping.placed).items():
                 yield *_get_direction(ports[key]), shaped
         for link in [*self.links]:
             cable, ends = getattr(link, "cable", None), (link.intf1, link.intf2)
             if cable and all(ends):
                 for side, shaped in enumerate(cable.count_sides()):
-                    if cable._shaping.backend == Relay.name:  # it does not tell UDP from the rest
+                    if cable.shaping.backend == Relay.name:  # it does not tell UDP from the rest
                         shaped = replace(shaped, dropped_udp=None, full_udp=shaped.full)
                     yield ends[side].node.name, ends[1 - side].node.name, shaped
 
     def _select_ports(self, chosen: _Ways) -> dict[tuple[str, str], Port]:
         """Returns ports with the impairments in force, including a script's `shaping.change`."""
         assert self.graph is not None
-        shaped = self.shaping._wanted if self.shaping else {}
+        shaped = self.shaping.wanted if self.shaping else {}
         ports = {}
         for port in self._ports.values() or all_ports(self.graph):
             if chosen(*_get_direction(port)):
@@ -342,7 +342,7 @@ class InstrumentedNetwork(net.Network):
             for key, port in self._select_ports(chosen).items()
         }
         if self.shaping and self._ports and self._backend.changes:
-            self._reshape_ports(ports, self.shaping._seed)
+            self._reshape_ports(ports, self.shaping.seed)
         elif ports:
             self._reshape_ports(ports)
         return bool(ports)
@@ -359,7 +359,7 @@ class InstrumentedNetwork(net.Network):
         if seed is None:
             seed = random.getrandbits(32)
         with interrupts.postpone():
-            self.shaping = reshape(old, self, backend, wanted, seed, old._find_altered(changed))
+            self.shaping = reshape(old, self, backend, wanted, seed, old.find_altered(changed))
             self._backend: Backend = backend
             self._ports = ports
 

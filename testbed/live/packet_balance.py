@@ -303,7 +303,7 @@ class PacketBalance:
 
     def _count_resets(self) -> dict[Shaper, int]:
         """Returns each shaper, with how often a change of a link has restarted its counts."""
-        return {each: each._resets.total() for each in self._net._list_shapers()}
+        return {each: each.resets.total() for each in self._net._list_shapers()}
 
     def _read_kernel_counts(self) -> _Reading:
         segments, reading = self._segments, _Reading(self._count_resets())

@@ -29,7 +29,7 @@ def read_losses(net: Any) -> UserLosses:
     shaped = net._read_port_impairments() if is_netem else {}
     found = UserLosses([], set())
     for direction, queues in list_queues(net):
-        ratios = Netem._list_loss_ratios(queues)
+        ratios = Netem.list_loss_ratios(queues)
         own = shaped.get(direction, PERFECT)
         # netem rounds each probability to 32 bits, and a burst multiplies the error by its length.
         tolerance = Netem.resolution * (own.burst_packets or 1) * 2

@@ -93,7 +93,7 @@ class Cable:
         """For each side, the words of `tc` with which Mininet would have applied its options."""
         self._index = next(_indices)
         self._settled = False
-        self._shaping = Shaper(self, None, [])
+        self.shaping = Shaper(self, None, [])
         self.netns = namespaces.new_netns()
         try:
             with namespaces.in_netns(self.netns):
@@ -177,13 +177,13 @@ class Cable:
 
     def count_sides(self) -> list[ShapingCounts]:
         """Returns the backend's counts, by side."""
-        counted = self._shaping.counted()
+        counted = self.shaping.counted()
         return [counted.get((self.name, end), ShapingCounts(0, 0, 0)) for end in reversed(_ENDS)]
 
-    def _measure_sides(self) -> list[tuple[int, int] | None]:
+    def measure_sides(self) -> list[tuple[int, int] | None]:
         """Returns, by side, the packets (dropped, offered) since its impairment last changed."""
         with changing:
-            measured = self._shaping._measure_loss()
+            measured = self.shaping.measure_loss()
         return [measured.get((self.name, end)) for end in reversed(_ENDS)]
 
     def _get_limited_impairment(self, side: int) -> Impairment:
@@ -206,16 +206,16 @@ class Cable:
         ]
         impaired = any(nondefault_fields(each) for each in self._impairments)
         backend = choose_for(ports, FOR_CABLES) if impaired else None
-        old, before = self._shaping, self.count_sides()
+        old, before = self.shaping, self.count_sides()
         keeps_seed = backend and backend.changes and backend.name == old.backend
-        seed = old._seed if keeps_seed else self.draw_seed()
-        resets, complaints = old._resets.copy(), old.complaints()
-        self._shaping = reshape(old, self, backend, ports, seed)
-        if self._shaping is not old:
+        seed = old.seed if keeps_seed else self.draw_seed()
+        resets, complaints = old.resets.copy(), old.complaints()
+        self.shaping = reshape(old, self, backend, ports, seed)
+        if self.shaping is not old:
             _complaints.extend(complaints)
         for side, port in enumerate(ports):
             key = port.router, port.way
-            if self._shaping is not old or old._resets[key] > resets[key]:
+            if self.shaping is not old or old.resets[key] > resets[key]:
                 self._earlier_drops[side] += before[side].dropped + before[side].full
 
     def settle(self) -> None:
@@ -243,8 +243,8 @@ class Cable:
             del _cables[self._index]
         if self._carrier:
             self._carrier.forget(self.netns)
-        _complaints.extend(self._shaping.complaints())
-        self._shaping.close()
+        _complaints.extend(self.shaping.complaints())
+        self.shaping.close()
         os.close(self.netns)
         self.netns = -1
 
@@ -259,7 +259,7 @@ def take_complaints() -> list[str]:
 
 def list_open_complaints() -> list[str]:
     """Returns the unplanned packet loss of the cables that still exist."""
-    return [text for cable in [*_cables.values()] for text in cable._shaping.complaints()]
+    return [text for cable in [*_cables.values()] for text in cable.shaping.complaints()]
 
 
 def find_cable(netns: int, interface: str) -> tuple[Cable | None, int]:

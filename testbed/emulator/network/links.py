@@ -69,7 +69,7 @@ class Intf(mininet.link.Intf):
     has_fixed_addresses = False
     """Whether the static routes and ARP entries of a graph depend on its addresses."""
     _TC_OPTIONS = frozenset({"bw", "delay", "jitter", "loss", "max_queue_size"})
-    _impair: Callable[[Intf, dict[str, Any]], None] | None = None
+    apply_tc_options: Callable[[Intf, dict[str, Any]], None] | None = None
     """Applies or refuses the options of a TCLink. A live network sets it."""
 
     @classmethod
@@ -87,8 +87,8 @@ class Intf(mininet.link.Intf):
         options = {
             key: params[key] for key in sorted(self._TC_OPTIONS) if params.get(key) is not None
         }
-        if options and self._impair:
-            self._impair(self, params)
+        if options and self.apply_tc_options:
+            self.apply_tc_options(self, params)
         elif options and getattr(self.link, "made", False):
             names = ", ".join(options)
             raise UsageError(f"{self}: does not support {names}; create its link with cls=TCLink")

@@ -115,7 +115,7 @@ def _read_impairments(net: Any) -> list[Impairment] | None:
         return None
     ways = []
     if net.shaping.backend != netem.KIND:
-        ways = [port.impairment for port in net.shaping._wanted.values()]
+        ways = [port.impairment for port in net.shaping.wanted.values()]
     for node in net.values():
         with node.channel() as channel:
             queues = list(chain(*queue_counts.read(channel).values()))

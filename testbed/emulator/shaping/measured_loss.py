@@ -26,7 +26,7 @@ def sum_by_kind(graph: Graph, shaper: Shaper, later: Later) -> dict[str, Any]:
     if not lossy:
         return {}
     router_links = link_kinds.classify_router_links(graph)
-    counts, links = shaper._measure_loss(), []
+    counts, links = shaper.measure_loss(), []
     for port in lossy:
         if port.bridged:
             kind = link_kinds.SENDERS if port.inward else link_kinds.RECEIVERS

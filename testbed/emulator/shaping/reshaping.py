@@ -28,7 +28,7 @@ def reshape(
     changed = {}
     for port in wanted:
         key = port.router, port.way
-        before = old._wanted.get(key)
+        before = old.wanted.get(key)
         if key in altered or port.impairment != (before.impairment if before else PERFECT):
             changed[key] = port
     is_same_backend = bool(backend and old._backend and backend.name == old.backend)
@@ -68,5 +68,5 @@ def reshape(
 
 def _measure_loss(shaper: Shaper) -> dict[tuple[str, str], tuple[int, int]]:
     with suppress(TestbedError):  # the user has deleted its rules
-        return shaper._measure_loss()
+        return shaper.measure_loss()
     return {}

@@ -49,42 +49,42 @@ class Shaper:
         self.backend = "none" if backend is None else backend.name
         self.datagram_cost = 1 if backend is None else backend.datagram_cost
         self._backend = None if backend is None else backend.fresh()
-        self._wanted = {(port.router, port.way): port for port in wanted}
-        self._placed = {
+        self.wanted = {(port.router, port.way): port for port in wanted}
+        """The ports with their present impairments, by (router, `Port.way`)."""
+        self.placed = {
             key: port if backend is None else backend.place(port)
-            for key, port in self._wanted.items()
+            for key, port in self.wanted.items()
         }
+        """With the same keys, the ports at which the backend applies these impairments."""
         # Most ports have one of a few impairments.
         courses = {id(port.later): port.later for port in wanted}
         self._later_ms = max(map(_compute_max_delay_ms, courses.values()), default=0.0)
         self._changed: set[tuple[str, str]] = set()
         self._zero: dict[tuple[str, str], tuple[int, int]] = {}
         """By port, the counts (dropped, offered) that do not belong to its present impairment."""
-        self._resets: Counter[tuple[str, str]] = Counter()
+        self.resets: Counter[tuple[str, str]] = Counter()
         """By port, how often `_update` has restarted the backend's own counts."""
         self._forgiven: dict[str, int] = {}
         self._is_closed = False
-        self._net, self._seed = net, seed
-        self._netns = {port.router: net.get(port.router).netns for port in self._placed.values()}
+        self._net, self.seed = net, seed
+        self._netns = {port.router: net.get(port.router).netns for port in self.placed.values()}
 
     def apply(self) -> None:
         """Applies and checks all impairments. Raises a ShapingError that names the device."""
         if self._backend is not None:
-            self._backend.apply_all(
-                self._net, group_by_router([*self._placed.values()]), self._seed
-            )
+            self._backend.apply_all(self._net, group_by_router([*self.placed.values()]), self.seed)
         self.check()
 
     def change(self, router: str, way: str, impairment: Impairment) -> None:
         """Changes the impairment of one port. Raises ShapingError."""
         key = (router, way)
-        if self._backend is None or key not in self._wanted:
+        if self._backend is None or key not in self.wanted:
             raise ShapingError(
                 f"{router} {way}: is not shaped; declare its later impairments when shaping is "
                 "first applied"
             )
-        self._wanted[key] = replace(self._wanted[key], impairment=impairment)
-        placed = self._placed[key] = replace(self._placed[key], impairment=impairment)
+        self.wanted[key] = replace(self.wanted[key], impairment=impairment)
+        placed = self.placed[key] = replace(self.placed[key], impairment=impairment)
         self._changed.add(key)
         self._backend.change(self._netns[placed.router], placed)
 
@@ -93,28 +93,28 @@ class Shaper:
         any port and for nftables. Raises ShapingError if the backend cannot do that."""
         assert self._backend is not None
         placed = {(port.router, port.way): self._backend.place(port) for port in wanted}
-        known = {(port.router, port.way) for port in self._placed.values()}
+        known = {(port.router, port.way) for port in self.placed.values()}
         for node, its_ports in group_by_router([*placed.values()]).items():
             changed = [port for port in its_ports if (node, port.way) in known]
             added = [port for port in its_ports if (node, port.way) not in known]
-            self._backend._update(self._net, node, changed, added, self._seed)
+            self._backend._update(self._net, node, changed, added, self.seed)
             self._netns[node] = self._net.get(node).netns
             held = self._backend.read_back(self._netns[node])
             ways = {port.way for port in its_ports}
             compare(self._backend, its_ports, {way: held[way] for way in ways & held.keys()})
-        self._wanted |= {(port.router, port.way): port for port in wanted}
-        self._placed |= placed
+        self.wanted |= {(port.router, port.way): port for port in wanted}
+        self.placed |= placed
         self._changed -= placed.keys()
         if not self._backend.changes:
-            self._resets.update(placed.keys())
-        for key, shaped in self._count_ports(placed).items():
+            self.resets.update(placed.keys())
+        for key, shaped in self.count_ports(placed).items():
             self._zero[key] = shaped.dropped, shaped.offered - shaped._spared
 
-    def _count_ports(self, keys: Iterable[tuple[str, str]]) -> dict[tuple[str, str], ShapingCounts]:
+    def count_ports(self, keys: Iterable[tuple[str, str]]) -> dict[tuple[str, str], ShapingCounts]:
         """Returns the counts of some ports. A port is left out if the backend has none for it."""
         if self._backend is None or self._backend.dead():
             return {}
-        placed = {key: self._placed[key] for key in keys}
+        placed = {key: self.placed[key] for key in keys}
         nodes = {port.router for port in placed.values()}
         counted = {node: self._backend.counted(self._netns[node]) or {} for node in nodes}
         return {
@@ -123,10 +123,10 @@ class Shaper:
             if port.way in counted[port.router]
         }
 
-    def _measure_loss(self) -> dict[tuple[str, str], tuple[int, int]]:
+    def measure_loss(self) -> dict[tuple[str, str], tuple[int, int]]:
         """Returns the packets (dropped, offered) of each port that has counts, since `_update` last
         changed it."""
-        counted = self._count_ports(self._placed)
+        counted = self.count_ports(self.placed)
         return {key: self._subtract_zero(key, shaped) for key, shaped in counted.items()}
 
     def _subtract_zero(self, key: tuple[str, str], shaped: ShapingCounts) -> tuple[int, int]:
@@ -140,7 +140,7 @@ class Shaper:
         """
         stateful = [
             (self._netns[port.router], port)
-            for port in self._placed.values()
+            for port in self.placed.values()
             if impairment_effects.has_effect(port.impairment, "correlates")
         ]
         if stateful and self._backend is not None and not self._backend.dead():
@@ -149,7 +149,7 @@ class Shaper:
     def inexact_fields(self) -> set[str]:
         """Returns the wanted fields whose effect differs from the simulator's."""
         return (
-            find_inexact_fields(self._backend, [*self._wanted.values()]) if self._backend else set()
+            find_inexact_fields(self._backend, [*self.wanted.values()]) if self._backend else set()
         )
 
     @contextmanager
@@ -157,7 +157,7 @@ class Shaper:
         """Use this context to take a link down. Its two `ports` (router, way) then lose the packets
         that they hold."""
         with ExitStack() as stack:
-            for placed in (self._placed[port] for port in ports if port in self._placed):
+            for placed in (self.placed[port] for port in ports if port in self.placed):
                 assert self._backend is not None
                 netns = self._netns[placed.router]
                 stack.enter_context(self._backend.going_down(netns, placed.way))
@@ -166,7 +166,7 @@ class Shaper:
     def check(self) -> None:
         """Compares the kernel's settings with the wanted ones. Raises ShapingError."""
         if self._backend is not None:
-            for node, its_ports in group_by_router([*self._placed.values()]).items():
+            for node, its_ports in group_by_router([*self.placed.values()]).items():
                 held = self._backend.read_back(self._netns[node])
                 compare(self._backend, its_ports, held)
 
@@ -176,8 +176,8 @@ class Shaper:
 
         Empty if the backend has ended. Raises ShapingError if a port's impairment is gone.
         """
-        counted = self._count_ports(self._placed)
-        for key, port in self._placed.items():
+        counted = self.count_ports(self.placed)
+        for key, port in self.placed.items():
             if key not in counted and self._backend and not self._backend.dead():
                 raise ShapingError(
                     f"{port.words}: its impairment is gone; did tc or nft remove it? "
@@ -185,11 +185,11 @@ class Shaper:
                 )
         return counted
 
-    def _find_altered(self, keys: Collection[tuple[str, str]]) -> set[tuple[str, str]]:
+    def find_altered(self, keys: Collection[tuple[str, str]]) -> set[tuple[str, str]]:
         """Returns the ports whose netem queue `tc` has changed or removed."""
         if not isinstance(self._backend, Netem):
             return set()
-        placed = {key: port for key, port in self._placed.items() if key in keys}
+        placed = {key: port for key, port in self.placed.items() if key in keys}
         held: dict[str, Mapping[str, Impairment]] = {}
         altered = set()
         for key, port in placed.items():
@@ -206,7 +206,7 @@ class Shaper:
     def longest_s(self) -> float:
         """The longest delay that a packet may get on its whole path, with the present or any later
         impairments. Waits for rate limits are not included."""
-        now = _compute_max_delay_ms(port.impairment for port in self._wanted.values())
+        now = _compute_max_delay_ms(port.impairment for port in self.wanted.values())
         return max(now, self._later_ms) / 1e3 * MOST_LINKS
 
     def held(self) -> int:
@@ -297,7 +297,7 @@ class Shaper:
         """
         sums: dict[float, tuple[int, int]] = {}
         for key, shaped in self.counted().items():
-            what = self._wanted[key].impairment
+            what = self.wanted[key].impairment
             if (
                 key in self._changed
                 or shaped.emptied

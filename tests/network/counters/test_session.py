@@ -127,9 +127,9 @@ def test_a_loss_ratio_other_than_the_requested_one_causes_a_complaint(tmp_path: 
     with Session(two_subnets.build(hosts=8, loss_ratio=0.5), ["push"], tmp_path) as session:
         spread(session, 0.8)
         # The kernel keeps 0.5, which the books explain; but the harness is to have asked for 0.2.
-        session.shaping._wanted = {
+        session.shaping.wanted = {
             key: replace(port, impairment=Impairment(loss_ratio=0.2))
-            for key, port in session.shaping._wanted.items()
+            for key, port in session.shaping.wanted.items()
         }
         (complaint,) = session.finish().complaints
     assert complaint.startswith("configured loss 0.2, measured 0.")

@@ -615,7 +615,7 @@ h1.cmd("tc qdisc add dev h1-eth0 root netem limit 100")
 OVERFLOW = """
 import signal, socket
 from testbed.emulator.kernel.namespaces import in_netns
-pids = (net.shaping or link.cable._shaping).pids
+pids = (net.shaping or link.cable.shaping).pids
 for pid in pids:
     os.kill(pid, signal.SIGSTOP)
 with in_netns(net["h1"].netns):

@@ -122,7 +122,7 @@ def test_a_new_ratio_counts_only_the_packets_after_the_update() -> None:
     applied._update([replace(port, impairment=half)])
     backend.shaped[R1]["p0"] = ShapingCounts(70 + 9, 30 + 11, 30 + 11)
     assert applied.by_ratio() == {0.1: (35, 300), 0.5: (11, 20)}
-    assert applied._measure_loss()["r1", "p0"] == (11, 20)
+    assert applied.measure_loss()["r1", "p0"] == (11, 20)
 
 
 @pytest.mark.parametrize("field", ["burst_packets=3", "duplicate_ratio=0.1", "queue_packets=9"])
