@@ -18,8 +18,8 @@ if "SUDO_UID" in os.environ:  # leaves no files of root in the clone
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 if os.path.isfile(sys.argv[0]):
-    from topologies.script import _enter_environment
+    from topologies.script import enter_environment
 
-    _enter_environment(Path(sys.argv[0]).name, sys.argv[0])
+    enter_environment(Path(sys.argv[0]).name, sys.argv[0])
 sys.modules.pop("testbed", None)
 importlib.import_module("testbed")

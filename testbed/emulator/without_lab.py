@@ -8,8 +8,8 @@ import sys
 from collections.abc import Callable
 from typing import Any, cast
 
+from testbed.child_process import ChildProcess, NoAnswer
 from testbed.emulator import lab
-from testbed.emulator.kernel.child_process import ChildProcess, NoAnswer
 from testbed.errors import LabRefused
 from topologies.model.errors import GraphError
 

@@ -25,9 +25,9 @@ from testbed.errors import TestbedError
 from testbed.experiment.faults import Fault
 from testbed.experiment.faults.sampling import FaultSampler
 from testbed.experiment.plan.orders import Order
-from topologies import two_subnets
+from topologies import catalog
 
-GRAPH = two_subnets.build(hosts=2)
+GRAPH = catalog.build("two_subnets", hosts=2)
 
 PATIENCE_S = 5.0
 """Seconds for a multicast to one other host. It takes some 0.1 s."""

@@ -17,9 +17,8 @@ from typing import Any
 from agents import opened_files
 from agents.address_table import AddressTable
 from agents.runtime import launcher
-from testbed import machine
+from testbed import machine, process_exit
 from testbed.emulator.hosts.fleet import MAX_NODES_PER_SPAWN, Death
-from testbed.emulator.kernel import process_exit
 from testbed.errors import TestbedError
 
 REPORT_BYTES = 1 << 18

@@ -1,1 +1,1 @@
-"""Interfaces to the kernel: namespaces, netlink, nftables, sysctls, forked processes."""
+"""Interfaces to the kernel: namespaces, netlink, nftables and sysctls."""

@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import NoReturn
 
 from agents.options import suggest_names
+from testbed import process_exit
 from testbed.emulator.kernel import namespaces as ns
 from testbed.emulator.lab import init_process
 from testbed.errors import LabError, TestbedError, UsageError
@@ -127,10 +128,10 @@ def _run_in_host(lab: Lab, host: str, command: list[str], refuse: int) -> NoRetu
         try:
             _enter_lab(lab)
             runner, descriptor = _look_up_host(lab, host)
-            ns.die_with_parent(signal.SIGKILL)
+            process_exit.die_with_parent(signal.SIGKILL)
             attached = os.fork()
             if not attached:
-                ns.die_with_parent(signal.SIGHUP)
+                process_exit.die_with_parent(signal.SIGHUP)
                 _enter_host(runner, descriptor)
                 os.environ[lab_boundary.MARK] = os.readlink("/proc/self/ns/pid")
                 for number in _KEYS:

@@ -22,10 +22,10 @@ from typing import Any
 
 from testbed import sudo_command
 from testbed.emulator.kernel import namespaces
-from testbed.emulator.kernel.process_exit import POLL_S, ExitTimeout
 from testbed.emulator.lab import init_process, parent_watch, refusals
 from testbed.emulator.lab.init_process import FORWARDED, Message
 from testbed.errors import LabError, LabRefused
+from testbed.process_exit import POLL_S, ExitTimeout
 
 _CREDENTIALS = struct.Struct("3i")  # struct ucred: process, user, group
 

@@ -13,7 +13,7 @@ from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from typing import NamedTuple
 
-from testbed.emulator.kernel import process_exit
+from testbed import process_exit
 
 GRACE_S = 1.0
 """Enough to write a buffer to a file. Time spent waiting for a CPU or a disk does not count."""

@@ -12,7 +12,8 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
 
-from testbed.emulator.kernel import namespaces, process_exit, rtnetlink
+from testbed import process_exit
+from testbed.emulator.kernel import namespaces, rtnetlink
 from testbed.emulator.kernel.netlink import NetlinkSocket
 from testbed.emulator.network.nodes import Node
 from testbed.records import lab_boundary

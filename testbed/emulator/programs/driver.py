@@ -36,7 +36,8 @@ from agents.address_table import AddressTable
 from agents.parts.membership_notes import FAILED, JOINED
 from agents.runtime.shared_process import ask_for_short_turns
 from agents.runtime.shared_trace import SUFFIX, SharedTrace
-from testbed.emulator.kernel import closed_connections, process_exit
+from testbed import process_exit
+from testbed.emulator.kernel import closed_connections
 from testbed.emulator.kernel import namespaces as ns
 from testbed.emulator.programs import host_sandbox, resource_usage
 from testbed.emulator.programs.commands import Commands, Result
@@ -699,7 +700,7 @@ def main(arguments: list[str]) -> int:
     parser.add_argument("--pipe", action="store_true")
     parser.add_argument("--number", type=int, required=True)
     options = parser.parse_args(arguments)
-    ns.die_with_parent(signal.SIGKILL)
+    process_exit.die_with_parent(signal.SIGKILL)
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the runner
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))

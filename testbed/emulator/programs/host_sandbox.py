@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple, NoReturn
 
+from testbed import process_exit
 from testbed.emulator.kernel import namespaces as ns
 from testbed.emulator.lab import init_process
 from testbed.emulator.programs.pseudo_terminal import open_input, open_output
@@ -163,7 +164,7 @@ def _run_init(
     status = NOT_STARTED
     try:
         signal.set_wakeup_fd(-1)
-        ns.die_with_parent(signal.SIGKILL)
+        process_exit.die_with_parent(signal.SIGKILL)
         heard = {signal.SIGCHLD, PAUSE, GO_ON, END}
         signal.pthread_sigmask(signal.SIG_BLOCK, heard)
         _keep_only_descriptors(descriptors)

@@ -14,7 +14,6 @@ from itertools import chain
 from pathlib import Path
 
 from testbed.emulator.kernel import open_ports
-from testbed.emulator.kernel.process_exit import list_children
 from testbed.emulator.programs import host_sandbox, pseudo_terminal
 from testbed.emulator.programs.host_sandbox import Ending, HostSandbox, RunningProgram
 from testbed.emulator.programs.log import HostLog
@@ -33,6 +32,7 @@ from testbed.emulator.programs.polling import Answers
 from testbed.emulator.programs.sent_bytes import SentBytes
 from testbed.experiment.programs.description import NEW_START, Program
 from testbed.experiment.programs.plain_text import find_matches
+from testbed.process_exit import list_children
 
 AT_ONCE = 1000
 """Linux queues 10 lines of syslog by default, and at most 512 on common systems."""

@@ -17,7 +17,7 @@ import pandas as pd
 
 from agents import registry
 from testbed.analysis import metrics
-from testbed.emulator.kernel.child_process import NoAnswer
+from testbed.child_process import NoAnswer
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.plan.batches import Batch, batches, make_saturated_batch
 from testbed.experiment.plan.replicates import Replicate, replicates

@@ -12,7 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Self
 
-from testbed.emulator.kernel.child_process import ChildProcess
+from testbed.child_process import ChildProcess
 
 
 class IdleWork:

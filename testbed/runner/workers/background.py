@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 
 from testbed import machine
-from testbed.emulator.kernel.child_process import ChildProcess, NoAnswer, suppress_failures
+from testbed.child_process import ChildProcess, NoAnswer, suppress_failures
 
 allowed = False
 """Only the command `testbed` forks for these tasks. A program that calls the library would load the

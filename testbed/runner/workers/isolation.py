@@ -16,6 +16,7 @@ from importlib import import_module
 from itertools import product
 from pathlib import Path
 
+from testbed import process_exit
 from testbed.emulator.kernel import namespaces as ns
 
 _UNSHARE = "unshare --mount-proc --pid --net --ipc --kill-child"
@@ -91,7 +92,7 @@ def _isolate(hidden: str, solution: str, results: str = "") -> None:
     if owner.st_uid != os.geteuid():
         with suppress(PermissionError):  # an unprivileged user, on a drive without owners
             ns.switch_user(owner.st_uid, owner.st_gid)
-        ns.die_with_parent(signal.SIGKILL)  # the switch has cancelled --kill-child
+        process_exit.die_with_parent(signal.SIGKILL)  # the switch has cancelled --kill-child
     maps = {"setgroups": "deny", "uid_map": f"0 {os.geteuid()} 1", "gid_map": f"0 {os.getegid()} 1"}
     ns.unshare(ns.CLONE_NEWUSER)
     if results:  # only a mapped user can create a lab

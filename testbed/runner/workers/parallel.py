@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from functools import partial
 from itertools import islice
 
-from testbed.emulator.kernel.child_process import suppress_failures
+from testbed.child_process import suppress_failures
 from testbed.errors import TestbedError
 from testbed.runner.workers.process_pool import Workers
 

@@ -21,8 +21,8 @@ from multiprocessing.connection import wait
 from typing import Any, Self, cast
 
 from testbed import spelling
+from testbed.child_process import ChildProcess, NoAnswer
 from testbed.emulator import lab
-from testbed.emulator.kernel.child_process import ChildProcess, NoAnswer
 from testbed.emulator.lab import GRACE_S
 from testbed.errors import TestbedError
 from testbed.records import atomic_files

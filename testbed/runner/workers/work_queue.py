@@ -15,7 +15,7 @@ from struct import Struct
 from typing import Any, Self
 
 from testbed import machine
-from testbed.emulator.kernel.child_process import ChildProcess
+from testbed.child_process import ChildProcess
 from testbed.emulator.lab import GRACE_S
 from testbed.errors import TestbedError
 from testbed.progress import Progress, RemoteProgress

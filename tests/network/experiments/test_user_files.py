@@ -17,8 +17,8 @@ from typing import Any
 import pytest
 
 import testbed
+from testbed.child_process import ChildProcess
 from testbed.cli import main
-from testbed.emulator.kernel.child_process import ChildProcess
 from tests import packages
 
 DATA = Path(__file__).parents[2] / "data"

@@ -11,8 +11,9 @@ from typing import Any
 import pytest
 from mininet.topo import SingleSwitchTopo
 
+from testbed import process_exit
 from testbed.emulator import shaping
-from testbed.emulator.kernel import bridge_hooks, namespaces, process_exit
+from testbed.emulator.kernel import bridge_hooks, namespaces
 from testbed.emulator.network import Network, stopping
 from tests.network.weather import need_backend
 from topologies import two_subnets

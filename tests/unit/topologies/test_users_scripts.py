@@ -34,7 +34,7 @@ def test_only_a_file_without_a_program_gets_the_hint(tmp_path: Path, program: st
 
 
 def test_a_changed_copy_builds_its_own_network(tmp_path: Path, monkeypatch) -> None:
-    monkeypatch.setattr(script, "_enter_environment", lambda *_: None)
+    monkeypatch.setattr(script, "enter_environment", lambda *_: None)
     copy = tmp_path / "star.py"
     copy.write_text((catalog.FOLDER / "star.py").read_text().replace("] = 4)", "] = 3)"))
     graph, _ = script.ready(str(copy), ["--hosts", "12"])

@@ -14,7 +14,7 @@ from rich.file_proxy import FileProxy
 
 from agents import registry
 from testbed import experiment
-from testbed.emulator.kernel.child_process import ChildProcess
+from testbed.child_process import ChildProcess
 from testbed.progress import Progress
 from testbed.runner import simulation
 from testbed.runner.simulation import costs, events, shared_state

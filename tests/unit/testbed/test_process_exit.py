@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from testbed.emulator.kernel import process_exit
+from testbed import process_exit
 
 
 @pytest.mark.parametrize(

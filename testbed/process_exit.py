@@ -1,11 +1,14 @@
-"""Waits for processes to exit, without mistaking a busy machine for a hung process.
+"""Ends processes and waits for their exit, without mistaking a busy machine for a hung process.
 
 The states and CPU times come from /proc; see proc_pid_stat(5). Without /proc, as on macOS, a
 timeout counts elapsed time.
 """
 
+import ctypes
 import os
 import signal
+import sys
+import threading
 import time
 from collections.abc import Iterable
 from contextlib import suppress
@@ -15,11 +18,14 @@ POLL_S = 0.1
 """How often callers should ask whether a timeout has expired."""
 
 _LONGEST_EXTENSION_S = 30.0
-"""Limits the wait for a process that never gets a CPU, or whose disk does not answer."""
+"""Limits the wait for a process that never gets a CPU, or whose disk does not respond."""
 
 _STATE, _GROUP = 0, 2
 _TICKS = slice(11, 15)
 """The CPU time of a process's threads, and of the children that it has reaped."""
+
+_PR_SET_PDEATHSIG = 1
+_libc = ctypes.CDLL(None, use_errno=True)
 
 
 class ExitTimeout:
@@ -45,6 +51,25 @@ class ExitTimeout:
         if overdue_s < 0:
             return False
         return self._used_s >= self._limit_s or overdue_s >= _LONGEST_EXTENSION_S
+
+
+def die_with_parent(number: int) -> None:
+    """Has the kernel send the caller the signal `number` when the thread that forked it ends.
+
+    Only for a parent with one thread. The setting is lost if the caller's privileges change.
+    """
+    if sys.platform != "linux":
+        threading.Thread(target=_poll_parent, args=(os.getppid(), number), daemon=True).start()
+    elif _libc.prctl(_PR_SET_PDEATHSIG, number, 0, 0, 0) < 0:
+        code = ctypes.get_errno()
+        raise OSError(code, os.strerror(code), "prctl")
+
+
+def _poll_parent(parent: int, number: int) -> None:
+    """Stands in for PR_SET_PDEATHSIG on macOS, where simulations fork workers, too."""
+    while os.getppid() == parent:
+        time.sleep(0.2)
+    os.kill(os.getpid(), number)
 
 
 def kill_group(group: int) -> None:

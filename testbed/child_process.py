@@ -1,4 +1,4 @@
-"""A forked process that does one task, and sends its answer through a pipe.
+"""Runs one task in a forked process, which sends its *answer* (the return value) through a pipe.
 
 The process has the modules and data of its parent, so only the answer must be picklable. The kernel
 ends it together with its parent.
@@ -17,8 +17,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NoReturn, cast
 
-from testbed.emulator.kernel import namespaces
-from testbed.emulator.kernel.process_exit import ExitTimeout
+from testbed.process_exit import ExitTimeout, die_with_parent
 
 _AUTOGROUP = Path("/proc/self/autogroup")
 _POLL_S = 0.01
@@ -29,7 +28,7 @@ class NoAnswer(Exception):
 
 
 class ChildProcess[T]:
-    """Begins a task. Call `end` in any case."""
+    """A forked process that runs one task. The caller must always call `end`, which reaps it."""
 
     def __init__(self, task: Callable[[], T], *, idle: bool = False) -> None:
         """Forks a process that runs `task`, at the lowest priority if `idle`. Raises `OSError` if
@@ -40,7 +39,7 @@ class ChildProcess[T]:
         self._pipe = open(read, "rb")
         self._pid = 0
         try:
-            # Python warns of threads. Those of Arrow and OpenBLAS are prepared for a fork.
+            # Python warns if a process with threads forks. Those of Arrow and OpenBLAS are safe.
             quiet = warnings.catch_warnings(action="ignore", category=DeprecationWarning)
             with _defer_signals(), quiet:
                 self._pid = os.fork()
@@ -123,7 +122,7 @@ def _defer_signals() -> Iterator[None]:
 
 def suppress_failures[T](task: Callable[[], T]) -> Callable[[], T]:
     """Wraps a task so that an error or a warning makes it raise `NoAnswer`. The parent then does
-    the task itself, and meets the problem as if there were only one process."""
+    the task itself, and raises the error or warning as if there were only one process."""
 
     def attempt() -> T:
         with suppress(BaseException), warnings.catch_warnings(record=True) as warned:
@@ -138,7 +137,7 @@ def suppress_failures[T](task: Callable[[], T]) -> Callable[[], T]:
 def _run_task_and_exit(task: Callable[[], object], write: int, parent: int, idle: bool) -> NoReturn:
     status = 1
     try:
-        namespaces.die_with_parent(signal.SIGKILL)
+        die_with_parent(signal.SIGKILL)
         if os.getppid() == parent:
             _bypass_progress_bar()
             if idle:
@@ -173,7 +172,7 @@ def _lower_priority() -> None:
         os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
     else:  # macOS
         os.nice(19)
-    # Many kernels divide the processors among sessions first, so this process gets a session of its
+    # Many kernels divide CPU time among sessions first, so this process gets a session of its
     # own, with the lowest weight.
     os.setsid()
     with suppress(OSError):
