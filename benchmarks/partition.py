@@ -94,7 +94,7 @@ def _measure(hosts: int, times: int, cuts: int) -> Figures:
     found = Figures()
     with Network(graph) as net:
         rules = FaultRules(net, graph)
-        rules.arrange(parted, timeline)
+        rules.install(parted, timeline)
         for turn in range(2 * -(-times // 2)):  # ends healed
             found.switched.append(_timed(partial(rules.switch, 0, turn % 2 == 0)))
         routers = [Nft(net.get(router.name).netns) for router in graph.routers]

@@ -23,7 +23,7 @@ def max_events(nodes: int) -> int:
     return EVENTS_A_NODE * (nodes + 1000)
 
 
-def max_events_on_hosts(nodes: int, runs: int = 1) -> int:
+def max_emulated_events(nodes: int, runs: int = 1) -> int:
     """Returns the lower limit for hosts, where an event takes ten times as long. It still lets
     every node send to all others several times."""
     return max(ANY_GROUP_EVENTS, runs * min(10 * nodes**2, max_events(nodes)))

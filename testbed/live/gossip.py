@@ -679,7 +679,7 @@ class Gossip:
         shapers = self._net._list_shapers()
         late_s = max((each.late_ms() for each in shapers), default=0) / 1e3
         late = health.describe_if_late("links were", late_s, self.round_s)
-        complaints = "; ".join(text for each in shapers for text in each.complaints())
+        complaints = "; ".join(text for each in shapers for text in each.list_errors())
         self._net._has_void_runs |= bool(complaints)
         late = late or complaints
         for run in self._monitor.running:

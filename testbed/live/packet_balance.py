@@ -331,7 +331,9 @@ class PacketBalance:
             segment, udp, ip = segments.get_host_segment(name), own.snmp["Udp"], own.snmp["Ip"]
             terms[segment, _NO_AGENT] += udp["NoPorts"]
             terms[segment, _LOST] += udp["InCsumErrors"]  # a link has damaged them
-            under_way[segment, _UNDER_WAY] += own.waiting_bytes // kernel_counts.SMALLEST_BYTES
+            under_way[segment, _UNDER_WAY] += (
+                own.waiting_bytes // kernel_counts.MIN_DATAGRAM_MEMORY_BYTES
+            )
             reading.undelivered[name] = ip["InReceives"] - ip["InDelivers"]
             reading.overflows += udp["RcvbufErrors"]
             reading.all_sent += udp["OutDatagrams"]

@@ -135,7 +135,7 @@ class LiveSession(Session):
         and receiver. In a `Topo`, the hosts drop them, and count nothing."""
         if self._fault_rules is None:
             return {}
-        graph, drops = self.layout.graph, self._fault_rules.cut()
+        graph, drops = self.layout.graph, self._fault_rules.read_drops()
         return {(graph.router_of(h).name, h.name): drops.ports.get(h.name, 0) for h in graph.hosts}
 
     def describe_miscount(self) -> str:

@@ -171,7 +171,7 @@ def traverse(
             elif len(came) == count and not what.duplicate_ratio:
                 break
             time.sleep(0.005)
-        doubts = applied.complaints()
+        doubts = applied.list_errors()
         assert all("could not keep up" in doubt for doubt in doubts), doubts
         late = applied.late_ms()
         if late > late_ms:

@@ -163,8 +163,8 @@ class Accounting:
             imbalance for imbalance in imbalances if imbalance.packets < 0
         )
         # A known cause is reported in place of the differences that it produces.
-        causes = summarize_errors(self._shaping.complaints()) + summarize_errors(
-            self._counters.complaints()
+        causes = summarize_errors(self._shaping.list_errors()) + summarize_errors(
+            self._counters.list_errors()
         )
         causes += [self._drain_error] if self._drain_error else []
         if differences and not causes:

@@ -4,10 +4,10 @@ A killed agent gets SIGKILL and loses its socket. A paused agent is stopped, and
 Links go down at both ends. Partitions and the loss of a fault are rules at the routers
 (`testbed.emulator.hosts.fault_rules`).
 
-Each step is done at its time, or some milliseconds later on a busy machine. `played` has the real
-times. If a step is too late, `late` has the reason to void the runs. If a step makes nodes late,
-that lateness is excused, see `testbed.records.fidelity.expected_lateness`. After the runs, all
-faults are undone.
+Each step is done at its time, or some milliseconds later on a busy machine. `executed_steps` has
+the real times. If a step is too late, `lateness_error` has the reason to void the runs. If a step
+makes nodes late, that lateness is excused, see `testbed.records.fidelity.expected_lateness`. After
+the runs, all faults are undone.
 """
 
 import signal
@@ -56,7 +56,7 @@ class FaultInjector:
         """The nodes whose link was down at some time."""
         self.restarted: set[int] = set()
         """The nodes that were started again since the caller last cleared this."""
-        self.late = ""
+        self.lateness_error = ""
         """The complaint about a step that was too late; empty if there was none."""
         self.start_ns = 0
         """The start of the runs, or of the first one; 0 until it is known."""
@@ -82,12 +82,12 @@ class FaultInjector:
             if fault.profile is not None
         }
         if any(step.effect and step.effect.on in ("link", "path") for step in timeline.steps):
-            session.rules.arrange(faults, timeline)
+            session.rules.install(faults, timeline)
         if timeline.steps:
             session.detours.prepare(timeline.detours())
 
     @property
-    def played(self) -> list[dict[str, Any]]:
+    def executed_steps(self) -> list[dict[str, Any]]:
         """The steps done so far, each with its time in ns since the start (negative before it) and
         its duration."""
         return [{"at_ns": began_ns - self.start_ns, **row} for began_ns, row in self._done]
@@ -211,9 +211,9 @@ class FaultInjector:
             nodes = step.nodes if of_path else numbers
             row = {"do": step.do, "nodes": list(nodes), "fault": step.fault, "took_ns": took_ns}
             self._done.append((began_ns, row))
-            if self.start_ns and not self.late:  # steps before the start are never late
+            if self.start_ns and not self.lateness_error:  # steps before the start are never late
                 what = f"step {step.do} of fault {step.fault}"
-                self.late = health.describe_if_late(
+                self.lateness_error = health.describe_if_late(
                     what, self.seconds() - step.at_s, self._scale_s, at=""
                 )
 
@@ -256,7 +256,7 @@ class FaultInjector:
             before = self._overflowed.pop(node, None)
             self._catching_up.pop(node, None)
             if before is not None:
-                self._session.reckoning.excused += self._count_overflows(node) - before
+                self._session.unplanned_loss.excused += self._count_overflows(node) - before
 
     def _count_overflows(self, node: int) -> int:
         return kernel_counts.count_overflows(self._session.net.hosts[node].netns)
@@ -273,24 +273,24 @@ class FaultInjector:
         hosts = [self._graph.hosts[node] for node in nodes]
         if not up:
             self.unplugged |= set(nodes)
-            self._session.reckoning.unplugged |= {host.name for host in hosts}
+            self._session.unplanned_loss.unplugged |= {host.name for host in hosts}
         addresses = [host.address for host in hosts]
         ports = [(self._graph.router_of(host).name, host.subnet, host.name) for host in hosts]
         if not up and addresses:
-            self._session.rules.unplugged(addresses, True)
+            self._session.rules.set_hosts_down(addresses, True)
         links = {
             (host.name, f"{host.name}>"): self._session.net.hosts[node].defaultIntf().link
             for node, host in zip(nodes, hosts, strict=True)
         }
         self._switch_links(links, ports, up)
         if up and addresses:
-            self._session.rules.unplugged(addresses, False)
+            self._session.rules.set_hosts_down(addresses, False)
 
     def _switch_router_link(self, name: str, *, up: bool) -> None:
         """Sets both ends of a link between routers up or down."""
         link = find_link_by_key(self._graph, name)
         a, b = link.upper, link.lower
-        self._session.reckoning.unplugged |= {a, b}
+        self._session.unplanned_loss.unplugged |= {a, b}
         links = {(f"{a}>{b}", f"{b}>{a}"): self._session.net.get(b).intf(link.device(b)).link}
         ends = (a, b) if b in self._graph.list_multicast_hops(a) else ()
         self._switch_links(links, [(end, link.side(end), "") for end in ends], up)

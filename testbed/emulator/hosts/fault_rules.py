@@ -72,7 +72,7 @@ class FaultRules:
             self._nft[name].close()
             self._switches[name].close()
 
-    def arrange(self, faults: Sequence[Fault], timeline: Timeline) -> None:
+    def install(self, faults: Sequence[Fault], timeline: Timeline) -> None:
         """Replaces all fault rules by the rules that `faults` need, switched off. `timeline` says
         which nodes each fault hits."""
         sets = ["down", *(f"on_{place}" for place in range(len(faults)))]
@@ -101,13 +101,13 @@ class FaultRules:
         self._update_set(self._family, f"on_{fault}", [ETHER_TYPE_IPV4], on)
         self._update_set("ip", f"on_{fault}", [ETHER_TYPE_IPV4], on)
 
-    def unplugged(self, addresses: Sequence[IPv4Address], down: bool) -> None:
+    def set_hosts_down(self, addresses: Sequence[IPv4Address], down: bool) -> None:
         """Starts (if `down`) or stops dropping and counting the packets for hosts whose link is
         down. The bridge would drop them without counting."""
         if addresses:
             self._update_set("ip", "down", [address.packed for address in addresses], down)
 
-    def cut(self) -> FaultDrops:
+    def read_drops(self) -> FaultDrops:
         """Returns the counts of datagrams that faults have dropped so far; exact after traffic has
         stopped."""
         ports = {router_port(host): host.name for host in self._graph.hosts}

@@ -31,7 +31,7 @@ from topologies.model.elements import Host, host_device, router_port
 _REFUSED = ("InHdrErrors", "InAddrErrors", "InDiscards", "OutDiscards", "OutNoRoutes", "FragFails")
 _NOT_SENT = ("OutDiscards", "OutNoRoutes")
 
-SMALLEST_BYTES = 576
+MIN_DATAGRAM_MEMORY_BYTES = 576
 """The least space that an empty datagram takes in a socket's buffer: SKB_TRUESIZE(0), which is 256
 bytes for its head and 320 for its shared info. On kernel 6.18 the smallest datagram takes 832."""
 
@@ -121,7 +121,7 @@ def socket_capacity(asked_bytes: int = 0) -> int:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as udp:
         if asked_bytes:
             udp.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, asked_bytes)
-        return udp.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF) // SMALLEST_BYTES + 1
+        return udp.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF) // MIN_DATAGRAM_MEMORY_BYTES + 1
 
 
 def count_datagrams(net: Nodes, graph: Graph) -> tuple[int, int]:
@@ -194,7 +194,7 @@ def host_counts(
         cut=cut,
         dropped_up=near.send_dropped + far.receive_dropped + not_sent,
         dropped_down=far.send_dropped + near.receive_dropped + ip["InDiscards"],
-        unread=own.waiting_bytes // SMALLEST_BYTES,
+        unread=own.waiting_bytes // MIN_DATAGRAM_MEMORY_BYTES,
     )
 
 

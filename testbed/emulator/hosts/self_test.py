@@ -63,7 +63,7 @@ def faults() -> None:
     ]
     with Network(GRAPH) as net:
         rules = FaultRules(net, GRAPH)
-        rules.arrange(wrong, FaultSampler(wrong, GRAPH, 1.0, 1.0).draw(seed=1))
+        rules.install(wrong, FaultSampler(wrong, GRAPH, 1.0, 1.0).draw(seed=1))
         for on in (True, False):
             rules.switch(0, on)
         rules.close()

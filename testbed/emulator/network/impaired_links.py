@@ -209,7 +209,7 @@ class Cable:
         old, before = self.shaping, self.count_sides()
         keeps_seed = backend and backend.changes and backend.name == old.backend
         seed = old.seed if keeps_seed else self.draw_seed()
-        resets, complaints = old.resets.copy(), old.complaints()
+        resets, complaints = old.resets.copy(), old.list_errors()
         self.shaping = reshape(old, self, backend, ports, seed)
         if self.shaping is not old:
             _complaints.extend(complaints)
@@ -243,13 +243,13 @@ class Cable:
             del _cables[self._index]
         if self._carrier:
             self._carrier.forget(self.netns)
-        _complaints.extend(self.shaping.complaints())
+        _complaints.extend(self.shaping.list_errors())
         self.shaping.close()
         os.close(self.netns)
         self.netns = -1
 
 
-def take_complaints() -> list[str]:
+def take_link_errors() -> list[str]:
     """Returns the unplanned packet loss of the cables that were closed or got another backend since
     the last call."""
     taken = _complaints.copy()
@@ -257,9 +257,9 @@ def take_complaints() -> list[str]:
     return taken
 
 
-def list_open_complaints() -> list[str]:
+def list_link_errors() -> list[str]:
     """Returns the unplanned packet loss of the cables that still exist."""
-    return [text for cable in [*_cables.values()] for text in cable.shaping.complaints()]
+    return [text for cable in [*_cables.values()] for text in cable.shaping.list_errors()]
 
 
 def find_cable(netns: int, interface: str) -> tuple[Cable | None, int]:

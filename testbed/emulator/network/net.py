@@ -22,7 +22,7 @@ from mininet.node import NullController
 from testbed.emulator import shaping
 from testbed.emulator.lab import attach
 from testbed.emulator.network import bulk_build, class_overrides, pings, stopping, teardown
-from testbed.emulator.network.impaired_links import take_complaints
+from testbed.emulator.network.impaired_links import take_link_errors
 from testbed.emulator.network.iperf import iperf
 from testbed.emulator.network.links import Intf, Link, cut_to_mtu
 from testbed.emulator.network.nodes import Host, Node, Router
@@ -224,14 +224,14 @@ class Network(mininet.net.Mininet):
         attach.register({})
         complaints = []
         if self.shaping is not None:
-            complaints = self.shaping.complaints()
+            complaints = self.shaping.list_errors()
             self.shaping.close()
         nodes = [*self.hosts, *self.switches, *self.routers]
         with teardown.wait_for_teardown(nodes), stopping.ending_together():
             super().stop()
             for router in self.routers:
                 router.terminate()
-        if complaints := [*complaints, *take_complaints()]:
+        if complaints := [*complaints, *take_link_errors()]:
             self._report_unplanned_loss("; ".join(complaints))
 
     def _report_unplanned_loss(self, message: str) -> None:

@@ -215,7 +215,7 @@ class Shaper:
             return 0
         return sum(self._backend.held(netns) for netns in self._netns.values())
 
-    def complaints(self) -> list[str]:
+    def list_errors(self) -> list[str]:
         """Returns why the impairments of this network cannot be trusted: the backend was
         overloaded, or it ended before `close`."""
         if self._backend is None or self._is_closed:

@@ -20,7 +20,7 @@ import mininet.node
 import mininet.nodelib
 
 from testbed.emulator import script_files
-from testbed.emulator.network.impaired_links import Cable, list_open_complaints, take_complaints
+from testbed.emulator.network.impaired_links import Cable, list_link_errors, take_link_errors
 from testbed.emulator.shell import machine_interfaces, scripts, sudo, tc_emulation, topos
 from testbed.emulator.shell.scripts import at_end, locate_main_thread, networks, patch_mininet, warn
 from testbed.errors import TestbedError, UsageError
@@ -102,8 +102,8 @@ def run(
 
 def _check_remaining_links() -> None:
     """Reports unplanned packet loss in the networks that the script has not stopped."""
-    of_graphs = (text for net in networks if net.shaping for text in net.shaping.complaints())
-    for complaint in (*of_graphs, *take_complaints(), *list_open_complaints()):
+    of_graphs = (text for net in networks if net.shaping for text in net.shaping.list_errors())
+    for complaint in (*of_graphs, *take_link_errors(), *list_link_errors()):
         scripts.report_unplanned_loss(complaint)
 
 

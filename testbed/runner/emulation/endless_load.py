@@ -66,7 +66,7 @@ def _does_simulation_stall(replicate: Replicate) -> bool:
     order, network = replicate.order, Network(replicate.cell.graph())
     arguments = order._arguments(signature(Simulation).parameters)
     arguments["sources"] = order.sources if order.messages else []
-    arguments["max_events"] = endless.max_events_on_hosts(network.nodes)
+    arguments["max_events"] = endless.max_emulated_events(network.nodes)
     try:
         with time_limit():
             simulation = Simulation(network, registry.load(order.protocol), **arguments)

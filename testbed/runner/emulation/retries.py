@@ -157,13 +157,16 @@ class Retries:
         for attempt in count():
             first_index = len(self._tables.replicates)
             self._session.mark_losses()
-            limited_cell, cpu_before_s = self._load_controller.set(cell), self._session.worked_s()
+            limited_cell, cpu_before_s = (
+                self._load_controller.set(cell),
+                self._session.read_cpu_time_s(),
+            )
             self._workloads.run_whole_cell(limited_cell)
             runs, _ = self._void_late_runs(self._tables.replicates[first_index:])
             if self._session.program is None:
                 self._load_controller.learn_from(runs)
                 self._load_controller.leave_room(
-                    limited_cell, runs, self._session.worked_s() - cpu_before_s
+                    limited_cell, runs, self._session.read_cpu_time_s() - cpu_before_s
                 )
             if is_too_long_to_repeat or not needs_repeat(runs, attempt):
                 break
@@ -217,14 +220,17 @@ class Retries:
                     limited_cell, self._load_controller.round_of(limited_cell)
                 )
             self._session.mark_losses()
-            round_s, cpu_before_s = batch.replicates[0].order.round_s, self._session.worked_s()
+            round_s, cpu_before_s = (
+                batch.replicates[0].order.round_s,
+                self._session.read_cpu_time_s(),
+            )
             self._workloads.run_multicasts(limited_cell, batch, round_s)
             new_runs, events = self._void_late_runs(batch.replicates)
             all_runs = pd.concat([kept_runs, new_runs], ignore_index=True)
             if has_agents:
                 self._load_controller.learn_from(new_runs)
                 self._load_controller.leave_room(
-                    limited_cell, new_runs, self._session.worked_s() - cpu_before_s
+                    limited_cell, new_runs, self._session.read_cpu_time_s() - cpu_before_s
                 )
             if not needs_repeat(all_runs, attempt, counted_together=not has_agents):
                 break

@@ -495,9 +495,11 @@ class Workloads:
             self._tables.pending.unplugged_nodes |= dict.fromkeys(
                 batch.runs, frozenset(fault_injector.unplugged)
             )
-            self._tables.timelines.append({**batch.facts(), "played": fault_injector.played})
-            for replicate in batch.replicates if fault_injector.late else ():
-                replicate.reasons.append(fault_injector.late)
+            self._tables.timelines.append(
+                {**batch.facts(), "played": fault_injector.executed_steps}
+            )
+            for replicate in batch.replicates if fault_injector.lateness_error else ():
+                replicate.reasons.append(fault_injector.lateness_error)
 
     def _void_if_links_late(self, replicates: Sequence[Replicate]) -> None:
         """Voids these runs if the emulated links released packets too long after their configured

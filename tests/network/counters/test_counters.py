@@ -40,7 +40,7 @@ def test_counts_at_the_core_equal_a_capture_to_the_packet() -> None:
             )
             assert left.lost() == right.lost() == 0
         rows = counted.read("r0")
-        complaints = counted.complaints()
+        complaints = counted.list_errors()
     assert complaints == []
     assert {(row.input, row.type): row.packets for row in rows} == {
         (came, kind): packets for (came, kind, _), packets in captured.items()
@@ -115,7 +115,7 @@ def test_every_message_type_has_a_count_of_its_own() -> None:
         counted = routers.install(net, graph)
         Sockets(net, graph).send([(0, 1), (0, 3)], types=256, count=512)
         rows = counted.read("r1")
-        assert counted.complaints() == []
+        assert counted.list_errors() == []
     assert Counter((row.output, row.type) for row in rows) == {
         (output, kind): 1 for output in ("s1", "up") for kind in range(256)
     }
@@ -128,9 +128,9 @@ def test_a_set_that_was_full_is_noticed() -> None:
         counted = routers.Counters(net, graph, size=2)
         sockets = Sockets(net, graph)
         sockets.send([(0, 1)], types=2, count=100)
-        assert counted.complaints() == []
+        assert counted.list_errors() == []
         sockets.send([(0, 1)], types=3, count=300)
-        complaints = counted.complaints()
+        complaints = counted.list_errors()
     assert complaints == [
         "r1: counted 400 datagrams, but the per-type counters add up to 300; the counter set is "
         "full or was changed during the run"
@@ -208,6 +208,6 @@ def test_traffic_between_two_readings_causes_no_complaint(monkeypatch: pytest.Mo
             return counts
 
         monkeypatch.setattr(counted, "read", read_amid_traffic)
-        assert counted.complaints() == []
+        assert counted.list_errors() == []
         sockets.close()
         assert counted.totals(graph.core.name).datagrams >= 4

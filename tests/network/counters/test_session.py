@@ -189,7 +189,7 @@ def test_losses_before_a_trial_count_and_losses_during_it_do_not(
 
 def test_losses_count_again_once_a_downed_link_is_back_up(tmp_path: Path) -> None:
     with Session(two_subnets.build(hosts=4), ["push"], tmp_path) as session:
-        session.reckoning.unplugged.add("r1")
+        session.unplanned_loss.unplugged.add("r1")
         refuse(session, 5)
         session.mark_links_up()
         before = refused(session)
@@ -225,7 +225,7 @@ def test_each_core_gets_the_requested_agent_processes_in_separate_sessions(
     tmp_path: Path,
 ) -> None:
     graph = two_subnets.build(hosts=64)
-    with Session(graph, ["push"], tmp_path, crews_per_core=2) as session:
+    with Session(graph, ["push"], tmp_path, processes_per_core=2) as session:
         pids = [*session.fleet.pids.values()]
         assert len(pids) == min(graph.nodes, 2 * machine.count_processors())
         assert [os.getsid(pid) for pid in pids] == pids

@@ -120,7 +120,7 @@ def test_measured_path_loss_matches_the_graph(backend: str) -> None:
         applied = shaping.apply(net, graph, backend)
         sockets = Sockets(net, graph, PER_S.get(backend))
         sockets.send([(0, 1), (0, 2)], count=16_000)
-        assert applied.complaints() == []
+        assert applied.list_errors() == []
     for node in (1, 2):
         lost = 16_000 - sockets.received[node]
         assert plausible(lost, 16_000, graph.path_loss(0, node), tests=4), f"{lost} of 16,000 lost"
@@ -272,7 +272,7 @@ def test_a_queue_process_that_is_held_up_for_400_packets_loses_none(backend: str
             sockets.send_one(graph.hosts[1], graph.hosts[0], b"payload")
         threading.Timer(0.3, go_on, [process]).start()
         sockets.drain()
-        assert applied.complaints() == []
+        assert applied.list_errors() == []
         (achieved,) = applied.by_ratio().values()
         applied.close()
     assert 0 <= achieved[1] - 400 <= REPORTS
@@ -307,7 +307,7 @@ def test_datagrams_of_any_size_are_duplicated(backend: str) -> None:
             for target in (1, 2):
                 sockets.send_one(graph.hosts[0], graph.hosts[target], bytes(size))
         sockets.drain()
-        assert (applied.dead(), applied.complaints()) == (None, [])
+        assert (applied.dead(), applied.list_errors()) == (None, [])
         applied.close()
     assert sockets.received == [0, 2 * len(sizes), 2 * len(sizes), 0]
 

@@ -241,7 +241,7 @@ def test_counts_at_the_core_equal_a_capture_and_the_simulator() -> None:
             assert ring.lost() == 0
             ring.__exit__()
         rows = bench.counters.read(core)
-        assert bench.counters.complaints() == []
+        assert bench.counters.list_errors() == []
         assert bench.complaints() == []
     counted = {(row.input, row.output): row.packets for row in rows}
     simulated = {way: each.packets[1] for way, each in paths.crossings.items() if each.packets}

@@ -41,7 +41,7 @@ class FakeSession(Recorder):
         super().__init__(self.said)
         self.graph = graph
         self.multicast = self.skipping = None
-        self.reckoning = UnplannedLoss(graph)
+        self.unplanned_loss = UnplannedLoss(graph)
         self.ready: set[int] = set()
         self.fleet = Recorder([])
         self.detours = Recorder([])
@@ -95,11 +95,11 @@ def test_a_step_that_is_done_too_late_is_named(
     player = FaultInjector(cast(Session, session), [fault], timeline, 0.4)
     player.begin()
     player.start_ns = now_ns + 100_000_000
-    assert session.said == ["impair"] and not player.late
+    assert session.said == ["impair"] and not player.lateness_error
     now_ns = player.start_ns + round((1 + late_s) * 1e9)
     player.advance()
     assert session.said == ["impair", "impair"]
-    assert player.late == said
+    assert player.lateness_error == said
 
 
 def test_a_step_for_a_program_may_be_late_by_a_tenth_of_the_time_between_multicasts(
@@ -119,7 +119,7 @@ def test_a_step_for_a_program_may_be_late_by_a_tenth_of_the_time_between_multica
         later_ns = now_ns + round((1 + late_s) * 1e9)
         monkeypatch.setattr(time, "monotonic_ns", lambda now=later_ns: now)
         player.advance()
-        late[late_s] = player.late
+        late[late_s] = player.lateness_error
     assert late == {0.02: "", 0.11: "step weather of fault 0 110 ms late, limit 100 ms"}
 
 
@@ -142,11 +142,11 @@ def test_a_full_socket_is_excused_while_its_agent_is_stopped_and_no_longer(
     for at_s, so_far in ((0.5, 3), (1.01, 5), (1.5, 8), (2.01, 20), (2.04, 30), (2.06, 33)):
         now_ns, overflows = round(at_s * 1e9), so_far
         player.advance()
-        excused.append(session.reckoning.excused)
+        excused.append(session.unplanned_loss.excused)
     overflows = 90
     player.end()
     assert excused == [0, 0, 0, 0, 0, 33 - 5]
-    assert session.reckoning.excused == 33 - 5
+    assert session.unplanned_loss.excused == 33 - 5
 
 
 class Wire(Recorder):

@@ -41,14 +41,14 @@ def test_discarded_losses_cause_no_complaint() -> None:
     fresh = applied._backend
     assert isinstance(fresh, Fake)
     fresh.overflows = {"r1": 7, "r2": 0}
-    (complaint,) = applied.complaints()
+    (complaint,) = applied.list_errors()
     assert complaint.startswith(
         "r1: the kernel dropped 7 packets because fake could not keep up; use"
     )
     applied.discard_losses()
-    assert applied.complaints() == []
+    assert applied.list_errors() == []
     fresh.overflows = {"r1": 9, "r2": 0}
-    assert [each.split(";")[0] for each in applied.complaints()] == [
+    assert [each.split(";")[0] for each in applied.list_errors()] == [
         "r1: the kernel dropped 2 packets because fake could not keep up"
     ]
 

@@ -115,7 +115,7 @@ class Played:
             trace=None,
             program=self.cell if self.cell.protocol == "serf" else None,
             mark_losses=lambda: None,
-            worked_s=lambda: 0.0,
+            read_cpu_time_s=lambda: 0.0,
             discard_losses=self._discard_losses,
             lossless=lambda: self._lossless,
         )

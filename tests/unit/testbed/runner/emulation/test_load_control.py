@@ -113,10 +113,10 @@ def test_late_datagrams_with_punctual_timers_lower_the_load_but_keep_the_round()
 def test_a_machine_in_use_gets_more_processes_for_the_next_network():
     pace = LoadController()
     pace.learn(ON_TIME, SHORTEST_S)
-    assert pace.crews_per_core == 1
+    assert pace.processes_per_core == 1
     pace.learn(JUST, SHORTEST_S)
     pace.learn(ON_TIME, SHORTEST_S)
-    assert pace.crews_per_core == 2
+    assert pace.processes_per_core == 2
 
 
 def test_no_lateness_leads_to_rounds_that_nobody_waits_for():
