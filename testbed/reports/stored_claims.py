@@ -8,9 +8,9 @@ from testbed.analysis.queries.cell_conditions import read_conditions
 from testbed.experiment.expect.bound import read_bounds
 from testbed.records import run_directory, unfinished
 from testbed.records.tables import RunTables
-from testbed.verdicts.bounds.cell_obstacles import Obstacle
+from testbed.verdicts.bounds.flaws import Flaw
 
-_UNFINISHED = Obstacle("the result is unfinished; resume it first")
+_UNFINISHED = Flaw("the result is unfinished; resume it first")
 _LATER_NOTE = "These claims were stated after the runs; confirm them with a new seed."
 
 

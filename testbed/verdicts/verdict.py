@@ -126,6 +126,8 @@ class Finding:
     runs and its test stays valid while runs are added. Otherwise 0."""
     needed_nodes: float = math.inf
     """The largest size that needs further runs if the part is open."""
+    cost_until: str = ""
+    """For a user's limit on a cost that is not a total, when the count ended; see `cost_period`."""
 
 
 @dataclass(frozen=True)
@@ -195,10 +197,14 @@ class Verdict:
     """Whether the prediction lies outside the margin, so that more runs should refute the part."""
     needed_runs: int = 0
     """See `Finding.needed_runs`."""
+    cost_until: str = field(default="", compare=False)
+    """See `Finding.cost_until`. It is not stored, because users' claims are tested on loading."""
 
     def row(self) -> dict[str, Any]:
         """Returns the fields as plain values. Numbers that are not finite become None."""
-        return {name: _to_json_value(value) for name, value in asdict(self).items()}
+        stored = asdict(self)
+        del stored["cost_until"]
+        return {name: _to_json_value(value) for name, value in stored.items()}
 
     @classmethod
     def of_row(cls, row: Mapping[str, Any]) -> Verdict:

@@ -59,11 +59,11 @@ def add_cost_until(runs: pd.DataFrame, tables: RunTables) -> pd.DataFrame:
     """Adds the column `cost_until` to healthy rows of `metrics.per_run`. It says until when the
     costs of a run's cell were counted."""
     of_cell = cell_conditions.read_conditions(tables)
-    words = {
-        cell: cost_period.describe_count_end(tables, runs[runs["cell"] == cell], of_cell[cell])
+    ends = {
+        cell: cost_period.find_count_end(tables, runs[runs["cell"] == cell], of_cell[cell])
         for cell in runs["cell"].unique()
     }
-    return runs.assign(cost_until=runs["cell"].map(words).map(cost_period.encode_count_end))
+    return runs.assign(cost_until=runs["cell"].map(ends))
 
 
 def query_runs(

@@ -18,7 +18,7 @@ from testbed.summary.expect.remedy_text import (
     merge_sizes,
 )
 from testbed.summary.rows.cell_row import Row
-from testbed.verdicts.bounds.cell_obstacles import Change
+from testbed.verdicts.bounds.remedies import Change
 
 _OF_SATURATED_RUNS = ("kind", "sources", "rounds", "warmup_rounds")
 

@@ -402,7 +402,8 @@ def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Col
         return replace(column, terms=f"messages are {counted}", footnote=counted)
     if not (words := equal_terms.describe_partial_costs(figure.metric, rows)):
         return column
-    if words == cost_period.UNTIL_LAST and any(
+    count_ends = {equal_terms.find_count_end(figure.metric, row) for row in rows} - {""}
+    if count_ends == {cost_period.LAST_DELIVERY} and any(
         cell_summary.forwards_on_receipt(row) and cell_row.has_partial_costs(row) for row in rows
     ):
         words += " (set linger_rounds to include copies still in flight)"

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 from testbed.analysis import metrics
 from testbed.analysis.metrics.registry import traits
+from testbed.analysis.queries.load import cost_period
 from testbed.experiment.expect.bound import Bound, count_needed_runs
 from testbed.experiment.probes import recurring_timers
 from testbed.reports.terminal import text_tables
@@ -18,7 +19,7 @@ from testbed.summary.answer import remark_lines
 from testbed.summary.effects.axes import group_by
 from testbed.summary.expect import claim_text
 from testbed.summary.expect.bound_claims import WORST_FIRST, BoundSummary, CellVerdict
-from testbed.summary.rows import caveat, figures, row_settings, wording
+from testbed.summary.rows import figures, row_settings, wording
 from testbed.summary.rows.cell_row import Row
 from testbed.verdicts.verdict import ALPHA, INCONCLUSIVE, NOT_RUN, REFUTED
 
@@ -235,7 +236,7 @@ def _list_notes(cell: CellVerdict) -> list[str]:
     """Returns the omissions of a figure, unless the title or the table's remarks state them."""
     if cell.verdict is None:
         return []
-    stated = [caveat.find_count_note(cell.verdict), _describe_slow_timer(cell)]
+    stated = [cost_period.format_count_note(cell.verdict.cost_until), _describe_slow_timer(cell)]
     return [note for note in cell.verdict.notes if note not in stated]
 
 

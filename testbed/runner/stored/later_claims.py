@@ -28,11 +28,11 @@ from testbed.records import origin, result_names
 from testbed.records.tables import RunTables
 from testbed.reports import stored_claims
 from testbed.runner.claim_checks import check_claims
-from testbed.verdicts.bounds.cell_obstacles import Obstacle
+from testbed.verdicts.bounds.flaws import Flaw
 from topologies.formats import manifest_json
 from topologies.graph import GraphError
 
-_UNKNOWN_TIMERS = Obstacle(
+_UNKNOWN_TIMERS = Flaw(
     "an older version stored these runs without checking for timers or early packets that this "
     "load may omit; run the experiment again"
 )

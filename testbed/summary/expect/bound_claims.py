@@ -17,7 +17,7 @@ from testbed.summary.rows import row_settings, wording
 from testbed.summary.rows.cell_row import Row
 from testbed.summary.rows.cell_summary import summarize_cells
 from testbed.verdicts.bounds import thresholds
-from testbed.verdicts.bounds.cell_obstacles import Change
+from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.verdict import INCONCLUSIVE, REFUTED, Verdict
 
 WORST_FIRST = ("refuted", "open", "holds")

@@ -28,7 +28,8 @@ from testbed.summary.rows import cell_row, figures, row_settings, run_kinds, wor
 from testbed.summary.rows.cell_row import Row
 from testbed.summary.rows.cell_summary import LEVEL
 from testbed.verdicts import more_runs_advice
-from testbed.verdicts.bounds.cell_obstacles import Change, Obstacle
+from testbed.verdicts.bounds.flaws import Bias, Flaw
+from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.verdict import ALPHA, BOUND, Finding, Verdict, decide
 
 _UNDECIDED = PairTest(1.0, 1.0)
@@ -70,7 +71,7 @@ class _Pair:
     """The cell, and its baseline if it has one."""
     where: str
     """Tells the pair from the others of its protocol, as in "with 64 hosts"."""
-    obstacle: Obstacle | None = None
+    obstacle: Flaw | None = None
     ratio: _Ratio | None = None
     test: PairTest = _UNDECIDED
     notes: Sequence[str] = ()
@@ -136,7 +137,7 @@ def _make_pairs(grid: Grid, name: str) -> Iterator[_Pair]:
             if len(partners[cell]) < named:
                 which = "not every" if partners[cell] else "no"
                 reason = f"{which} baseline has the same conditions as the runs {names[cell]}"
-                yield _Pair([own], where, Obstacle(reason))
+                yield _Pair([own], where, Flaw(reason))
             for other in partners[cell]:
                 against = f" against the runs {names[other]}" if partners[cell][1:] else ""
                 cells = [own, Evidence(other.row, entries[other], names[other])]
@@ -159,16 +160,16 @@ def _name_cells(cells: Sequence[TableCell], axes: Sequence[str]) -> Iterator[str
         yield (protocol + (f"with {', '.join(words)}" if words else "")).strip()
 
 
-def _find_obstacle(cells: Sequence[Evidence], bound: Bound) -> Obstacle | None:
+def _find_obstacle(cells: Sequence[Evidence], bound: Bound) -> Flaw | None:
     """Returns why a pair cannot be tested. A doubt about either mean is an obstacle, because an
     error in one works against an error in the other."""
     obstacle = next(series_obstacles.find_obstacles(cells), None)
     obstacle = obstacle or next(series_obstacles.find_too_few_runs(cells), None)
     if not obstacle and (doubts := series_obstacles.list_doubts(cells)):
-        obstacle = Obstacle("; ".join(doubts), series_obstacles.join_remedies(cells))
+        obstacle = Flaw("; ".join(doubts), remedy=series_obstacles.join_remedies(cells))
     if obstacle:
-        return Obstacle(
-            obstacle.reason, unequal_sides.complete_change(obstacle.change, cells, bound)
+        return Flaw(
+            obstacle.reason, remedy=unequal_sides.complete_change(obstacle.remedy, cells, bound)
         )
     return obstacle
 
@@ -183,7 +184,7 @@ def _test_pair(pair: _Pair, *, is_clear: bool) -> _Pair:
     ratio = _Ratio(*(_measure_side(bound.metric, row) for row in rows))
     if math.isnan(ratio.value):
         reason = f"both are 0 in all runs {pair.where}".strip()
-        return replace(pair, obstacle=Obstacle(f'{reason}; claim "{bound.metric} = 0" instead'))
+        return replace(pair, obstacle=Flaw(f'{reason}; claim "{bound.metric} = 0" instead'))
     [(_, factor)], upper = list_limits(bound), bound.most is not None
     test = ratio_tests.compute_p_values(
         ratio.own, ratio.baseline, factor, upper=upper, strict=bound.strict
@@ -194,12 +195,13 @@ def _test_pair(pair: _Pair, *, is_clear: bool) -> _Pair:
         if (factor >= 1) if is_above else (factor <= 1 and not math.isclose(ratio.value, 1)):
             test = test._replace(**{"p_refute" if is_above == upper else "p_support": 1.0})
     notes = [*unequal_sides.describe_stopping_rules(rows, bound.metric)]
-    if bias := unequal_sides.find_bias(cells, bound):
-        loses = ratio.value > factor if bias.row is rows[0] else ratio.value < factor
+    if biased_side := unequal_sides.find_biased_side(cells, bound):
+        biased_row, flaw = biased_side
+        loses = ratio.value > factor if biased_row is rows[0] else ratio.value < factor
         # If the test is inconclusive, a fair measurement helps more than further runs.
-        if not (bias.can_lose and loses) or (min(test) > ALPHA / 2 and bias.obstacle.change):
-            return replace(pair, obstacle=bias.obstacle)
-        notes.append(bias.obstacle.reason)
+        if not (flaw.bias is Bias.TOO_LOW and loses) or (min(test) > ALPHA / 2 and flaw.remedy):
+            return replace(pair, obstacle=flaw)
+        notes.append(flaw.reason)
     return replace(pair, ratio=ratio, test=test, notes=[*dict.fromkeys(notes)])
 
 
@@ -301,7 +303,7 @@ def _judge_protocol(pairs: Sequence[_Pair], among: int, kind: str) -> tuple[Verd
     [verdict] = decide([finding], {})
     reasons = [f"it holds {_name_pairs(held)}"] if held and failing else []
     if obstacle:
-        return replace(verdict, reasons=(obstacle.reason, *reasons)), obstacle.change
+        return replace(verdict, reasons=(obstacle.reason, *reasons)), obstacle.remedy
     assert worst.ratio is not None
     # The interval has the level of the test that could decide.
     level = LEVEL if bound.keeps(worst.ratio.value) else 1 - (1 - LEVEL) / among

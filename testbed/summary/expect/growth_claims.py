@@ -25,7 +25,8 @@ from testbed.summary.expect.series_obstacles import Evidence
 from testbed.summary.rows import figures, row_settings, run_kinds, wording
 from testbed.summary.rows.cell_row import Row
 from testbed.verdicts import curves, more_runs_advice
-from testbed.verdicts.bounds.cell_obstacles import Change, Obstacle
+from testbed.verdicts.bounds.flaws import Flaw
+from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.verdict import BOUND, INCONCLUSIVE, Curve, Finding, Verdict, decide
 
 
@@ -133,7 +134,7 @@ def _judge_series(
     if verdict.verdict != INCONCLUSIVE:
         return verdict
     if obstacle:
-        reasons, change = [obstacle.reason], obstacle.change
+        reasons, change = [obstacle.reason], obstacle.remedy
     elif doubts:
         reasons, change = doubts, series_obstacles.join_remedies(cells)
     elif factor:
@@ -216,18 +217,18 @@ def _format_mean(value: float) -> str:
     return f"{value:.1f}" if 1 <= value < 9.95 else figures.number(value)
 
 
-def _find_obstacles(cells: Sequence[Evidence]) -> Iterator[Obstacle]:
+def _find_obstacles(cells: Sequence[Evidence]) -> Iterator[Flaw]:
     """Yields the reasons why a series of sizes cannot decide a growth law. Use only the first: each
     check relies on the checks before it."""
     yield from series_obstacles.find_obstacles(cells)
     sizes = [cell.row["nodes"] for cell in cells]
     if len({*sizes}) < len(sizes):
-        yield Obstacle("several cells have the same size and settings")
+        yield Flaw("several cells have the same size and settings")
     if lack := growth_laws.explain_too_few_sizes(sizes):
         rows, law = [cell.row for cell in cells], cells[0].entry["law"]
-        yield Obstacle(lack, _add_sizes(rows, law))
+        yield Flaw(lack, remedy=_add_sizes(rows, law))
     for obstacle in series_obstacles.find_too_few_runs(cells):
-        if obstacle.change and "concurrent" in obstacle.change.settings:  # more runs would not help
+        if obstacle.remedy and "concurrent" in obstacle.remedy.settings:  # more runs would not help
             yield obstacle
 
 

@@ -7,7 +7,7 @@ from typing import Any
 from testbed import spelling
 from testbed.summary.rows.cell_row import Row
 from testbed.verdicts import more_runs_advice
-from testbed.verdicts.bounds.cell_obstacles import Change
+from testbed.verdicts.bounds.remedies import Change
 
 _METHODS = {"core_load": "measure_load", "latency": "measure_spread"}
 """The method by which a script measures the same as each experiment."""

@@ -15,8 +15,9 @@ from testbed.summary.effects.comparability import ALIKE, Mismatch, find_mismatch
 from testbed.summary.rows import figures, percentile_entries
 from testbed.summary.rows.cell_row import Row
 from testbed.summary.rows.equal_terms import is_in_seconds, omits_delay
-from testbed.verdicts.bounds.cell_obstacles import IGNORED_RATES, Change, Obstacle
+from testbed.verdicts.bounds.flaws import IGNORED_RATES, Flaw
 from testbed.verdicts.bounds.reliability import BEFORE_FAULT, explain_unfired_timer
+from testbed.verdicts.bounds.remedies import Change
 
 _DETAILS = (
     "metric",
@@ -46,14 +47,16 @@ class Evidence(NamedTuple):
     """Tells the cell from the others, as in "with 64 hosts"."""
 
 
-def find_obstacles(cells: Sequence[Evidence]) -> Iterator[Obstacle]:
+def find_obstacles(cells: Sequence[Evidence]) -> Iterator[Flaw]:
     """Yields the reasons against any verdict on these cells. Only the first one is valid, because
     each check relies on the checks before it."""
     rows, bound = [cell.row for cell in cells], Bound(**cells[0].entry["claim"])
     for cell in cells:
-        yield from (Obstacle(each, join_remedies([cell, *cells])) for each in cell.entry["blocks"])
+        yield from (
+            Flaw(each, remedy=join_remedies([cell, *cells])) for each in cell.entry["blocks"]
+        )
     if not any(bound.metric in row for row in rows):
-        yield Obstacle(f"these runs have no {bound.metric}; `testbed list metrics` describes it")
+        yield Flaw(f"these runs have no {bound.metric}; `testbed list metrics` describes it")
     measure = chosen_metrics.make_measure(bound.metric, rows, figures.of(rows))
     # If a cell is stuck, the longer horizon that another cell suggests may not help.
     for cell in sorted(cells, key=lambda cell: not cell.entry["is_stuck"]):
@@ -64,19 +67,19 @@ def find_obstacles(cells: Sequence[Evidence]) -> Iterator[Obstacle]:
     yield from _check_comparability(rows, bound)
 
 
-def find_too_few_runs(cells: Sequence[Evidence]) -> Iterator[Obstacle]:
+def find_too_few_runs(cells: Sequence[Evidence]) -> Iterator[Flaw]:
     """Yields an obstacle for each cell whose mean has no useful interval."""
     for row, entry, where in cells:
         mean = figures.figure(entry["metric"]).mean(row)
         for reason in percentile_entries.explain_missing_intervals(entry["metric"], [row]):
             repeats = PERCENTILES[entry["metric"]].min_runs * row["runs"] // mean.samples
             more = Change("Add runs", {"repeats": max(repeats, 2 * row["runs"])})
-            yield Obstacle(reason, more)
+            yield Flaw(reason, remedy=more)
         if mean.samples < MIN_RUNS or not math.isfinite(mean.estimate.se):
             more = Change("Add runs", {"repeats": 10 * row["runs"] // max(1, mean.samples)})
             if row["runs"] >= MIN_RUNS and not figures.is_saturated([row]):
                 more = Change("Run them sequentially", {"concurrent": 1})
-            yield Obstacle(f"too few independent runs {where}", more)
+            yield Flaw(f"too few independent runs {where}", remedy=more)
 
 
 def list_doubts(cells: Sequence[Evidence]) -> list[str]:
@@ -112,12 +115,12 @@ def _compares_misses(bound: Bound) -> bool:
 
 def _check_early_end(
     cell: Evidence, bound: Bound, measure: compared_measures.Measure, rows: Sequence[Row]
-) -> Iterator[Obstacle]:
+) -> Iterator[Flaw]:
     row, entry, where = cell
     is_stopped = figures.stopped(row) and not (row.get("stalled_rounds") or _compares_misses(bound))
     if is_stopped and entry["is_stuck"]:
         # A faulty protocol looks the same as a slow one, so no command is suggested.
-        yield Obstacle(
+        yield Flaw(
             f"runs {where} missed hosts, and reached no new host in their last rounds; "
             "a longer horizon_rounds may help"
         )
@@ -129,12 +132,12 @@ def _check_early_end(
     if is_stopped or is_cut:
         longest = max(each.get("last_stopped_after_rounds") or 0 for each in rows)
         longer = Change("Let them run longer", {"horizon_rounds": max(100, 4 * longest)})
-        yield Obstacle(f"runs {where} were cut short", longer)
+        yield Flaw(f"runs {where} were cut short", remedy=longer)
 
 
 def _check_missed_hosts(
     cell: Evidence, bound: Bound, measure: compared_measures.Measure, cells: Sequence[Evidence]
-) -> Iterator[Obstacle]:
+) -> Iterator[Flaw]:
     row, where, shown = cell.row, cell.where, measure.shown
     is_to_reach = traits(bound.metric).is_infinite_if_missed
     has_coverage = shown.topic is not None and shown.topic.best is not None
@@ -144,26 +147,24 @@ def _check_missed_hosts(
             reason = (
                 f"runs {where} missed more than 10% of the hosts; let the hosts gossip for longer"
             )
-            yield Obstacle(reason, suggest_fewer_hosts(cells, bound))
+            yield Flaw(reason, remedy=suggest_fewer_hosts(cells, bound))
         elif measure.kind == compared_measures.TIME:
-            yield Obstacle(f"runs {where} lack more than 10% of the failure reports")
+            yield Flaw(f"runs {where} lack more than 10% of the failure reports")
     if math.isinf(measure.value(row)) and is_to_reach:
         change = suggest_fewer_hosts(cells, bound)
         more = "" if change else ", and at the end of some runs most hosts lacked the multicast"
-        yield Obstacle(f"a run {where} missed a host{more}", change)
+        yield Flaw(f"a run {where} missed a host{more}", remedy=change)
 
 
-def _check_value(
-    cell: Evidence, metric: str, measure: compared_measures.Measure
-) -> Iterator[Obstacle]:
+def _check_value(cell: Evidence, metric: str, measure: compared_measures.Measure) -> Iterator[Flaw]:
     row, where = cell.row, cell.where
     if metric not in row:
-        yield Obstacle(f"runs {where} have no {metric}")
+        yield Flaw(f"runs {where} have no {metric}")
     # A finite time is that of the hosts that were reached.
     if measure.obstacle(row) or not (
         measure.kind == compared_measures.TIME or measure.applies(row)
     ):
-        yield Obstacle(f"{where}: {measure.obstacle(row) or 'hosts missed'}")
+        yield Flaw(f"{where}: {measure.obstacle(row) or 'hosts missed'}")
 
 
 def suggest_fewer_hosts(cells: Sequence[Evidence], bound: Bound) -> Change | None:
@@ -183,21 +184,20 @@ def suggest_fewer_hosts(cells: Sequence[Evidence], bound: Bound) -> Change | Non
     return Change("Test a weaker claim", {}, claim=claim, replaces=str(bound))
 
 
-def _check_timers(cells: Sequence[Evidence], bound: Bound) -> Iterator[Obstacle]:
+def _check_timers(cells: Sequence[Evidence], bound: Bound) -> Iterator[Flaw]:
     rounds = max(cell.entry["timer_rounds"] for cell in cells)
     during_spread = cells[0].entry["during_spread"]
     for timer in filter(None, (cell.entry["unfired_timer"] for cell in cells)):
-        flaw = explain_unfired_timer(bound, timer, rounds, during_spread=during_spread)
-        yield Obstacle(flaw.reason, flaw.change)
+        yield explain_unfired_timer(bound, timer, rounds, during_spread=during_spread)
 
 
-def _check_comparability(rows: Sequence[Row], bound: Bound) -> Iterator[Obstacle]:
+def _check_comparability(rows: Sequence[Row], bound: Bound) -> Iterator[Flaw]:
     """Yields the reasons why the means of the rows are not comparable."""
     longest_s = max(row["round_s"] or 0 for row in rows)
     changes = {
         Mismatch.ROUND_LENGTHS: Change("Use the same round length", {"round_s": longest_s}),
-        Mismatch.IGNORED_RATES: IGNORED_RATES.change,
+        Mismatch.IGNORED_RATES: IGNORED_RATES.remedy,
     }
     for mismatch in find_mismatches(bound.metric, rows):
         if not (bound.baseline and mismatch in _OF_ONE_SIDE):
-            yield Obstacle(str(mismatch), changes.get(mismatch))
+            yield Flaw(str(mismatch), remedy=changes.get(mismatch))

@@ -6,7 +6,7 @@ the slowest hosts. Such a side can lose a comparison, but cannot win it.
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 from testbed.analysis.metrics.registry import traits
 from testbed.experiment.expect.bound import Bound
@@ -15,28 +15,16 @@ from testbed.summary.expect import series_obstacles
 from testbed.summary.expect.series_obstacles import Evidence
 from testbed.summary.rows import equal_terms, figures, load_metric, row_settings
 from testbed.summary.rows.cell_row import Row, has_partial_costs, is_program, is_stream
-from testbed.verdicts.bounds.cell_obstacles import (
-    Change,
-    Obstacle,
-    change_metric,
-    find_total_for_rate,
-)
 from testbed.verdicts.bounds.censoring import SENDS_TO_ALL
+from testbed.verdicts.bounds.flaws import Bias, Flaw
+from testbed.verdicts.bounds.remedies import Change, change_metric, find_total_for_rate
 
 _WEAKER = "Test a weaker claim, up to the last delivery"
 
 
-class Bias(NamedTuple):
-    """A reason why the mean of one side is not comparable with that of the other."""
-
-    row: Row
-    obstacle: Obstacle
-    can_lose: bool = True
-    """Whether a verdict against this side stands, because its true mean can only be higher."""
-
-
-def find_bias(cells: Sequence[Evidence], bound: Bound) -> Bias | None:
-    """Returns the bias in a cell and its baseline; None if they were measured on equal terms."""
+def find_biased_side(cells: Sequence[Evidence], bound: Bound) -> tuple[Row, Flaw] | None:
+    """Returns the row of the cell or baseline whose mean is biased, and its flaw; None if both were
+    measured on equal terms. A mean that is `TOO_LOW` can still lose the comparison."""
     rows, metric = [cell.row for cell in cells], bound.metric
     endless = [cell for cell in cells if has_partial_costs(cell.row)]
     if equal_terms.depends_on_stopping(metric) and len(endless) == 1:
@@ -47,7 +35,8 @@ def find_bias(cells: Sequence[Evidence], bound: Bound) -> Bias | None:
         # The baseline's real total is more useful than a lower limit, if one command gives it.
         has_total = row is rows[1] and bool(_find_rule_for_pair(rows))
         can_lose = kind == "peak" or (kind == "cost" and not has_total)
-        return Bias(row, Obstacle(_explain_endless(name, metric), change), can_lose)
+        bias = Bias.TOO_LOW if can_lose else Bias.UNKNOWN
+        return row, Flaw(_explain_endless(name, metric), bias, change)
     if short := comparability.rewards_giving_up(metric) and comparability.find_lower_coverage(rows):
         change = series_obstacles.suggest_fewer_hosts(cells, bound)
         if metric in ("traffic_to_last", SENDS_TO_ALL):
@@ -55,7 +44,7 @@ def find_bias(cells: Sequence[Evidence], bound: Bound) -> Bias | None:
             change = change._replace(settings=_find_rule_for_pair(rows))
         side = "it" if short is rows[0] else "the baseline"
         reason = f"{side} reached fewer hosts, which lowers this metric"
-        return Bias(short, Obstacle(reason, change))
+        return short, Flaw(reason, Bias.TOO_LOW, change)
     return None
 
 
@@ -92,8 +81,10 @@ def complete_change(
         and bound.metric == SENDS_TO_ALL
         and any(figures.hosts("missed", r) for r in rows)
     ):
-        bias = find_bias(cells, bound)
-        return bias.obstacle.change if bias else change_metric(_WEAKER, bound, "traffic_to_last")
+        if biased_side := find_biased_side(cells, bound):
+            _, flaw = biased_side
+            return flaw.remedy
+        return change_metric(_WEAKER, bound, "traffic_to_last")
     if not change or change.experiment:
         return change
     if equal_terms.depends_on_stopping(bound.metric):

@@ -30,7 +30,7 @@ from testbed.summary.expect.remedy_text import Advise
 from testbed.summary.rows.cell_row import Row
 from testbed.summary.rows.cell_summary import summarize_cells
 from testbed.verdicts.bounds import thresholds
-from testbed.verdicts.bounds.cell_obstacles import Change
+from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.verdict import BOUND, Finding, Verdict, decide
 
 

@@ -9,9 +9,6 @@ from collections.abc import Iterable
 from enum import Enum, auto
 from typing import Self
 
-from testbed.analysis.queries.load.cost_period import COUNTED
-from testbed.verdicts.verdict import Verdict
-
 GAPS, PARENTHESES, PARTIAL_COSTS, ROUND_LENGTH = "gaps", "parentheses", "partial", "round length"
 """Subjects that are no columns: the dashes of the cells that missed hosts, the factors that may be
 chance, the costs with a star, and the length of a round in the caption."""
@@ -41,11 +38,6 @@ class Caveat(str):
         caveat = super().__new__(cls, text)
         caveat.about, caveat.otherwise = about, otherwise
         return caveat
-
-
-def find_count_note(bound: Verdict) -> str:
-    """Returns the note that says until when a bound's cost was counted; "" if it has none."""
-    return next((note for note in bound.notes if note.startswith(COUNTED)), "")
 
 
 def as_caveat(text: str) -> Caveat:

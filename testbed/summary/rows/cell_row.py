@@ -211,9 +211,9 @@ def is_detector(row: Row) -> bool:
 
 def get_count_end(row: Row) -> str:
     """Returns a phrase that says until when the row's costs were counted; "" for totals."""
-    from testbed.analysis.queries.load.cost_period import decode_count_end  # this loads pandas
+    from testbed.analysis.queries.load.cost_period import format_count_end  # this loads pandas
 
-    return decode_count_end(row.get("cost_until", ""))
+    return format_count_end(row.get("cost_until", ""))
 
 
 def has_partial_costs(row: Row) -> bool:

@@ -356,11 +356,9 @@ def _summarise_endings(
         "stopped_after_rounds": min(horizons, default=None),
         "last_stopped_after_rounds": max(horizons, default=None),
         "stalled_rounds": math.floor(stalled_rounds + 1e-6) if stalled_rounds > 0 else None,
-        "cost_until": cost_period.encode_count_end(
-            cost_period.describe_count_end(tables, valid_runs, conditions)
-        ),
-        "ends_at_last_delivery": cost_period.describe_planned_end(tables, valid_runs, conditions)
-        == cost_period.UNTIL_LAST,
+        "cost_until": cost_period.find_count_end(tables, valid_runs, conditions),
+        "ends_at_last_delivery": cost_period.find_planned_end(tables, valid_runs, conditions)
+        == cost_period.LAST_DELIVERY,
         "runs_cut_short": int(cost_period.is_cut_short(valid_runs).sum()),
         "runs_without_multicast": int((run_outcomes["ended"] == outcomes.NO_MULTICAST).sum()),
         "runs_before_fault": int((run_outcomes["faults_unplayed"] > 0).sum()),

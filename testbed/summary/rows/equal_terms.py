@@ -6,7 +6,7 @@ from itertools import compress
 from testbed.analysis import metrics
 from testbed.analysis.metrics.registry import display, traits
 from testbed.analysis.queries.load import added_load
-from testbed.analysis.queries.load.cost_period import UNTIL_END
+from testbed.analysis.queries.load.cost_period import UNTIL_END, format_count_end
 from testbed.experiment.expect.bound import DEFAULT_HOSTS, WITH_HOSTS
 from testbed.experiment.settings import AUTO_ROUND_S
 from testbed.summary.rows import cell_row, cell_summary, wording
@@ -26,7 +26,12 @@ _OF_DETECTORS = tuple(
 def describe_count_end(metric: str, row: Row) -> str:
     """Returns a phrase that says until when a partial cost was counted; "" for a total, and for any
     other metric."""
-    return cell_row.get_count_end(row) if display(metric).cost and metric in row else ""
+    return format_count_end(find_count_end(metric, row))
+
+
+def find_count_end(metric: str, row: Row) -> str:
+    """Returns the row's `cost_until` if the metric is one of its costs; otherwise ""."""
+    return row.get("cost_until", "") if display(metric).cost and metric in row else ""
 
 
 def is_lower_bound(metric: str, row: Row) -> bool:

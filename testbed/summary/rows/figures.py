@@ -12,7 +12,7 @@ from operator import le
 import numpy as np
 
 from testbed.analysis.metrics.registry import display
-from testbed.analysis.queries.load.cost_period import UNTIL_LAST
+from testbed.analysis.queries.load.cost_period import LAST_DELIVERY, format_count_end
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
 from testbed.summary.rows import cell_row, equal_terms, wording
@@ -130,11 +130,21 @@ class Figure:
     def counted(self, rows: Sequence[Row]) -> str:
         """Returns the phrase that says until when a partial cost was counted in these rows;
         otherwise ""."""
+        if count_end := self._find_defined_count_end(rows):
+            return format_count_end(count_end)
+        return equal_terms.qualify_costs(self.metric, rows)
+
+    def find_count_end(self, row: Row) -> str:
+        """Returns the value of `cost_until` for this figure in a row; "" for a total."""
+        return self._find_defined_count_end([row]) or equal_terms.find_count_end(self.metric, row)
+
+    def _find_defined_count_end(self, rows: Sequence[Row]) -> str:
+        """Returns `cost_until` for a metric whose definition ends the count; otherwise ""."""
         if self.metric == _TO_LAST and any(hosts("missed", row) > 0 for row in rows):
             return "until the last delivery"
         if self.metric in (_TO_LAST, "core_crossings_per_round"):
-            return UNTIL_LAST
-        return equal_terms.qualify_costs(self.metric, rows)
+            return LAST_DELIVERY
+        return ""
 
     def say(self, numbers: str) -> str:
         """Returns the formatted `numbers` followed by the unit."""
@@ -306,9 +316,9 @@ def _choose_cost(topic: Topic, rows: Sequence[Row]) -> Figure | None:
     if cost and cost.metric == "sent_bytes":
         cost = choose_bytes_figure(rows)
     ends = {
-        UNTIL_LAST if r.get("ends_at_last_delivery") else cell_row.get_count_end(r) for r in rows
+        LAST_DELIVERY if r.get("ends_at_last_delivery") else r.get("cost_until", "") for r in rows
     }
-    if cost and cost.metric == "traffic" and ends == {"", UNTIL_LAST}:
+    if cost and cost.metric == "traffic" and ends == {"", LAST_DELIVERY}:
         cost = _find_shared([_TO_LAST], rows) or cost
     return cost
 

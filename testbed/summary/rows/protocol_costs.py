@@ -211,9 +211,7 @@ def _summarize_cells(tables: RunTables, runs: pd.DataFrame) -> Iterator[dict[str
             **{name: cell_runs.iloc[0][name] for name in ARM},
             "runs": len(cell_runs),
             "multicasts": int(cell_runs.iloc[0]["messages"]),
-            "cost_until": cost_period.encode_count_end(
-                cost_period.describe_count_end(tables, cell_runs, conditions[int(str(cell))])
-            ),
+            "cost_until": cost_period.find_count_end(tables, cell_runs, conditions[int(str(cell))]),
             "median_s": waited.median(),
             "p95_s": waited.quantile(0.95),
             **{name: _estimate_mean_of_sum(cell_runs, parts) for name, parts in OF_RUN.items()},

@@ -42,7 +42,7 @@ def _name_load_period(metric: str, row: Row) -> str:
     if figures.is_saturated([row]):
         return SATURATED
     until = cell_row.get_count_end(row)
-    ends_at_last = row.get("ends_at_last_delivery", until == cost_period.UNTIL_LAST)
+    ends_at_last = row.get("ends_at_last_delivery", row["cost_until"] == cost_period.LAST_DELIVERY)
     if ends_at_last and not row.get("runs_cut_short"):
         return SPREADING
     # A program's rate leaves out what it sent after its runs, although its costs are totals.

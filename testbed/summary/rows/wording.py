@@ -9,7 +9,6 @@ from testbed.analysis.queries.load import cost_period
 from testbed.analysis.stats.estimates import Interval
 from testbed.claims import registry
 from testbed.claims.limits import cases
-from testbed.summary.rows import caveat
 from testbed.summary.rows.limit_results import summarize_limits
 from testbed.verdicts import claim_evidence, claim_standing
 from testbed.verdicts.claim import Part
@@ -352,9 +351,9 @@ def _summarize_bounds(bounds: Sequence[Verdict]) -> str:
     else:
         clauses = [f"{kept} of {len(bounds)} bounds {'is' if kept == 1 else 'are'} kept"]
         clauses += [f"{n} {'is' if n == 1 else 'are'} {word}" for word, n in counts.items() if n]
-    if terms := {*map(caveat.find_count_note, bounds)} - {""}:
-        until = terms.pop() if len(terms) == 1 else cost_period.COUNTED + cost_period.UNTIL_END
-        clauses.append(f"with a cost {until}")
+    if count_ends := {row.cost_until for row in bounds} - {""}:
+        cost_until = count_ends.pop() if len(count_ends) == 1 else cost_period.RUN_END
+        clauses.append(f"with a cost {cost_period.format_count_note(cost_until)}")
     return ", ".join(clauses)
 
 

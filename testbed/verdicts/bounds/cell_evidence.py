@@ -4,6 +4,7 @@ These are the `laws` and `comparisons` of a summary row. `user_claims` judges th
 """
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import Any
 
 import pandas as pd
@@ -13,8 +14,8 @@ from testbed.analysis.metrics.registry import traits
 from testbed.analysis.queries import cell_choice, cell_conditions, host_clock, outcomes
 from testbed.experiment.expect.bound import has_numeric_limit, read_bounds
 from testbed.records.tables import RunTables
-from testbed.verdicts.bounds import cell_obstacles, claim_scope, reliability
-from testbed.verdicts.bounds.reliability import Bias, Flaw
+from testbed.verdicts.bounds import cell_obstacles, claim_scope, reliability, remedies
+from testbed.verdicts.bounds.flaws import Bias, Flaw
 from testbed.verdicts.selection import Arm, arm_rows
 
 _INSTANT_HOPS = (
@@ -53,7 +54,7 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
         metric_kind = traits(bound.metric).kind if is_known else ""
         is_rate = claim_scope.is_rate(bound.metric)
         if obstacle := cell_obstacles.find_obstacle(bound, tables, cell):
-            flaws = [Flaw(obstacle.reason, Bias.UNKNOWN)]
+            flaws = [replace(obstacle, remedy=None)]
         else:
             flaws = [*reliability.find_flaws(bound, Arm(protocol, {}, runs), tables)]
         entry: dict[str, Any] = {
@@ -71,7 +72,7 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
             **claim_scope.describe_scope(bound, tables, cell),
         }
         if obstacle:
-            entry["change"] = cell_obstacles.serialize_change(obstacle.change)
+            entry["change"] = remedies.serialize_change(obstacle.remedy)
         if bound.baseline:
             entry["differs_in"] = cell_choice.list_unmet_settings(bound.baseline, conditions)
         if metric_kind == "time" and forwards_at_once and _has_instant_hops(conditions):
@@ -83,11 +84,11 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
 def _serialize_flaws(flaws: Sequence[Flaw]) -> dict[str, Any]:
     """Returns the flaws as plain values. `remedies` are numeric settings, of which the largest
     values serve all cells. Any other remedy is the `change`."""
-    changes = [flaw.change for flaw in flaws if flaw.change]
+    changes = [flaw.remedy for flaw in flaws if flaw.remedy]
     others = [c for c in changes if c.claim or any(isinstance(x, str) for x in c.settings.values())]
     return {
         "blocks": [flaw.reason for flaw in flaws if flaw.bias is Bias.UNKNOWN],
-        "change": cell_obstacles.serialize_change(next(iter(others), None)),
+        "change": remedies.serialize_change(next(iter(others), None)),
         "doubts": [flaw.reason for flaw in flaws if flaw.bias is not Bias.UNKNOWN],
         "remedies": {key: x for c in changes if c not in others for key, x in c.settings.items()},
     }

@@ -72,9 +72,11 @@ def _describe_window(metric: str, tables: RunTables, runs: pd.DataFrame, cell: C
         return SATURATED
     if is_rate(metric):
         return DURING_SPREAD if cell.run.kind == "dissemination" else ""
-    until = cost_period.describe_count_end(tables, runs, cell) if display(metric).cost else ""
-    until = cost_period.UNTIL_LAST if metric == "traffic_to_last" else until
-    return until and cost_period.COUNTED + until
+    if metric == "traffic_to_last":
+        return cost_period.format_count_note(cost_period.LAST_DELIVERY)
+    if display(metric).cost:
+        return cost_period.format_count_note(cost_period.find_count_end(tables, runs, cell))
+    return ""
 
 
 def _describe_load_period(
@@ -87,11 +89,12 @@ def _describe_load_period(
         return cost_period.SPREADING
     if (runs["sources"] == "all").all():
         return cost_period.SATURATED if runs["traffic"].any() else ""
-    ends_at_last = cost_period.describe_planned_end(tables, runs, cell) == cost_period.UNTIL_LAST
+    ends_at_last = cost_period.find_planned_end(tables, runs, cell) == cost_period.LAST_DELIVERY
     if ends_at_last and not cost_period.is_cut_short(runs).any():
         return cost_period.SPREADING
-    otherwise = cost_period.UNTIL_END if cell.is_program else cost_period.UNTIL_STOPPED
-    return cost_period.describe_count_end(tables, runs, cell) or otherwise
+    if cost_until := cost_period.find_count_end(tables, runs, cell):
+        return cost_period.format_count_end(cost_until)
+    return cost_period.UNTIL_END if cell.is_program else cost_period.UNTIL_STOPPED
 
 
 def _describe_hosts(bound: Bound, runs: pd.DataFrame) -> str:

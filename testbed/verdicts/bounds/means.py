@@ -22,7 +22,7 @@ from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.records.tables import RunTables
 from testbed.verdicts import more_runs_advice
 from testbed.verdicts.bounds import claim_scope, reliability
-from testbed.verdicts.bounds.cell_obstacles import Change
+from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.selection import Arm
 from testbed.verdicts.verdict import ALPHA, Finding
 

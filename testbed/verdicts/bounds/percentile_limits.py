@@ -18,7 +18,8 @@ from testbed.experiment.expect.bound import Bound, list_limits
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.records.tables import RunTables
 from testbed.verdicts.bounds import means
-from testbed.verdicts.bounds.cell_obstacles import IGNORED_RATES, Change
+from testbed.verdicts.bounds.flaws import IGNORED_RATES
+from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.selection import Arm
 from testbed.verdicts.verdict import ALPHA, Finding
 
@@ -61,7 +62,7 @@ def judge_percentile(
         return tested, change
     unknown = latencies[if_early != if_late]
     if omitted_s.any() and np.isfinite(unknown["seconds"]).all():
-        reason, change = IGNORED_RATES
+        reason, change = IGNORED_RATES.reason, IGNORED_RATES.remedy
     else:
         reason, change = _explain_unknown(bound, cell, unknown)
     return replace(tested, blocks=(reason,), doubts=(), needed_runs=0), change

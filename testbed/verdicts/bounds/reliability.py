@@ -7,8 +7,6 @@ example, still breaks an upper limit and keeps a lower limit.
 import math
 from collections.abc import Iterator
 from dataclasses import replace
-from enum import Enum, auto
-from typing import NamedTuple
 
 import pandas as pd
 
@@ -25,8 +23,9 @@ from testbed.analysis.queries.load import (
 from testbed.experiment.expect.bound import Bound, format_expect_argument, has_numeric_limit
 from testbed.records.tables import RunTables
 from testbed.verdicts import load_samples
-from testbed.verdicts.bounds import cell_obstacles, censoring, claim_scope
-from testbed.verdicts.bounds.cell_obstacles import Change
+from testbed.verdicts.bounds import censoring, claim_scope, remedies
+from testbed.verdicts.bounds.flaws import Bias, Flaw
+from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.selection import Arm
 from testbed.verdicts.user_protocols import list_payload_blocks
 
@@ -42,35 +41,12 @@ _BURST_S = 0.005
 """Packets that are sent within this time may arrive together, because of the scheduler."""
 
 
-class Bias(Enum):
-    """How a figure may differ from the true value."""
-
-    UNKNOWN = auto()
-    """The figure decides nothing."""
-    TOO_LOW = auto()
-    """The true value is at least as high."""
-    UNREPRESENTATIVE = auto()
-    """The figure is correct for these runs, so it can refute a claim. Other runs may differ."""
-
-
-class Flaw(NamedTuple):
-    """A reason why a figure is unreliable, and the change to the experiment that removes it."""
-
-    reason: str
-    bias: Bias
-    change: Change | None = None
-    timer: str = ""
-    """The description of a timer that never fired, if that is the reason."""
-
-
 def find_flaws(bound: Bound, cell: Arm, tables: RunTables) -> Iterator[Flaw]:
     """Yields the reasons why a cell's figure for a claim is unreliable, the most serious first."""
     index = int(cell.rows["cell"].iloc[0])
     conditions = cell_conditions.read_conditions(tables)[index]
     for reason in (*list_payload_blocks([tables], cell.protocol), *cell.blocks(least=1)):
-        yield Flaw(
-            reason, Bias.UNKNOWN, cell_obstacles.suggest_skipping_clock(conditions, cell.rows)
-        )
+        yield Flaw(reason, Bias.UNKNOWN, remedies.suggest_skipping_clock(conditions, cell.rows))
     if (bound.of_mean or not has_numeric_limit(bound)) and not cell.blocks(least=1):
         yield from check_abandoned_runs(cell.rows)
     if bound.metric not in metrics.names() or (
@@ -115,8 +91,8 @@ def _find_omitted_timer(metric: str, cell: Arm, tables: RunTables, index: int) -
     if timer and not is_rate:
         conditions = cell_conditions.read_conditions(tables)[index]
         if (
-            cost_period.describe_planned_end(tables, cell.healthy, conditions)
-            == cost_period.UNTIL_LAST
+            cost_period.find_planned_end(tables, cell.healthy, conditions)
+            == cost_period.LAST_DELIVERY
         ):
             return ""
     return timer
@@ -189,7 +165,7 @@ def _suggest_load_remedy(
         if bound.metric != per_round:  # a limit in bytes or bits
             means = batches.reindex(columns=[per_round, bound.metric]).mean()
             packets = means[per_round] / means[bound.metric] if means[bound.metric] else math.nan
-        return cell_obstacles.change_to_latency_experiment(bound, metric, packets)
+        return remedies.change_to_latency_experiment(bound, metric, packets)
     settings = load_samples.suggest_settings(tables, index, batches)
     return Change("Measure it again", settings) if settings else None
 

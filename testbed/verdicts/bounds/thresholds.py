@@ -55,9 +55,10 @@ from testbed.verdicts.bounds import (
     means,
     percentile_limits,
     reliability,
+    remedies,
 )
-from testbed.verdicts.bounds.cell_obstacles import Change
-from testbed.verdicts.bounds.reliability import Bias, Flaw
+from testbed.verdicts.bounds.flaws import IGNORED_RATES, Bias, Flaw
+from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.selection import Arm, arm_rows, group_into_arms
 from testbed.verdicts.verdict import ALPHA, BOUND, INCONCLUSIVE, Finding, Verdict, decide
 
@@ -160,7 +161,7 @@ def _judge_cell(bound: Bound, cell: Arm, tables: RunTables, entry: Mapping[str, 
         finding = replace(
             finding, measured=None, blocks=(obstacle.reason,), doubts=(), needed_runs=0
         )
-        change = obstacle.change
+        change = obstacle.remedy
     [verdict] = decide([finding], {})
     if verdict.needed_runs:
         notes = (*verdict.notes, *means.suggest_median(bound, cell, tables))
@@ -182,7 +183,7 @@ def _judge_cell(bound: Bound, cell: Arm, tables: RunTables, entry: Mapping[str, 
         "runs": runs,
         "percentiles": [*_measure_percentiles(bound, cell, tables)] if runs else [],
     }
-    about |= {**scope, "change": cell_obstacles.serialize_change(change)}
+    about |= {**scope, "change": remedies.serialize_change(change)}
     about |= finding.details[0] if finding.measured and finding.details else {}
     details = tuple({"cell": int(each), **about} for each in cell.rows["cell"].unique())
     return replace(verdict, details=details)
@@ -229,7 +230,7 @@ def _judge_with_flaws(
     doubts = tuple(flaw.reason for flaw in flaws if flaw.bias is not Bias.UNKNOWN)
     if flaws:
         fallback = change if finding.blocks else None  # more runs would have the same flaws
-        change = next((flaw.change for flaw in flaws if flaw.change), fallback)
+        change = next((flaw.remedy for flaw in flaws if flaw.remedy), fallback)
         finding = replace(finding, needed_runs=0)
     # Notes are always printed, so they explain why a figure within its limit decides nothing.
     notes = () if blocks or finding.p_refute <= ALPHA else doubts
@@ -319,8 +320,8 @@ def _judge_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
         blocks += tuple(f.reason for f in reliability.check_unfinished_runs(bound.metric, healthy))
         blocks += tuple(flaw.reason for flaw in reliability.check_abandoned_runs(rows))
         if too_fast.any():
-            blocks += (cell_obstacles.IGNORED_RATES.reason,)
-            change = cell_obstacles.IGNORED_RATES.change
+            blocks += (IGNORED_RATES.reason,)
+            change = IGNORED_RATES.remedy
         if short := stopped - len(late_s) - too_fast.sum() - without_value - abandoned:
             reason, change = _explain_early_end(bound, valued[undecided], short, trials, tables)
             blocks += (reason,)
@@ -331,7 +332,10 @@ def _judge_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
         blocks += _check_receivers(cell)
     broken = kept.trials - kept.successes
     conditions = cell_conditions.read_conditions(tables)[rows["cell"].iloc[0]]
-    stated, on_counting = _qualify_bound(bound, healthy, conditions, tables)
+    cost_until = ""
+    if display(bound.metric).cost:
+        cost_until = cost_period.find_count_end(tables, healthy, conditions)
+    stated, on_counting = _qualify_bound(bound, cost_until)
     left_out += on_counting
     is_decided = blocks or not trials or min(p_support, p_refute) <= ALPHA
     doubts: tuple[str, ...] = () if is_decided else (_describe_runs_needed(kept, bound.share),)
@@ -370,6 +374,7 @@ def _judge_runs(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
             [f"{broken} of {trials} runs broke it{_describe_violations(bound, known)}", *left_out]
         ),
         notes=left_out,
+        cost_until=cost_until,
         details=({"undecided_runs": stopped},) if stopped else (),
         runs=cell.runs,
         voided=cell.voided,
@@ -415,17 +420,13 @@ def _explain_lateness(
     )
 
 
-def _qualify_bound(
-    bound: Bound, healthy: pd.DataFrame, conditions: cell_conditions.Conditions, tables: RunTables
-) -> tuple[str, tuple[str, ...]]:
+def _qualify_bound(bound: Bound, cost_until: str) -> tuple[str, tuple[str, ...]]:
     """Returns the bound in words that say how its metric was counted, and notes on that."""
     stated = str(bound)
     notes: tuple[str, ...] = ()
-    if display(bound.metric).cost and (
-        until := cost_period.describe_count_end(tables, healthy, conditions)
-    ):
-        stated += f" {until}"
-        notes += (f"{cost_period.COUNTED}{until}",)
+    if cost_until:
+        stated += f" {cost_period.format_count_end(cost_until)}"
+        notes += (cost_period.format_count_note(cost_until),)
     if bound.metric in claim_scope.FROM_SENDERS:
         stated += " as sent"
         notes += ("this is counted at the senders, not at the core",)
@@ -566,7 +567,7 @@ def _judge_mean(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Ch
         reason = _explain_lateness(bound, late_s[late_s > 0], cell.healthy, tables)
         return replace(finding, blocks=(reason,)), None
     if tested.p_support > ALPHA and bound.keeps(mean) != bound.keeps(mean + omitted.mean()):
-        reason, change = cell_obstacles.IGNORED_RATES
+        reason, change = IGNORED_RATES.reason, IGNORED_RATES.remedy
         return replace(finding, blocks=(reason,)), change
     return tested, change
 
@@ -589,7 +590,7 @@ def _explain_missing_mean(
             "the network has a core; set a bound on core_packets_per_round or core_mbit_per_second"
         )
         of_core = bound.metric.replace("between_groups", "core")
-        other = cell_obstacles.change_metric("Test the core load", bound, of_core)
+        other = remedies.change_metric("Test the core load", bound, of_core)
         return replace(finding, blocks=(remedy,)), other
     missing = f"these runs have no mean of {bound.metric}"
     return replace(finding, blocks=finding.blocks or (missing,)), None

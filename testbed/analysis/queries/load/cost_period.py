@@ -1,7 +1,8 @@
-"""Up to when the costs of a run were counted.
+"""Finds the event at which the counting of a run's costs ended.
 
-They are totals only if the protocol had stopped by the end of the run. Runs of older versions do
-not say so, and count as partial.
+Costs are totals only if the protocol had stopped by the end of the run. Runs of older versions did
+not record that, and count as partial. The functions return a value of the documented field
+`cost_until`, and `format_count_end` turns it into words.
 """
 
 import re
@@ -13,6 +14,8 @@ from testbed.analysis.queries.by_run import get_run_column
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.records.tables import RunTables
 
+LAST_DELIVERY, RUN_END = "until the last host had it", "until the runs ended"
+"""Values of `cost_until`. Programs compare them, so they never change."""
 UNTIL_LAST = "until the last host received it"
 UNTIL_END = "until the runs ended"
 UNTIL_STOPPED = "until the protocol stopped"
@@ -20,23 +23,18 @@ SPREADING, SATURATED = "while the message spreads", "while all hosts gossip"
 """The two usual periods over which a load is averaged. The first ends at the last delivery."""
 NETWORK_LOAD = re.compile(r"(core|between_groups|busiest|router)_(?!peak)\w+_per_(round|second)")
 """The names of the metrics that are averaged over such a period."""
-COUNTED = "counted "
-"""Begins the note of a bound on a partial cost."""
-
-_EXPORTED_UNTIL_LAST = "until the last host had it"
-"""The documented value of `cost_until` for `UNTIL_LAST`, which programs may compare."""
 _SLACK_ROUNDS = 0.5
-"""On hosts, a run ends a little after its last delivery."""
+"""An emulated run ends a little after its last delivery."""
 
 
-def encode_count_end(phrase: str) -> str:
-    """Returns the value of `cost_until` in JSON and CSV files for a phrase."""
-    return _EXPORTED_UNTIL_LAST if phrase == UNTIL_LAST else phrase
+def format_count_end(cost_until: str) -> str:
+    """Returns the phrase for a value of `cost_until`; "" for totals."""
+    return UNTIL_LAST if cost_until == LAST_DELIVERY else cost_until
 
 
-def decode_count_end(cost_until: str) -> str:
-    """Returns the phrase for a value of `cost_until`."""
-    return UNTIL_LAST if cost_until == _EXPORTED_UNTIL_LAST else cost_until
+def format_count_note(cost_until: str) -> str:
+    """Returns a note such as "counted until the runs ended"; "" for totals."""
+    return f"counted {format_count_end(cost_until)}" if cost_until else ""
 
 
 def is_total(runs: pd.DataFrame) -> pd.Series[bool]:
@@ -58,25 +56,23 @@ def _get_numbers(runs: pd.DataFrame, column: str) -> pd.Series[float]:
     return runs[column].astype(float) if column in runs else pd.Series(float("nan"), runs.index)
 
 
-def describe_count_end(tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> str:
-    """Returns a phrase that says until when the costs of these rows of `metrics.per_run` were
-    counted; "" for totals."""
-    words = describe_planned_end(tables, runs, cell)
-    if words and is_cut_short(runs).any():
-        return UNTIL_END
+def find_count_end(tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> str:
+    """Returns `cost_until` for these rows of `metrics.per_run`; "" if their costs are totals."""
+    planned_end = find_planned_end(tables, runs, cell)
+    if planned_end and is_cut_short(runs).any():
+        return RUN_END
     # In real time, hosts go on sending while a run is being stopped.
     has_later = "traffic_to_last" in runs and (runs["traffic"] > runs["traffic_to_last"]).any()
-    return UNTIL_END if words == UNTIL_LAST and has_later else words
+    return RUN_END if planned_end == LAST_DELIVERY and has_later else planned_end
 
 
-def describe_planned_end(tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> str:
-    """Returns a phrase that says until when costs were meant to be counted; "" for totals. It
-    ignores the horizon, and the time it takes to stop a run."""
+def find_planned_end(tables: RunTables, runs: pd.DataFrame, cell: Conditions) -> str:
+    """Like `find_count_end`, but ignores the horizon, and the time it takes to stop a run."""
     if is_total(runs).all() or cell.engine:  # of the models, only rumor has a cost, to its end
         return ""
     runs = runs[runs["multicasts_sent"] > 0]
     if runs.empty or cell.run.kind == "saturated" or any(runs.get("until_quiet", ())):
-        return UNTIL_END
+        return RUN_END
     linger = cell.run.linger_rounds
     last_s = runs["longest_to_last" if cell.run.kind == "stream" else "seconds_to_all"]
     after = runs["run"].map(outcomes.count_watched_rounds(tables)) - last_s / runs["round_s"]
@@ -85,9 +81,9 @@ def describe_planned_end(tables: RunTables, runs: pd.DataFrame, cell: Conditions
     if linger:
         as_planned &= runs["run"].map(outcomes.ended_before_horizon(tables))
     if not (as_planned | is_cut_short(runs)).all():
-        return UNTIL_END
+        return RUN_END
     if not linger:
-        return UNTIL_LAST
+        return LAST_DELIVERY
     return f"until {linger} round{'s' if linger > 1 else ''} after the last host received it"
 
 

@@ -12,7 +12,6 @@ import pandas as pd
 
 from testbed.analysis import metrics
 from testbed.analysis.queries import host_clock
-from testbed.analysis.queries.load.cost_period import encode_count_end
 from testbed.reports.plots.general import labels, predictions
 from testbed.reports.plots.general.cells import PlotCell
 from testbed.summary.rows import equal_terms, figures
@@ -110,7 +109,7 @@ def make_table(points: Iterable[Point], settings: Sequence[str]) -> pd.DataFrame
             "unfinished": 0 if point.omits_delay else point.unfinished,
             "at_least": point.value if point.unfinished else math.nan,
             "predicted": point.predicted,
-            "cost_until": encode_count_end(figures.figure(point.metric).counted([point.cell.row])),
+            "cost_until": figures.figure(point.metric).find_count_end(point.cell.row),
         }
         setting_columns = [
             f"protocol.{name}" if name in point_fields else name for name in settings

@@ -17,7 +17,7 @@ from testbed.experiment.plan import void_reasons
 from testbed.experiment.plan.batches import batches
 from testbed.runner.simulation import events
 from testbed.verdicts.bounds import thresholds
-from testbed.verdicts.bounds.cell_obstacles import change_to_per_multicast
+from testbed.verdicts.bounds.remedies import change_to_per_multicast
 from testbed.verdicts.selection import arm_rows
 
 pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]

@@ -1,0 +1,37 @@
+"""The record of why a figure is unreliable, which all kinds of user claims share."""
+
+from dataclasses import dataclass
+from enum import Enum, auto
+
+from testbed.verdicts.bounds.remedies import Change
+
+
+class Bias(Enum):
+    """How a figure may differ from the true value, and so which verdicts remain possible."""
+
+    UNKNOWN = auto()
+    """The figure allows no verdict."""
+    TOO_LOW = auto()
+    """The true value is at least as high. The figure can still refute an upper limit, and confirm
+    a lower limit."""
+    UNREPRESENTATIVE = auto()
+    """The figure is correct for these runs, so it can refute a claim. Other runs may differ."""
+
+
+@dataclass(frozen=True)
+class Flaw:
+    """A reason why a figure is unreliable or missing."""
+
+    reason: str
+    """The explanation for the user. Code must use the other fields instead."""
+    bias: Bias = Bias.UNKNOWN
+    remedy: Change | None = None
+    """The change to the experiment that removes the flaw; None if none is known."""
+    timer: str = ""
+    """The description of a timer that never fired, if that is the reason."""
+
+
+IGNORED_RATES = Flaw(
+    "virtual time ignores the links' rates, and their delay may change the verdict",
+    remedy=Change("Use real time", {"clock": "real"}),
+)
