@@ -6,17 +6,17 @@ opens Mininet's command line on this network, where 20% of the packets to each h
 
     h1..h8 -- r1 -- r0 -- r2 -- h9..h16
 
-Below the core r0 are r1 with the subnet s1, and r2 with s2. Each has half of the hosts; an odd one
-is in s1. r1 and r2 stand for the LANs: they forward packets within their subnet, so r0 sees only
-packets between the subnets.
+r0 is the core router. r1 is the router of subnet s1, and r2 is the router of subnet s2. Each subnet
+has half of the hosts; if their number is odd, s1 has one more. r1 and r2 act as LANs: they forward
+the packets within their own subnets, so r0 sees only the packets between the subnets.
 
-`build` only describes the routers. `@topology` adds the hosts, the loss and the options of --help,
-and testbed/emulator/network/ builds the network of Mininet's nodes and links.
+`build` describes only the routers. `@topology` adds the hosts, the packet loss and the command-line
+options. testbed/emulator/network/ then creates the Mininet nodes and links.
 """
 
 from __future__ import annotations
 
-if __name__ == "__main__":  # as a script: enter the project's .venv, and start Mininet
+if __name__ == "__main__":  # when run as a script, switch to the project's .venv and start Mininet
     import os
     import sys
 
@@ -31,7 +31,7 @@ from topologies.graph import Router, Shape, topology
 
 @topology
 def build() -> Shape:
-    """8 hosts by default. A datagram between subnets crosses two links between routers, and then
-    the receiver's link."""
-    edges = [Router("r1", level=1, parent="r0"), Router("r2", level=1, parent="r0")]
-    return [Router("r0", level=0), *edges], edges
+    """Returns all routers, and the routers that have a subnet. The default size is 8 hosts."""
+    core = Router("r0", level=0)
+    subnet_routers = [Router("r1", level=1, parent="r0"), Router("r2", level=1, parent="r0")]
+    return [core, *subnet_routers], subnet_routers

@@ -1,4 +1,8 @@
-"""A loaded experiment: its cells, one for each point of the grid."""
+"""Defines a loaded `Experiment` and its cells.
+
+An experiment file lists values for settings such as the protocol and the number of hosts. Each
+combination of these values is a `Cell`, and all combinations together are the grid.
+"""
 
 import re
 from collections.abc import Mapping
@@ -18,16 +22,27 @@ from topologies.formats import manifest_json
 from topologies.graph import Graph, GraphError
 from topologies.links import impairment_effects, rule_version
 
+_NOT_IN_MANIFEST = (
+    "by_size",
+    "sources",
+    "origin",
+    "metrics",
+    "fixed_size_topologies",
+    "full_keys",
+    "has_default_sizes",
+)
+"""The fields of `Experiment` that `Experiment.manifest` omits."""
+
 
 @dataclass(frozen=True, slots=True)
 class Cell:
-    """One point of the grid: everything that its runs have in common."""
+    """One combination of settings. Its runs differ only in their seeds."""
 
     index: int
     protocol: str
     """The protocol's name. For a user's file, the file's name without `.py`."""
     protocol_source: str
-    """The name or absolute path by which agents load the protocol."""
+    """The name or absolute path from which each host loads the protocol."""
     options: Mapping[str, Any]
     """The protocol's options, with defaults filled in."""
     topology: str
@@ -40,42 +55,45 @@ class Cell:
     """The settings from the experiment's table `[run]`."""
     faults: tuple[Fault, ...] = ()
     network: str = ""
-    """The network as a text, if the topology came from a user's file; see
+    """The network as JSON, if the topology came from a user's file; see
     `topologies.formats.manifest_json`."""
     overlay: str = ""
     """The edge list that says which nodes are neighbours, from the file that `run.overlay` names;
     empty if there is none."""
     checked: bool = True
-    """Whether the testbed checks that a node delivers only payloads that it has received, see
-    `agents.receipts`. Runs without this check cannot support a claim."""
+    """Whether the testbed checks that a node delivers only payloads that it has received; see
+    `agents.receipts`. Claims are tested only on runs with this check."""
     impairment_rule: int = rule_version.LATEST
     """The version of the rule that combines several impairments (loss, delay, rate) of one link.
     The manifest records it."""
     left_out: tuple[str, ...] = ()
     """The features of a user's Mininet script that the experiment does not reproduce."""
     assumptions: tuple[str, ...] = ()
-    """The assumed values and ignored attributes of the network's data file."""
+    """Notes on the file that the network was read from: which missing values were assumed, and
+    which attributes were ignored."""
     first_repeat: int = 0
-    """The number of the cell's first repeat, normally 0. A cell that adds runs to a stored result
-    continues that result's numbers, so that the new runs get new seeds."""
+    """The index of the cell's first run, normally 0. A cell that adds runs to a stored result
+    continues that result's numbering, so that the new runs get new seeds."""
     fixed_autos: tuple[str, ...] = ()
-    """The settings of `run` that were given as "auto", and have the values of a stored result which
-    this cell repeats or extends."""
+    """The settings of `run` that the user left on "auto", but whose values were copied from the
+    stored result that this cell repeats or extends. The manifest still records them as "auto"."""
     dead_ratio: float | None = None
-    """The setting `dead_ratio`, if it was given. Unless it is 0, one of `faults` has this share."""
+    """The fraction of hosts that are dead from the start; None if the user did not set it. Unless
+    it is 0, one of `faults` kills these hosts."""
     timers: tuple[Timer, ...] = ()
     """The protocol's recurring timers, with the slowest first."""
     max_run_rounds: int | None = None
-    """The user's own `rounds`, if the cell is saturated and has timers. A timer that needs more
-    does not lengthen the runs."""
+    """The limit on the length of a saturated run, which is otherwise extended to cover the slowest
+    of `timers`. It is the setting `rounds` if the user set that, and otherwise None."""
     may_share_faults: bool = False
-    """Whether many runs may share one draw of random faults to save time, even in virtual time.
-    `testbed.experiment.faults.sampling` says when that is harmless."""
+    """Whether several runs may use the same randomly chosen faults, even in virtual time, which
+    makes them faster. `testbed.experiment.faults.sampling` explains when that is safe."""
     early_loads: tuple[str, ...] = ()
-    """For a saturated cell, the places ("core", "link", "router") that a spreading multicast loads
-    with first copies or in its first rounds. The runs do not count these packets."""
+    """The places ("core", "link" or "router") where the protocol causes extra load while a message
+    is still spreading. Saturated runs miss that load, because every host starts with the
+    message. It is empty for other kinds of run."""
     label: str | float | None = None
-    """The name that a script has given to its conditions, with `Gossip.save`."""
+    """The label that a script gave to these runs in `Gossip.save`."""
 
     def graph(self) -> Graph:
         """Returns the network of this cell. Cells with the same network share one object."""
@@ -105,14 +123,14 @@ class Experiment:
     description: str
     claims: tuple[str, ...]
     variants: tuple[str, ...]
-    """The variants of `testbed validate`, such as "quick", that run this experiment on hosts."""
+    """The modes of `testbed validate`, such as "quick", that emulate this experiment."""
     variant: str
-    """The variant that was loaded, such as "default" or "quick"."""
+    """The variant of the file that was loaded: "quick", "default" or "full"."""
     cells: tuple[Cell, ...]
     expect: tuple[Bound, ...] = ()
-    """The bounds on metrics, from the experiment's table `[expect]`."""
+    """The user's claims, such as limits on metrics, from the table `[expect]` and `--expect`."""
     baseline: str = ""
-    """The protocol that runs only for comparison with the user's programs. The bounds in `expect`
+    """The protocol that runs only for comparison with the user's programs. The claims in `expect`
     do not apply to it."""
     by_size: tuple[str, ...] = field(default=(), compare=False)
     """The names of the settings in `[run]` that have a separate value for each number of nodes."""
@@ -122,17 +140,17 @@ class Experiment:
     """Entries for the manifest on where the experiment came from: the command's arguments, and the
     stored result to which it adds runs, if any."""
     metrics: tuple[str, ...] = field(default=(), compare=False)
-    """The metrics that were chosen as the columns of the table. They change no run, so `manifest`
-    leaves them out."""
+    """The metrics that were chosen as the columns of the results table. They do not affect the
+    runs, so `manifest` omits them."""
     fixed_size_topologies: tuple[str, ...] = field(default=(), compare=False)
-    """The names of the topologies that have a number of hosts of their own, and take no `nodes`."""
+    """The names of the topologies that have a fixed number of hosts, and so ignore `nodes`."""
     full_keys: Mapping[str, str] = field(default_factory=dict, compare=False, repr=False)
-    """What each key that the user typed stands for, such as `protocol.fan_out` for `fan_out`."""
+    """Maps each key that the user typed to its full form: `fan_out` to `protocol.fan_out`."""
     budget_s: float = field(default=0.0, compare=False)
-    """The estimated work that may be spent on further runs to decide `expect`; 0 if the user has
-    set the number of runs."""
+    """The estimated time that the runner may spend on additional runs while a claim in `expect` is
+    inconclusive; 0 if the user has set the number of runs."""
     has_default_sizes: bool = field(default=False, compare=False)
-    """Whether neither the user nor a topology has set the numbers of hosts."""
+    """Whether the numbers of hosts are defaults, which neither the user nor a topology has set."""
 
     def manifest(self) -> dict[str, Any]:
         """Returns every parameter, with defaults filled in, as plain values for the manifest."""
@@ -140,17 +158,20 @@ class Experiment:
         for cell in values["cells"]:
             del cell["first_repeat"], cell["may_share_faults"]
             for name in ("dead_ratio", "label"):
-                if cell[name] is None:  # such cells must equal the cells of older manifests
+                if cell[name] is None:  # optional fields are stored only if they are set
                     del cell[name]
             if not cell["timers"]:
                 del cell["timers"], cell["max_run_rounds"]
             if not cell["early_loads"]:
                 del cell["early_loads"]
-            cell["run"] |= dict.fromkeys(cell.pop("fixed_autos"))
+            for name in cell.pop("fixed_autos"):
+                cell["run"][name] = None  # None means "auto"
         values["expect"] = tuple(map(to_fields, self.expect))
-        left_out = {"by_size", "sources", "origin", "metrics", "fixed_size_topologies", "full_keys"}
-        left_out |= {"has_default_sizes"} if self.budget_s else {"has_default_sizes", "budget_s"}
-        return {key: values[key] for key in values if key not in left_out}
+        for name in _NOT_IN_MANIFEST:
+            del values[name]
+        if not self.budget_s:
+            del values["budget_s"]
+        return values
 
 
 def build_graph(
@@ -177,6 +198,6 @@ def _build_cached(
     with nullcontext() if catalog.is_file(topology) else rule_version.use_stored_grouping(values):
         try:
             return catalog.build(topology, hosts=nodes, loss_ratio=loss_ratio, **values)
-        except GraphError as error:  # in an experiment, the user sets `nodes`
+        except GraphError as error:  # an experiment calls the parameter `hosts` "nodes"
             error.args = (re.sub(r"^hosts = ", "nodes = ", str(error)),)
             raise

@@ -1,11 +1,14 @@
-"""The one check that each changed setting of `[run]` reaches what carries the run out.
+"""Rejects the settings in `[run]` that the chosen engine does not support.
 
-Each field of `RunSettings` names the engines that honour it. The others reject any value but the
-default, because the result would belong to another experiment, or warn that they ignore it.
+An engine is what executes the runs: emulated protocols, external programs, the event simulator or a
+round-based model. Each field of `RunSettings` lists the engines that support it in `honoured_by`.
+The other engines accept only its default, because ignoring another value would give a misleading
+result. The few exceptions cause a warning instead.
 """
 
 import warnings
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Sequence
+from typing import NamedTuple
 
 from agents.options import OptionInfo, describe
 from testbed import spelling
@@ -23,65 +26,80 @@ _IGNORED_WITH_WARNING = {
         *("payloads", "agents", "congestion_control"),
     ),
 }
-"""Experiments may set these for another engine, as `atomicity` sets `linger_rounds`, and must
-still run on this one."""
-_FOR_ONE_SIDE = ("agents", "transport", "congestion_control")
-"""In an experiment with protocols and programs, these are meant for those that honour them."""
+"""For each engine, the unsupported settings that cause only a warning. An experiment that sets
+them for another engine must still run on this one. For example, `atomicity` sets
+`linger_rounds`."""
+_ENGINE_SPECIFIC = ("agents", "transport", "congestion_control")
+"""These settings apply either to protocols or to external programs. In an experiment that has both,
+the cells of the other kind ignore them without a warning."""
 
 
-def check_experiment(cells: Sequence[Cell], asked: Collection[str] = ()) -> None:
-    """Checks that the changed `[run]` settings can take effect: for a program, or with at least one
-    engine of protocols. `asked` are the user's own settings. Raises `UsageError`."""
+class _Unsupported(NamedTuple):
+    """A setting of a cell that an engine does not support."""
+
+    subject: str
+    """How the message refers to the engine or program."""
+    engine: str
+    cell: Cell
+    setting: OptionInfo
+
+
+def check_experiment(cells: Sequence[Cell], user_settings: Collection[str] = ()) -> None:
+    """Checks, before an engine is chosen, that some engine supports each `[run]` setting that
+    differs from its default. `user_settings` are the names of the settings that the user set.
+    Raises `UsageError`."""
     programs = [catalog.find(cell.protocol_source) for cell in cells]
-    is_mixed = any(programs) and not all(programs)
-
-    def find_unhonoured_settings() -> Iterator[tuple[str, str, Cell, OptionInfo]]:
-        for cell, program in zip(cells, programs, strict=True):
-            engines = ("programs",) if program else PROTOCOL_ENGINES
-            subject = f"program {program.name}" if program else "protocols"
-            # A program may use TCP although the user has asked for the default, UDP.
-            given = {*asked} & {*_FOR_ONE_SIDE} if program else set()
-            for info in describe(type(cell.run)):
-                is_set = info.name in given or getattr(cell.run, info.name) != info.default
-                is_for_others = is_mixed and info.name in _FOR_ONE_SIDE
-                if is_set and not is_for_others and {*engines}.isdisjoint(info.honoured_by):
-                    yield subject, engines[0], cell, info
-
-    _refuse_or_warn(find_unhonoured_settings())
+    has_programs_and_protocols = any(programs) and not all(programs)
+    unsupported = []
+    for cell, program in zip(cells, programs, strict=True):
+        engines = ("programs",) if program else PROTOCOL_ENGINES
+        subject = f"program {program.name}" if program else "protocols"
+        for setting in describe(type(cell.run)):
+            is_engine_specific = setting.name in _ENGINE_SPECIFIC
+            if is_engine_specific and has_programs_and_protocols:
+                continue
+            is_set = getattr(cell.run, setting.name) != setting.default
+            if program and is_engine_specific and setting.name in user_settings:
+                is_set = True  # a program may use TCP even if the user asks for the default, UDP
+            if is_set and set(engines).isdisjoint(setting.honoured_by):
+                unsupported.append(_Unsupported(subject, engines[0], cell, setting))
+    _reject_or_warn(unsupported)
 
 
 def check_engine(cells: Sequence[Cell], engine: str) -> None:
-    """Checks that `engine` honours the changed `[run]` settings of each protocol's cell. It is
-    "hosts" or an engine of `testbed simulate`. Raises `UsageError`."""
-    subject = (
-        ENGINE_DESCRIPTIONS[engine]
-        if engine == "hosts"
-        else spelling.spell_option("engine", engine)
-    )
-    kind = "rounds" if engine == "counts" else engine
-    _refuse_or_warn(
-        (subject, kind, cell, info)
-        for cell in cells
-        if not catalog.find(cell.protocol_source)
-        for info in cell.run._changed()
-        if kind not in info.honoured_by and not {*PROTOCOL_ENGINES}.isdisjoint(info.honoured_by)
-    )
+    """Checks that `engine` supports each `[run]` setting that differs from its default. `engine` is
+    "hosts" for emulation, or an engine of `testbed simulate`. Raises `UsageError`."""
+    if engine == "hosts":
+        subject = ENGINE_DESCRIPTIONS[engine]
+    else:
+        subject = spelling.spell_option("engine", engine)
+    if engine == "counts":  # both round-based models support the same settings
+        engine = "rounds"
+    unsupported = []
+    for cell in cells:
+        if catalog.find(cell.protocol_source):
+            continue  # `check_experiment` has checked the external programs
+        for setting in cell.run._changed():
+            applies_to_protocols = not set(PROTOCOL_ENGINES).isdisjoint(setting.honoured_by)
+            if applies_to_protocols and engine not in setting.honoured_by:
+                unsupported.append(_Unsupported(subject, engine, cell, setting))
+    _reject_or_warn(unsupported)
 
 
-def _refuse_or_warn(unhonoured: Iterable[tuple[str, str, Cell, OptionInfo]]) -> None:
-    """Raises `UsageError` for a setting that its engine ignores. It only warns of those in
-    `_IGNORED_WITH_WARNING`."""
-    remarks: dict[tuple[str, str], str] = {}
-    for subject, engine, cell, info in unhonoured:
+def _reject_or_warn(unsupported: Iterable[_Unsupported]) -> None:
+    """Warns about the settings in `_IGNORED_WITH_WARNING`, and raises `UsageError` for any
+    other."""
+    messages: dict[tuple[str, str], str] = {}
+    for subject, engine, cell, info in unsupported:
         setting = f"{info.name} = {getattr(cell.run, info.name)}".removesuffix(".0")
         engines = [ENGINE_DESCRIPTIONS[each] for each in info.honoured_by] or ["no engine"]
-        where = f"it is supported only by {spelling.join_words(engines)}"
+        reason = f"it is supported only by {spelling.join_words(engines)}"
         if info.name not in _IGNORED_WITH_WARNING[engine]:
             default = spelling.spell_setting(info.name, info.default)
             remedy = f"write {default}" if info.default else "remove it"
             if engine == "rounds" and "event" in info.honoured_by:
                 remedy += f", or choose {spelling.spell_option('engine', 'event')}"
-            raise UsageError(f"{subject}: {setting} cannot take effect, because {where}; {remedy}")
-        remarks[subject, info.name] = f"warning: {subject}: {setting} is ignored, because {where}"
-    for remark in remarks.values():
-        warnings.warn(remark, Notice, stacklevel=3)
+            raise UsageError(f"{subject}: {setting} cannot take effect, because {reason}; {remedy}")
+        messages[subject, info.name] = f"warning: {subject}: {setting} is ignored, because {reason}"
+    for message in messages.values():
+        warnings.warn(message, Notice, stacklevel=3)
