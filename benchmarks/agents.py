@@ -162,9 +162,7 @@ def main() -> int:
     parser.add_argument("--round", type=float, default=0.5, help="seconds (default 0.5)")
     parser.add_argument("--fan-out", type=int, default=2, help="targets a round (default 2)")
     parser.add_argument("--seconds", type=float, default=15.0, help="of gossip (default 15)")
-    parser.add_argument(
-        "--kind", choices=["shared", "crew", "process"], default="shared", help="of agents"
-    )
+    parser.add_argument("--kind", choices=["shared", "process"], default="shared", help="of agents")
     parser.add_argument("--json", action="store_true", help="print one JSON document")
     given = parser.parse_args()
     if not 4 <= given.agents <= 16_384:

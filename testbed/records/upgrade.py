@@ -106,6 +106,17 @@ def _complete_table(name: str, table: pd.DataFrame) -> None:
                 table[column] = value
 
 
+def _rename_agents_value(document: Document) -> None:
+    """Versions up to 2.0.0 stored `agents = "shared"` as "crew". Both values occur in format 3.
+    Malformed cells are left for `schema_checks` to report."""
+    match document:
+        case {"experiment": {"cells": [*cells]}}:
+            for cell in cells:
+                match cell:
+                    case {"run": {"agents": "crew"}}:
+                        cell["run"]["agents"] = "shared"
+
+
 OLDEST = 2
 """The format of the first release."""
 STEPS = [Step(_complete_run, _complete_validation, _complete_sweep, _complete_table)]
@@ -151,6 +162,7 @@ def upgrade_document(document: Document, path: Path) -> Document:
                 step.run(document)
             else:
                 step.validation(document)
+    _rename_agents_value(document)
     document["format"] = FORMAT
     return document
 

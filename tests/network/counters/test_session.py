@@ -294,7 +294,7 @@ def test_runs_of_an_agent_that_somebody_stopped_are_void_and_the_others_go_on(
     assert report.spoilt[2] == deaths[0]
 
 
-@pytest.mark.parametrize("agents", ["crew", "process"])
+@pytest.mark.parametrize("agents", ["shared", "process"])
 def test_a_crew_that_dies_while_its_queue_is_full_is_reported_and_replaced(
     tmp_path: Path, agents: str
 ) -> None:

@@ -37,7 +37,7 @@ def spread(session: Session, reached: int, **changes: Any) -> int:
 
 @pytest.mark.ci_cases(1)
 @pytest.mark.parametrize(
-    ("agents", "whole_paths"), [("crew", True), ("crew", False), ("process", False)]
+    ("agents", "whole_paths"), [("shared", True), ("shared", False), ("process", False)]
 )
 def test_copies_of_a_large_message_leave_in_turn_and_are_checked(
     tmp_path: Path, agents: str, whole_paths: bool

@@ -482,11 +482,9 @@ def test_a_list_of_sizes_is_not_taken_for_a_decimal_number() -> None:
     assert "1.16" not in str(caught.value)
 
 
-def test_shared_agents_have_the_conditions_of_runs_under_their_old_name() -> None:
-    old, new = (
-        experiment.load("latency", settings=[f"agents={kind}"]) for kind in ("crew", "shared")
-    )
-    assert new == old
+def test_crew_is_accepted_and_stored_as_shared() -> None:
+    loaded = experiment.load("latency", settings=["agents=crew"])
+    assert {cell["run"]["agents"] for cell in loaded.manifest()["cells"]} == {"shared"}
 
 
 @pytest.mark.parametrize("grid", ["", 'protocol = "./biased.py"'])

@@ -67,6 +67,8 @@ def assert_contains(loaded, written, where):
     elif isinstance(written, list):
         for index, pair in enumerate(zip(loaded, written, strict=True)):
             assert_contains(*pair, f"{where}[{index}]")
+    elif where.endswith(".run.agents") and written == "crew":
+        assert loaded == "shared", where
     else:
         assert json.dumps(loaded) == json.dumps(written), where
 

@@ -96,6 +96,13 @@ def test_this_version_writes_all_that_the_steps_add(tmp_path):
         assert converted == written
 
 
+@pytest.mark.parametrize("stored_format", [2, 3])
+@pytest.mark.parametrize(("stored", "loaded"), [("crew", "shared"), ("process", "process")])
+def test_the_stored_value_crew_becomes_shared(stored_format, stored, loaded):
+    (cell,) = upgrade_run({"agents": stored}, format=stored_format)["experiment"]["cells"]
+    assert cell["run"]["agents"] == loaded
+
+
 def test_what_the_first_release_did_not_record_is_none(tmp_path):
     tables = run_directory.load(unpack("0.1.0-8815552", tmp_path, "stream"))
     assert tables.manifest["version"] is None
