@@ -1,19 +1,20 @@
-"""The main loop for a batch of multicasts on hosts: starts them, injects faults, and ends them.
+"""Runs a batch of emulated multicasts in real time: starts them, injects faults, and stops them.
 
-A run ends when all correct nodes (up and connected) have the multicast, no failed
-node will come back, `linger_rounds` have passed, and a protocol that stops by itself has stopped.
-At the latest, it ends at its time limit, the `Horizon`.
+A run is complete when all *correct* nodes (those that are up and connected to the source) have the
+multicast, and no failed node will come back. Its `Horizon` decides when it ends.
 """
 
 import time
 from collections import deque
 from collections.abc import Callable
+from dataclasses import dataclass, field
+from functools import partial
 
 from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
 from testbed.experiment import Cell
 from testbed.experiment.plan.batches import Batch
-from testbed.experiment.plan.horizon import Horizon
+from testbed.experiment.plan.horizon import Horizon, Phase, RunStatus
 from testbed.experiment.plan.link_state import find_fixed_concurrency, runs_interfere
 from testbed.experiment.plan.replicates import Replicate, compute_spacing_s
 from testbed.experiment.probes import protocol_traits
@@ -24,6 +25,18 @@ from testbed.runner.emulation.load_meter import LoadMeter
 POLL_TIMEOUT_S = 0.02
 """The longest wait for a message from the agents. With a longer one, the death of an agent would be
 noticed later."""
+
+
+@dataclass
+class _ActiveRun:
+    """A run that has started and not ended yet."""
+
+    replicate: Replicate
+    horizon: Horizon
+    infected: set[int] = field(default_factory=set)
+    """The nodes that have the multicast."""
+    ever_infected: set[int] = field(default_factory=set)
+    """The nodes that ever had the multicast, even if they lost it in a restart."""
 
 
 class Dissemination:
@@ -47,9 +60,6 @@ class Dissemination:
         self._meter = meter
         self._progress = progress
         self._round_ns = round_s * 1e9
-        self._horizons = {run: Horizon(cell, round_s) for run in batch.runs}
-        self._linger_ns = int(cell.run.linger_rounds * round_s * 1e9)
-        """How long a run goes on after the last correct node has the multicast."""
         self._concurrency, self._spacing_s = len(batch.replicates), compute_spacing_s(cell)
         if user_concurrency := find_fixed_concurrency(cell):
             self._concurrency = min(user_concurrency, self._concurrency)
@@ -58,15 +68,9 @@ class Dissemination:
         """Whether a run can leave state on the links, such as a queue, that affects the next
         run."""
         self._waiting_runs = deque(batch.replicates)
-        self._active_runs: dict[int, Replicate] = {}
-        self._infected_nodes: dict[int, set[int]] = {}
-        """By run, the nodes that have the multicast."""
-        self._ever_infected_nodes: dict[int, set[int]] = {}
-        """By run, the nodes that ever had the multicast, even if they lost it in a restart."""
+        self._active_runs: dict[int, _ActiveRun] = {}
         self._forgets_on_restart = protocol_traits.forgets_on_restart(cell)
         """Whether a node loses its multicasts when it restarts."""
-        self._completed_at_ns: dict[int, int] = {}
-        """By run, the time since which all correct nodes have had the multicast."""
 
     def run(
         self, start_on_agents: Callable[[list[Replicate]], None], on_end: Callable[[int], None]
@@ -111,79 +115,61 @@ class Dissemination:
             if new_runs[0] is self._batch.replicates[0]:
                 self._meter.follow(new_runs[0])
         for replicate in new_runs:
-            self._active_runs[replicate.order.run] = replicate
-            self._infected_nodes[replicate.order.run] = set()
-            self._ever_infected_nodes[replicate.order.run] = set()
+            self._active_runs[replicate.order.run] = _ActiveRun(
+                replicate, Horizon.for_run(replicate)
+            )
 
     def _poll_agents(self, timeout_s: float) -> None:
         """Records the infections that agents report within `timeout_s`, and updates the progress
         display. The death of an agent voids all active runs. Also reads the core when due."""
         timeout_s = min(timeout_s, (self._meter.due_ns - self._session.now_ns()) / 1e9)
-        for run, node in self._session.infections(max(0.0, min(timeout_s, POLL_TIMEOUT_S))):
-            if run in self._active_runs:
-                self._infected_nodes[run].add(node)
-                self._ever_infected_nodes[run].add(node)
-                infected_share = len(self._ever_infected_nodes[run]) / self._node_count
-                self.fault_injector.playback.reached(infected_share, self.fault_injector.seconds())
-                rounds = (self._session.now_ns() - self._active_runs[run].start_ns) / self._round_ns
-                self._progress.reached(
-                    run, len(self._infected_nodes[run]), self._node_count, rounds
-                )
+        for number, node in self._session.infections(max(0.0, min(timeout_s, POLL_TIMEOUT_S))):
+            if run := self._active_runs.get(number):
+                run.infected.add(node)
+                run.ever_infected.add(node)
+                infected_ratio = len(run.ever_infected) / self._node_count
+                self.fault_injector.playback.reached(infected_ratio, self.fault_injector.seconds())
+                rounds = (self._session.now_ns() - run.replicate.start_ns) / self._round_ns
+                self._progress.reached(number, len(run.infected), self._node_count, rounds)
         self._meter.read_if_due(self.fault_injector.next_s - self.fault_injector.seconds())
         if self._progress.wants_core():
             _, counts = self._session.sample_core()
             self._progress.crossed(sum(count.packets for count in counts))
         for death in self._session.deaths():
-            for replicate in self._active_runs.values():
-                replicate.reasons.append(death)
+            for run in self._active_runs.values():
+                run.replicate.reasons.append(death)
 
     def _forget_restarted_nodes(self) -> None:
         """Counts restarted nodes as uninfected again, if the protocol loses its state in a
         restart."""
-        for nodes in self._infected_nodes.values() if self._forgets_on_restart else ():
-            nodes -= self.fault_injector.restarted
+        if self._forgets_on_restart:
+            for run in self._active_runs.values():
+                run.infected -= self.fault_injector.restarted
         self.fault_injector.restarted.clear()
 
     def _stop_finished_runs(self) -> int:
         """Ends the runs that are over; returns their number."""
         now_ns = self._session.now_ns()
         ended_runs = []
-        for run, replicate in self._active_runs.items():
+        for number, run in self._active_runs.items():
+            replicate = run.replicate
             correct_nodes = self.fault_injector.state.correct(self._batch.source(replicate))
+            # Sources report their multicast while they prepare, before the run starts.
             is_complete = (
-                not self.fault_injector.playback.returning
-                and correct_nodes <= self._infected_nodes[run]
+                now_ns >= replicate.start_ns
+                and not self.fault_injector.playback.returning
+                and correct_nodes <= run.infected
             )
-            if is_complete:
-                # Sources report their multicast while they prepare, before the run starts.
-                self._completed_at_ns.setdefault(run, max(now_ns, replicate.start_ns))
-            else:
-                self._completed_at_ns.pop(run, None)
-            has_lingered = now_ns >= self._completed_at_ns.get(run, now_ns + 1) + self._linger_ns
-            horizon, elapsed_ns = self._horizons[run], now_ns - replicate.start_ns
-            if is_complete:
-                is_past_horizon = elapsed_ns > horizon.end_ns
-            else:
-                is_check_due = elapsed_ns > horizon.next_ns
-                is_past_horizon = is_check_due and not horizon.check(
-                    len(self._infected_nodes[run]),
-                    self.fault_injector.state,
-                    self._end_detector.is_still_active(replicate, horizon, now_ns),
-                )
-            is_over = (has_lingered or is_past_horizon) and not (
-                is_complete and self._end_detector.is_still_active(replicate, horizon, now_ns)
+            is_sending = partial(self._end_detector.is_sending, replicate, now_ns)
+            status = RunStatus(
+                now_ns, len(run.infected), is_complete, self.fault_injector.state, is_sending
             )
-            if is_over or replicate.reasons:
+            if run.horizon.update(status) is Phase.ENDED or replicate.reasons:
                 replicate.faulty = frozenset(range(self._node_count)) - correct_nodes
                 self._end_detector.record_end(replicate, now_ns)
-                ended_runs.append(run)
+                ended_runs.append(number)
         if ended_runs:
             self._session.stop(ended_runs)
-            for run in ended_runs:
-                del (
-                    self._active_runs[run],
-                    self._infected_nodes[run],
-                    self._ever_infected_nodes[run],
-                )
-                self._completed_at_ns.pop(run, None)
+            for number in ended_runs:
+                del self._active_runs[number]
         return len(ended_runs)

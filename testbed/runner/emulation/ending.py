@@ -1,4 +1,4 @@
-"""Decides when a run on hosts ends: after the last delivery, once its protocol has stopped sending.
+"""Detects when the protocol of an emulated run has stopped sending, in real time.
 
 Each agent reports whether it still has something to send, and the time of its latest message. A run
 is *quiet* if no agent has anything left to send, and every message in flight has had time to
@@ -10,7 +10,6 @@ from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.shaping.backend import has_rates
 from testbed.experiment import Cell
-from testbed.experiment.plan.horizon import Horizon
 from testbed.experiment.plan.replicates import Replicate
 from testbed.records.fidelity.health import MAX_LATE_SHARE
 from testbed.runner.run_tables import crossing_time_s
@@ -37,12 +36,9 @@ class EndDetector:
         self._last_queued_ns = 0
         """The last time at which a packet was seen in the queue of a link."""
 
-    def is_still_active(self, replicate: Replicate, horizon: Horizon, now_ns: int) -> bool:
-        """Returns whether the run must go on, because it waits for its protocol to fall silent, and
-        that has not happened yet."""
-        if not replicate.order.until_quiet or now_ns > replicate.start_ns + horizon.longest_ns:
-            return False
-        return not self._is_quiet(replicate, now_ns)
+    def is_sending(self, replicate: Replicate, now_ns: int) -> bool:
+        """Returns whether the run's protocol stops by itself, and has not stopped yet."""
+        return replicate.order.until_quiet and not self._is_quiet(replicate, now_ns)
 
     def record_end(self, replicate: Replicate, now_ns: int) -> None:
         """Records the end of a run. Call it before the agents get the command to stop."""

@@ -10,7 +10,7 @@ from testbed.emulator.hosts.fault_injector import FaultInjector
 from testbed.emulator.hosts.session import Session
 from testbed.emulator.hosts.skip_command import Skip
 from testbed.experiment.plan.batches import Batch
-from testbed.experiment.plan.horizon import Horizon
+from testbed.experiment.plan.horizon import Horizon, Phase, RunStatus
 from testbed.experiment.plan.replicates import Replicate
 from testbed.experiment.probes import protocol_traits
 from testbed.progress import Progress
@@ -42,28 +42,27 @@ class SkippingRun:
             replicate.cell
         )
         self._faults_await_infections = any(s.infected is not None for s in batch.timeline.steps)
-        self._horizon = Horizon(replicate.cell, replicate.order.round_s)
         self._done_nodes: set[int] = set()
         """The nodes that have the multicast, or have settled the stream."""
         self._ever_done_nodes: set[int] = set()
 
     def run_to_end(self) -> None:
         """Moves the clock until the run is over, and stops the run."""
-        replicate, horizon, start_ns = self._replicate, self._horizon, self._replicate.start_ns
+        replicate, horizon = self._replicate, Horizon.for_run(self._replicate)
         self._meter.follow(replicate)
-        goal = "settled" if self._is_stream else "infected"
-        while not (is_complete := self._advance_clock(start_ns + horizon.next_ns, goal)):
-            is_still_sending = (
-                not self._await_quiet(self._clock.now_ns) and replicate.order.until_quiet
-            )
-            if replicate.reasons or not horizon.check(
-                self._count_done_nodes(), self._fault_injector.state, is_still_sending
-            ):
+        is_complete = False
+        while horizon.phase in (Phase.SPREADING, Phase.LINGERING):
+            if is_complete:
+                self._advance_clock(horizon.next_ns)
+            else:
+                is_complete = self._advance_until_complete(horizon.next_ns)
+            if replicate.reasons:
                 break
-        linger_ns = int(replicate.cell.run.linger_rounds * replicate.order.round_s * 1e9)
-        if is_complete and (linger_ns or self._is_stream):
-            self._advance_clock(min(start_ns + horizon.end_ns, self._clock.now_ns + linger_ns))
-        if self._await_quiet(start_ns + horizon.longest_ns if is_complete else self._clock.now_ns):
+            done_nodes, faults = self._count_done_nodes(), self._fault_injector.state
+            horizon.update(
+                RunStatus(self._clock.now_ns, done_nodes, is_complete, faults, self._is_sending)
+            )
+        if replicate.order.until_quiet and self._advance_clock(horizon.next_ns, "quiet"):
             replicate.note_quiet(self._clock.last_message_ns)
         replicate.stop_ns = self._clock.now_ns
         replicate.faulty = self._fault_injector.faulty
@@ -76,11 +75,21 @@ class SkippingRun:
         """Moves the clock to just before the first multicast of a stream."""
         self._advance_clock(self._replicate.start_ns - 1)
 
-    def _await_quiet(self, until_ns: int) -> bool:
-        """Moves the clock until the protocol has stopped sending, at most to `until_ns`, and
-        returns whether it has stopped. Returns false at once for a run that does not stop by
-        itself."""
-        return self._replicate.order.until_quiet and self._advance_clock(until_ns, "quiet")
+    def _advance_until_complete(self, until_ns: int) -> bool:
+        """Advances the clock until the run is complete, at most to `until_ns`. Returns whether it
+        is complete."""
+        if not self._is_stream:
+            return self._advance_clock(until_ns, "infected")
+        is_complete = self._advance_clock(until_ns, "settled")
+        if is_complete:
+            self._advance_clock(self._clock.now_ns)  # the remaining events of this instant
+        return is_complete
+
+    def _is_sending(self) -> bool:
+        """Returns whether the protocol stops by itself, and has not stopped yet."""
+        if not self._replicate.order.until_quiet:
+            return False
+        return not self._advance_clock(self._clock.now_ns, "quiet")
 
     def _advance_clock(self, until_ns: int, goal: str = "") -> bool:
         """Moves the clock to `until_ns`, and injects the faults and reads the core when they are

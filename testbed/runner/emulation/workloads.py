@@ -14,6 +14,7 @@ import math
 import time
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from itertools import pairwise
 from random import Random
 
@@ -23,7 +24,7 @@ from testbed.emulator.shaping.backend import has_rates
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.plan import saturation
 from testbed.experiment.plan.batches import Batch, batches, make_saturated_batch
-from testbed.experiment.plan.horizon import Horizon
+from testbed.experiment.plan.horizon import DoublingLimit, Horizon, Phase, RunStatus
 from testbed.experiment.plan.link_state import find_fixed_concurrency
 from testbed.experiment.plan.replicates import Replicate, compute_concurrency, replicates
 from testbed.experiment.plan.virtual_time import uses_skip_clock
@@ -221,7 +222,7 @@ class Workloads:
         final_reading, is_idle = idle_traffic.wait_until_idle(
             readings[0],
             self._meter.read(),
-            group[-1].start_ns + Horizon(cell, round_s).end_ns,
+            DoublingLimit(cell, round_s, group[-1].start_ns).end_ns,
             is_fault_free=not (cell.faults or any(cell.losses())),
         )
         deaths = self._session.deaths()
@@ -406,20 +407,15 @@ class Workloads:
         A node has *settled* when it has delivered every multicast of the stream, or declared it
         lost. A stream is complete when every node has settled or failed for good.
         """
-        settings = group[0].cell.run
-        linger_ns = int(settings.linger_rounds * round_s * 1e9)
         active_runs = {replicate.order.run: replicate for replicate in group}
-        horizons = {number: Horizon(stream.cell, round_s) for number, stream in active_runs.items()}
-        next_check_ns = {
-            number: stream.start_ns + horizons[number].next_ns
-            for number, stream in active_runs.items()
-        }
-        complete_runs: set[int] = set()
+        horizons = {number: Horizon.for_run(stream) for number, stream in active_runs.items()}
         end_detector = EndDetector(self._session, group[0].cell, round_s, fault_injector)
         self._meter.follow(group[0])
         while active_runs:
-            due_ns = min(self._meter.due_ns, *(next_check_ns[number] for number in active_runs))
+            due_ns = min(self._meter.due_ns, *(horizon.next_ns for horizon in horizons.values()))
             timeout_s = (due_ns - time.monotonic_ns()) / 1e9
+            if any(horizon.phase is Phase.STOPPING for horizon in horizons.values()):
+                timeout_s = min(timeout_s, POLL_TIMEOUT_S)  # no report announces silence
             timeout_s = min(timeout_s, fault_injector.next_s - fault_injector.seconds())
             settlements = self._session.settlements(timeout_s=min(max(timeout_s, 0.001), 0.5))
             fault_injector.advance()
@@ -440,29 +436,18 @@ class Workloads:
                 frozenset() if fault_injector.playback.returning else fault_injector.faulty
             )
             for number, replicate in list(active_runs.items()):
-                horizon, finished_count = horizons[number], len(replicate.settled | failed_nodes)
-                if number in complete_runs:
-                    pass
-                elif finished_count == replicate.cell.nodes:
-                    complete_runs.add(number)
-                    next_check_ns[number] = min(
-                        replicate.start_ns + horizon.end_ns, now_ns + linger_ns
-                    )
-                elif now_ns >= next_check_ns[number] and horizon.check(
-                    finished_count,
-                    fault_injector.state,
-                    end_detector.is_still_active(replicate, horizon, now_ns),
-                ):
-                    next_check_ns[number] = replicate.start_ns + horizon.next_ns
-                has_lingered = number in complete_runs and now_ns >= next_check_ns[number]
-                if has_lingered and end_detector.is_still_active(replicate, horizon, now_ns):
-                    next_check_ns[number] = now_ns + int(POLL_TIMEOUT_S * 1e9)
+                done_nodes = len(replicate.settled | failed_nodes)
+                is_complete = done_nodes == replicate.cell.nodes
+                is_sending = partial(end_detector.is_sending, replicate, now_ns)
+                status = RunStatus(
+                    now_ns, done_nodes, is_complete, fault_injector.state, is_sending
+                )
                 replicate.reasons += deaths
-                if replicate.reasons or now_ns >= next_check_ns[number]:
+                if horizons[number].update(status) is Phase.ENDED or replicate.reasons:
                     end_detector.record_end(replicate, now_ns)
                     self._session.stop([number])
                     replicate.faulty = fault_injector.faulty
-                    del active_runs[number]
+                    del active_runs[number], horizons[number]
 
     def _make_replicates(self, cell: Cell, count: int, round_s: float) -> Iterator[Replicate]:
         """Makes the records of `count` further runs of a cell."""

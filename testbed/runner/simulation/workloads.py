@@ -5,7 +5,7 @@ because they do not affect each other. Each has its own counts at the routers.
 """
 
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 from inspect import signature
@@ -19,7 +19,7 @@ from agents import registry
 from testbed.experiment import Cell
 from testbed.experiment.plan import virtual_time
 from testbed.experiment.plan.batches import Batch
-from testbed.experiment.plan.horizon import Horizon
+from testbed.experiment.plan.horizon import Horizon, Phase, RunStatus
 from testbed.experiment.plan.replicates import Replicate
 from testbed.experiment.probes import protocol_traits
 from testbed.progress import Progress
@@ -138,35 +138,17 @@ class Workloads(RunTableBuffer):
         self, network: Network, replicate: Replicate, faults: Batch | None
     ) -> Simulation:
         """Simulates one multicast to its end."""
-        cell, round_s = replicate.cell, replicate.order.round_s
-        horizon = Horizon(cell, round_s)
-        linger_ns = int(cell.run.linger_rounds * round_s * 1e9)
         simulation = self._start_simulation(network, replicate)
         self._attach_meter(simulation, replicate)
         if faults is None:
-            simulation.advance(horizon.next_ns, until_all=True)
-            while simulation.missing and horizon.check(
-                simulation.infected, None, _is_still_active(simulation, replicate)
-            ):
-                simulation.advance(horizon.next_ns, until_all=True)
-            if complete := simulation.infected == cell.nodes:
-                simulation.advance(min(horizon.end_ns, simulation.now_ns + linger_ns))
-            quiet = _advance_until_quiet(simulation, replicate, horizon, complete)
+            quiet = _simulate_to_end(simulation, replicate, None)
         else:
             if replicate is faults.replicates[0]:
                 self.timelines.append(faults.facts())
-            player = _make_fault_injector(simulation, faults, replicate)
-            complete = player.play(horizon.next_ns)
-            while not complete and horizon.check(
-                simulation.infected, player.state, _is_still_active(simulation, replicate)
-            ):
-                complete = player.play_on(horizon.next_ns)
-            if complete and linger_ns:
-                simulation.advance(min(horizon.end_ns, simulation.now_ns + linger_ns))
-            quiet = _advance_until_quiet(
-                simulation, replicate, horizon, complete, player.holds_messages
-            )
-            replicate.faulty = player.faulty
+            fault_injector = _make_fault_injector(simulation, faults, replicate)
+            fault_injector.begin()
+            quiet = _simulate_to_end(simulation, replicate, fault_injector)
+            replicate.faulty = fault_injector.faulty
         replicate.pending = simulation.pending()
         self._finish_run(replicate, simulation, quiet)
         simulation.drain(self._counted_s)
@@ -174,8 +156,7 @@ class Workloads(RunTableBuffer):
 
     def _run_streams(self, network: Network, planned: PlannedBatch) -> None:
         cell, together = planned.cell, planned.shared
-        runs, round_s = together.replicates, cell.run.planned_round_s
-        linger_ns = int(cell.run.linger_rounds * round_s * 1e9)
+        runs = together.replicates
         start_ns = runs[0].order.first_ns
         if cell.faults:
             self.timelines.append(together.facts())
@@ -183,20 +164,14 @@ class Workloads(RunTableBuffer):
             before = Traffic()
             simulation = self._start_simulation(network, replicate)
             replicate.start_ns = start_ns
-            player = _make_fault_injector(simulation, together, replicate)
-            player.begin()
+            fault_injector = _make_fault_injector(simulation, together, replicate)
+            fault_injector.begin()
             if start_ns:  # messages sent while the protocol warms up do not count
                 simulation.advance(start_ns - 1)
                 before.take(simulation.paths.traffic)
             self._attach_meter(simulation, replicate)
-            horizon = Horizon(cell, round_s)
-            until_ns = _advance_stream(simulation, replicate, horizon, player)
-            simulation.advance(min(until_ns, simulation.now_ns + linger_ns))
-            complete = not simulation.unsettled
-            quiet = _advance_until_quiet(
-                simulation, replicate, horizon, complete, player.holds_messages
-            )
-            replicate.faulty = frozenset(player.state.failed)
+            quiet = _simulate_to_end(simulation, replicate, fault_injector)
+            replicate.faulty = frozenset(fault_injector.state.failed)
             replicate.pending = simulation.pending()
             simulation.drain(self._counted_s)
             self._finish_run(replicate, simulation, quiet)
@@ -241,10 +216,6 @@ class Tally:
         self.packets: Counter[tuple[str, str, str, int]] = Counter()
         self.bytes: Counter[tuple[str, str, str, int]] = Counter()
 
-    def add(self, simulation: Simulation) -> None:
-        """Adds the packets that the core has forwarded so far in one run."""
-        self.add_traffic(simulation.paths.traffic)
-
     def add_traffic(self, traffic: Traffic) -> None:
         for sides, crossing in traffic.at_core().items():
             for kind, number in crossing.packets.items():
@@ -252,45 +223,63 @@ class Tally:
                 self.packets[way] += number
                 self.bytes[way] += crossing.bytes[kind] + IP_AND_UDP_BYTES * number
 
-    def counts(self, core: str = "") -> list[Count]:
-        """Returns the counts so far. `core` is ignored, because each count has its router."""
+    def counts(self) -> list[Count]:
+        """Returns the counts so far."""
         return [Count(*way, n, self.bytes[way]) for way, n in sorted(self.packets.items())]
 
 
-def _advance_stream(
-    simulation: Simulation, replicate: Replicate, horizon: Horizon, player: SimulatedFaultInjector
-) -> int:
-    """Simulates a stream until it is complete or given up. Returns its time limit, in
-    nanoseconds."""
-    while True:
-        simulation.advance(replicate.start_ns + horizon.next_ns, until_settled=True)
-        done = len(simulation.nodes) - simulation.unsettled
-        if not simulation.unsettled or not horizon.check(
-            done, player.state, _is_still_active(simulation, replicate)
-        ):
-            return replicate.start_ns + horizon.end_ns
+def _simulate_to_end(
+    simulation: Simulation, run: Replicate, fault_injector: SimulatedFaultInjector | None
+) -> bool:
+    """Simulates a multicast or a stream until its `Horizon` ends it. Returns whether the protocol
+    stops by itself and has stopped."""
+    horizon = Horizon.for_run(run)
+    faults = fault_injector.state if fault_injector else None
+    is_sending = partial(_is_sending, simulation, run)
+    is_complete = False
+    while horizon.phase in (Phase.SPREADING, Phase.LINGERING):
+        if is_complete:
+            simulation.advance(horizon.next_ns)
+        else:
+            is_complete = _advance_until_complete(simulation, run, fault_injector, horizon.next_ns)
+        done_nodes = simulation.infected
+        if run.cell.run.kind == "stream":
+            done_nodes = len(simulation.nodes) - simulation.unsettled
+        horizon.update(RunStatus(simulation.now_ns, done_nodes, is_complete, faults, is_sending))
+    if not run.order.until_quiet:
+        return False
+    if fault_injector:
+        return simulation.advance_until_quiet(horizon.next_ns, fault_injector.holds_messages)
+    return simulation.advance_until_quiet(horizon.next_ns)
 
 
-def _is_still_active(simulation: Simulation, run: Replicate) -> bool:
+def _advance_until_complete(
+    simulation: Simulation,
+    run: Replicate,
+    fault_injector: SimulatedFaultInjector | None,
+    until_ns: int,
+) -> bool:
+    """Simulates a run until it is complete, at most to `until_ns`. Returns whether it is
+    complete."""
+    if run.cell.run.kind == "stream":
+        simulation.advance(until_ns, until_settled=True)
+        is_complete = not simulation.unsettled
+    elif fault_injector:
+        return fault_injector.play_on(until_ns)
+    else:
+        simulation.advance(until_ns, until_all=True)
+        is_complete = not simulation.missing
+    if is_complete:
+        simulation.advance(simulation.now_ns)  # the remaining events of this instant
+    return is_complete
+
+
+def _is_sending(simulation: Simulation, run: Replicate) -> bool:
     """Returns whether TCP still transfers, or a protocol that stops by itself has not stopped
     yet."""
     if run.order.until_quiet and not simulation.advance_until_quiet(simulation.now_ns):
         return True
     return simulation.transferring()
-
-
-def _advance_until_quiet(
-    simulation: Simulation,
-    run: Replicate,
-    horizon: Horizon,
-    complete: bool,
-    waits: Callable[[], bool] = bool,
-) -> bool:
-    """Returns whether the protocol has stopped sending; always false unless the run waits for that.
-    A `complete` run is first simulated until it stops. `waits` says whether a fault still holds
-    back messages."""
-    until_ns = run.start_ns + horizon.longest_ns if complete else simulation.now_ns
-    return run.order.until_quiet and simulation.advance_until_quiet(until_ns, waits)
 
 
 def _make_fault_injector(

@@ -16,7 +16,7 @@ from testbed.experiment import faults
 from testbed.experiment.faults.sampling import FaultSampler
 from testbed.experiment.faults.timeline import State, Timeline
 from testbed.experiment.plan.batches import batches
-from testbed.experiment.plan.horizon import Horizon
+from testbed.experiment.plan.horizon import DoublingLimit, RunStatus
 
 pytestmark = pytest.mark.long
 
@@ -144,10 +144,13 @@ def test_0_is_no_fault() -> None:
 def test_the_horizon_grows_while_the_source_tries_dead_hosts(tmp_path, setting, grows) -> None:
     (tmp_path / "mine.py").write_text(OWN_PROTOCOL)
     (cell,) = cells("latency", setting.format(tmp_path / "mine.py"), "grid.dead_ratio=0.5")
-    timeline, horizon = draw(cell)[0], Horizon(cell, 1.0)
+    timeline, limit = draw(cell)[0], DoublingLimit(cell, 1.0)
     state = State(cell.nodes, timeline)
     state.apply(*timeline.steps)
-    assert [horizon.check(1, state) for _ in range(2)] == [True, grows]
+    assert [limit.allows(RunStatus(limit.next_ns, 1, False, state)) for _ in range(2)] == [
+        True,
+        grows,
+    ]
 
 
 @pytest.mark.parametrize(
@@ -155,12 +158,12 @@ def test_the_horizon_grows_while_the_source_tries_dead_hosts(tmp_path, setting, 
 )
 def test_a_standstill_lasts_as_long_as_dead_hosts_explain_it(dead, loss, rounds) -> None:
     (cell,) = cells("latency", f"dead_ratio={dead}", f"loss_ratio={loss}")
-    timeline, horizon = draw(cell)[0], Horizon(cell, 1.0)
+    timeline, limit = draw(cell)[0], DoublingLimit(cell, 1.0)
     state = State(cell.nodes, timeline)
     state.apply(*timeline.steps)
-    while horizon.check(1, state):
+    while limit.allows(RunStatus(limit.next_ns, 1, False, state)):
         pass
-    assert horizon.end_ns == rounds * 1e9
+    assert limit.end_ns == rounds * 1e9
 
 
 def test_a_manifest_omits_dead_ratio_if_it_is_not_set() -> None:
