@@ -27,7 +27,6 @@ from testbed.experiment.plan.link_state import find_fixed_concurrency
 from testbed.experiment.plan.replicates import Replicate, compute_concurrency
 from testbed.progress import Progress
 from testbed.records.fidelity import health
-from testbed.records.fidelity.expected_lateness import without_expected_lateness
 from testbed.runner.emulation import neglected_limits
 from testbed.runner.emulation.duration import planned_s, playing_s
 from testbed.runner.emulation.late_runs import PART_S, needs_repeat, select_disturbed
@@ -107,10 +106,12 @@ class Retries:
                 break
             self._discard_for_repeat(cell, runs, len(runs))
             session.discard_losses()
+        events = events[events["run"].isin(runs)]
         self._tables.pending.limits_left_out += neglected_limits.check_spare_capacity(
-            cell, replicates, events[events["run"].isin(runs)]
+            cell, replicates, events
         )
-        self._progress.judged(len(runs), sum(bool(each.reasons) for each in replicates))
+        table = self._tables.make_run_table(replicates, events, is_preliminary=True)
+        self._progress.judged(len(table), int(table["voided"].sum()))
 
     def _split_saturated_cell(self, cell: Cell) -> Iterator[Cell]:
         """Yields a saturated cell in parts with fewer runs, so that lateness spoils only one
@@ -162,7 +163,7 @@ class Retries:
                 self._session.read_cpu_time_s(),
             )
             self._workloads.run_whole_cell(limited_cell)
-            runs, _ = self._void_late_runs(self._tables.replicates[first_index:])
+            runs, _ = self._check_runs(self._tables.replicates[first_index:])
             if self._session.program is None:
                 self._load_controller.learn_from(runs)
                 self._load_controller.leave_room(
@@ -182,7 +183,7 @@ class Retries:
         for attempt in count():
             self._session.mark_losses()
             self._workloads.run_streams(self._load_controller.set(cell), pending_batches)
-            new_runs, _ = self._void_late_runs(
+            new_runs, _ = self._check_runs(
                 [replicate for batch in pending_batches for replicate in batch.replicates]
             )
             all_runs = pd.concat([kept_runs, new_runs], ignore_index=True)
@@ -225,7 +226,7 @@ class Retries:
                 self._session.read_cpu_time_s(),
             )
             self._workloads.run_multicasts(limited_cell, batch, round_s)
-            new_runs, events = self._void_late_runs(batch.replicates)
+            new_runs, events = self._check_runs(batch.replicates)
             all_runs = pd.concat([kept_runs, new_runs], ignore_index=True)
             if has_agents:
                 self._load_controller.learn_from(new_runs)
@@ -268,13 +269,8 @@ class Retries:
         )
         self._progress.expect(planned_s(self._experiment, cell) * len(runs) / total_runs)
 
-    def _void_late_runs(self, replicates: Sequence[Replicate]) -> tuple[pd.DataFrame, pd.DataFrame]:
-        """Returns a table of these runs in which the late ones are marked as void, and their
-        events."""
+    def _check_runs(self, replicates: Sequence[Replicate]) -> tuple[pd.DataFrame, pd.DataFrame]:
+        """Returns a table of these runs in which the void ones are marked, and their events."""
         events = self._tables.read_events(self._session.trace, self._boot)
-        runs = pd.DataFrame([replicate.row() for replicate in replicates])
-        events = events[events["run"].isin(runs["run"])]
-        events_to_check = without_expected_lateness(
-            events, runs, self._tables.pending.fault_windows, self._tables.pending.unplugged_nodes
-        )
-        return health.void_runs(runs, events_to_check), events
+        events = events[events["run"].isin([replicate.order.run for replicate in replicates])]
+        return self._tables.make_run_table(replicates, events, is_preliminary=True), events

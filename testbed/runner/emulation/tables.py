@@ -2,6 +2,7 @@
 
 import itertools
 from collections import Counter
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -10,11 +11,13 @@ import pandas as pd
 
 from testbed.analysis.queries import notes
 from testbed.experiment import Cell
+from testbed.experiment.plan.replicates import Replicate
 from testbed.experiment.programs.note_names import ONLY_DETECTS, UNREPORTED
 from testbed.records import collector
 from testbed.records.checkpoints import Checkpoints
 from testbed.records.fidelity.expected_lateness import Window
 from testbed.records.fidelity.health import Pressure
+from testbed.runner import void_checks
 from testbed.runner.run_tables import RunTableBuffer
 
 
@@ -94,10 +97,21 @@ class EmulationTables(RunTableBuffer):
         runs = pd.concat([*checkpointed_runs, pd.DataFrame(buffered_rows)])
         events, torn_records = collector.read_events(trace, runs, self.network.trace_offsets)
         self.network.has_reports |= has_reports(events)
-        self.void_unsent_deliveries(events)
         self.pending.events.append(events)
         self.pending.torn_records += torn_records
         return events
+
+    def make_run_table(
+        self, replicates: Sequence[Replicate], events: pd.DataFrame, *, is_preliminary: bool = False
+    ) -> pd.DataFrame:
+        """Calls `void_checks.make_run_table` with the effects of the buffered runs' faults."""
+        return void_checks.make_run_table(
+            replicates,
+            events,
+            fault_windows=self.pending.fault_windows,
+            unplugged_nodes=self.pending.unplugged_nodes,
+            is_preliminary=is_preliminary,
+        )
 
     def _remove_runs(self, runs: set[int]) -> None:
         """Removes these runs and their events from the buffer."""

@@ -25,9 +25,8 @@ from testbed.experiment.programs import catalog
 from testbed.progress import Progress
 from testbed.records import collector, loads
 from testbed.records.checkpoints import Checkpoints
-from testbed.records.fidelity import health, unsent_deliveries
 from testbed.records.tables import RunTables
-from testbed.runner import manifest_entries, message_types
+from testbed.runner import manifest_entries, message_types, void_checks
 from testbed.runner.simulation import shared_state
 from testbed.runner.simulation.costs import (
     PART_EVENTS,
@@ -246,13 +245,7 @@ class EventSimulation(Workloads):
         start_ns = pd.Series({each.order.run: each.start_ns for each in self.replicates})
         records = collector.concatenate_records(self._records)
         events = collector.make_events(records, np.concatenate(self._at), start_ns)
-        unsent = unsent_deliveries.find_void_reasons(events)
-        for replicate in self.replicates:
-            if replicate.order.run in unsent:
-                replicate.reasons.append(unsent[replicate.order.run])
-        runs = pd.DataFrame([replicate.row() for replicate in self.replicates])
-        runs = runs.assign(**dict.fromkeys(health.GATES, 0.0))
-        runs["voided"] = runs["reasons"] != ""
+        runs = void_checks.make_run_table(self.replicates, events, is_simulated=True)
         found = {
             **self.shared_tables(runs),
             "runs": runs,

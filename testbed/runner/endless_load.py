@@ -1,4 +1,4 @@
-"""Voids real-time runs of users' protocols whose load is limited only by the machine's speed.
+"""Finds real-time runs of users' protocols whose load is limited only by the machine's speed.
 
 If every message triggers another over links without delay, the agents are never idle, and the load
 says nothing about the protocol. In the simulator, the clock of such a run never advances. So a busy
@@ -23,33 +23,30 @@ lazy from testbed.simulator.events.engine import Simulation, StandstillError
 lazy from testbed.simulator.events.unicast_paths import Network
 
 BUSY_SENDS_PER_ROUND = 5
-"""A run is simulated if a host has sent more than this many messages a round. An endless exchange
+"""A run is simulated if a host has sent more than this many messages per round. An endless exchange
 that is on time sends at least as many, because each of its two hops takes less than a tenth of a
 round."""
 
-_REASON = VoidReason(
+REASON = VoidReason(
     "the load was limited by the machine, because the agents were never idle: either every message "
     "triggers another over links without delay, or a timer keeps rescheduling itself in the past",
     FAILED,
 )
 
 
-def void_runs(replicates: Sequence[Replicate], events: pd.DataFrame) -> None:
-    """Voids the runs of each cell whose agents answer each other without end."""
-    user_runs = [each for each in replicates if _is_users_protocol_in_real_time(each)]
+def find_endless_cells(replicates: Sequence[Replicate], events: pd.DataFrame) -> set[int]:
+    """Returns the indices of the cells whose agents reply to each other without end."""
+    user_runs = [run for run in replicates if _is_users_protocol_in_real_time(run)]
     if not user_runs:
-        return
+        return set()
     sends = events.loc[events["event"] == "send", ["run", "host"]]
     max_sends = sends.value_counts().groupby("run").max()
     busy_run_by_cell: dict[int, Replicate] = {}
-    for each in user_runs:
-        rounds = (each.stop_ns - each.start_ns) / 1e9 / each.order.round_s
-        if max_sends.get(each.order.run, 0) > BUSY_SENDS_PER_ROUND * rounds:
-            busy_run_by_cell.setdefault(each.cell.index, each)
-    endless_cells = {cell for cell, run in busy_run_by_cell.items() if _does_simulation_stall(run)}
-    for each in user_runs:
-        if each.cell.index in endless_cells:
-            each.reasons.insert(0, _REASON)
+    for run in user_runs:
+        rounds = (run.stop_ns - run.start_ns) / 1e9 / run.order.round_s
+        if max_sends.get(run.order.run, 0) > BUSY_SENDS_PER_ROUND * rounds:
+            busy_run_by_cell.setdefault(run.cell.index, run)
+    return {cell for cell, run in busy_run_by_cell.items() if _does_simulation_stall(run)}
 
 
 def _is_users_protocol_in_real_time(replicate: Replicate) -> bool:
@@ -73,6 +70,6 @@ def _does_simulation_stall(replicate: Replicate) -> bool:
             simulation.advance(order.first_ns + replicate.stop_ns - replicate.start_ns)
     except StandstillError:
         return True
-    except Hung, Exception:  # the hosts report errors of the protocol
+    except Hung, Exception:  # the emulated run reports the protocol's errors
         return False
     return False

@@ -1,0 +1,61 @@
+"""Builds the table `runs`, and applies the checks that void a run (exclude it from the analysis).
+
+Emulated experiments, the simulator and scripts all call `make_run_table`. Failures that are noticed
+during a run, such as the death of an agent, are already in `Replicate.reasons`.
+"""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+import pandas as pd
+
+from testbed.experiment.plan.replicates import Replicate
+from testbed.records.fidelity import health, unsent_deliveries
+from testbed.records.fidelity.expected_lateness import Window, without_expected_lateness
+from testbed.runner import endless_load
+
+
+def make_run_table(
+    replicates: Sequence[Replicate],
+    events: pd.DataFrame,
+    *,
+    fault_windows: Mapping[int, Sequence[Window]] | None = None,
+    unplugged_nodes: Mapping[int, frozenset[int]] | None = None,
+    is_simulated: bool = False,
+    is_preliminary: bool = False,
+) -> pd.DataFrame:
+    """Returns the table `runs` for these runs and their `events`. The arguments are not changed.
+
+    A run is void if it has a reason already, or if it fails one of these checks:
+
+    1. In real time, its load must not be limited only by the machine's speed. This check may need a
+       simulation, so it is skipped if the table `is_preliminary`, that is, will not be stored.
+    2. No node may deliver a multicast that nobody sent.
+    3. In emulation, its agents must be on time, and the kernel must accept their datagrams.
+
+    The last check excuses what faults have caused. By run, `fault_windows` are the times in which a
+    fault delayed an agent, and `unplugged_nodes` are the nodes whose links a fault took down.
+    """
+    endless_cells: set[int] = set()
+    if not (is_simulated or is_preliminary):
+        endless_cells = endless_load.find_endless_cells(replicates, events)
+    unsent_reasons = unsent_deliveries.find_void_reasons(events)
+    rows = []
+    for run in replicates:
+        reasons = [*run.reasons]
+        if run.cell.index in endless_cells:
+            reasons.insert(0, endless_load.REASON)  # it explains the other reasons
+        if run.order.run in unsent_reasons and (is_simulated or not _has_kill_fault(run)):
+            reasons.append(unsent_reasons[run.order.run])
+        rows.append(replace(run, reasons=reasons).row())
+    runs = pd.DataFrame(rows)
+    if is_simulated:
+        return runs.assign(**dict.fromkeys(health.GATES, 0.0), voided=runs["reasons"] != "")
+    unexcused = without_expected_lateness(events, runs, fault_windows or {}, unplugged_nodes or {})
+    return health.void_runs(runs, unexcused)
+
+
+def _has_kill_fault(run: Replicate) -> bool:
+    """Returns whether a fault kills agents. An emulated source that is killed may not have written
+    the record of its multicast, which then looks as if nobody had sent it."""
+    return any("kill" in fault.record.steps for fault in run.cell.faults)

@@ -1,0 +1,53 @@
+"""The checks that void a run, for emulation, the simulator and scripts."""
+
+import pandas as pd
+import pytest
+
+from testbed import experiment
+from testbed.experiment.plan.replicates import replicates
+from testbed.runner import void_checks
+
+PROTOCOL = """
+from agents.api import Send
+from agents.protocols import push
+
+class Mine(push.Push):
+    def on_message(self, message, sender, now):
+        return [*super().on_message(message, sender, now), *[Send(sender, message)] * {answers}]
+"""
+
+
+def make_events(*names: str) -> pd.DataFrame:
+    zeros = dict.fromkeys(("host", "time_ns", "value", "reason", "origin", "sequence"), 0)
+    return pd.DataFrame({"run": 1, "event": names, **zeros})
+
+
+@pytest.mark.parametrize(
+    ("answers", "setting", "is_void"),
+    [(1, "loss_ratio=0", True), (0, "fan_out=3", False), (1, "access_delay_ms=5", False)],
+)
+def test_only_answers_without_end_or_delay_void_a_run(tmp_path, answers, setting, is_void):
+    (path := tmp_path / "mine.py").write_text(PROTOCOL.format(answers=answers))
+    (cell,) = experiment.load("latency", settings=[f"protocol={path}", "nodes=4", setting]).cells
+    (run,) = replicates(1, iter([1]), 0, cell, 1, round_s=0.1)
+    run.stop_ns = 300_000_000
+    runs = void_checks.make_run_table([run], make_events("tick", *["send"] * 100))
+    assert [*runs["voided"]] == [is_void]
+    assert runs["reasons"][0].startswith("the load was limited by the machine") == is_void
+
+
+@pytest.mark.parametrize(
+    ("setting", "is_simulated", "causes"),
+    [
+        ("dead_ratio=0", False, "failed"),
+        ("dead_ratio=0.25", False, ""),
+        ("dead_ratio=0.25", True, "failed"),
+    ],
+)
+def test_an_unsent_delivery_voids_a_run_unless_a_kill_may_explain_it(setting, is_simulated, causes):
+    (cell,) = experiment.load("latency", settings=["protocol=push", "nodes=4", setting]).cells
+    (run,) = replicates(1, iter([1]), 0, cell, 1, round_s=0.1)
+    events = make_events("tick", "multicast", "deliver").assign(origin=[0, 0, 3])
+    runs = void_checks.make_run_table([run], events, is_simulated=is_simulated)
+    assert [*runs["causes"]] == [causes]
+    assert not run.reasons
