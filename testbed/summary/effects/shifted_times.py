@@ -2,7 +2,6 @@
 decides a comparison, and the warnings about it."""
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import replace
 
 from testbed.analysis import omitted_delay
 from testbed.analysis.queries import polling
@@ -37,8 +36,7 @@ def depends_on_rates(figure: Figure, rows: Sequence[Row], alpha: float) -> bool:
 
 def _differ_only_by(gap: float, low: Mean, high: Mean, alpha: float) -> bool:
     """Returns whether two means differ significantly, but no longer if they are `gap` closer."""
-    closer = replace(high, value=high.value - gap, low=high.low - gap, high=high.high - gap)
-    return low.is_below(high, alpha) and not low.is_below(closer, alpha)
+    return low.is_below(high, alpha) and not low.is_below(high.plus(-gap), alpha)
 
 
 def list_warnings(rows: Sequence[Row], shown: Iterable[Figure]) -> Iterator[str]:

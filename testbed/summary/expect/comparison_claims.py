@@ -8,6 +8,7 @@ added for other claims are left out.
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any
 
 from testbed.analysis.metrics.registry import traits
@@ -28,7 +29,7 @@ from testbed.summary.rows import cell_row, figures, row_settings, run_kinds, wor
 from testbed.summary.rows.cell_row import Row
 from testbed.summary.rows.cell_summary import LEVEL
 from testbed.verdicts import more_runs_advice
-from testbed.verdicts.bounds.flaws import Bias, Flaw
+from testbed.verdicts.bounds.flaws import IGNORED_RATES, Bias, Flaw
 from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.verdict import ALPHA, BOUND, Finding, Verdict, decide
 
@@ -186,9 +187,12 @@ def _test_pair(pair: _Pair, *, is_clear: bool) -> _Pair:
         reason = f"both are 0 in all runs {pair.where}".strip()
         return replace(pair, obstacle=Flaw(f'{reason}; claim "{bound.metric} = 0" instead'))
     [(_, factor)], upper = list_limits(bound), bound.most is not None
-    test = ratio_tests.compute_p_values(
-        ratio.own, ratio.baseline, factor, upper=upper, strict=bound.strict
-    )
+    compare = partial(ratio_tests.compute_p_values, factor=factor, upper=upper, strict=bound.strict)
+    # A verdict must hold whichever side the ignored rates would delay.
+    own, baseline = (_measure_side(bound.metric, row, is_delayed=True) for row in rows)
+    test = PairTest(*map(max, compare(own, ratio.baseline), compare(ratio.own, baseline)))
+    if min(compare(ratio.own, ratio.baseline)) <= ALPHA / 2 < min(test):
+        return replace(pair, obstacle=IGNORED_RATES)
     # A limit at or beyond 1 is passed only by means that differ, and the table must agree on that.
     if not is_clear:
         is_above = ratio.value > 1
@@ -213,11 +217,14 @@ def _compute_ratio_interval(baseline: Estimate, own: Estimate, level: float) -> 
     )
 
 
-def _measure_side(metric: str, row: Row) -> Side:
-    """Returns one side of a comparison. Near 0 or 1, the variance of a fraction says little, so
-    its interval is at least the binomial one of runs that all have that value."""
+def _measure_side(metric: str, row: Row, *, is_delayed: bool = False) -> Side:
+    """Returns one side of a comparison, plus the delay that virtual time omits if it `is_delayed`.
+    Near 0 or 1, the variance of a fraction says little, so its interval is at least the binomial
+    one of runs that all have that value."""
     shown = figures.figure(metric)
     mean = replace(shown, factor=1.0).mean(row)
+    if is_delayed:
+        mean = mean.plus(row.get("omitted_delay", {}).get(metric, 0))
     if traits(metric).is_share and mean.is_testable:
         low, high = (mean.low, mean.high) if mean.low <= mean.high else (mean.value, mean.value)
         unseen = Proportion(0, mean.samples).interval(LEVEL).high

@@ -33,8 +33,8 @@ _DETAILS = (
     "round_s",
 )
 _ROUND_COVERAGES = (0.999, 0.99, 0.95, 0.9, 0.8, 0.7, 0.6, 0.5)
-_OF_ONE_SIDE = (Mismatch.WINDOWS, Mismatch.PARTIAL_COST, Mismatch.COVERAGE)
-"""In a comparison, `unequal_sides` handles these."""
+_OF_ONE_SIDE = (Mismatch.WINDOWS, Mismatch.PARTIAL_COST, Mismatch.COVERAGE, Mismatch.IGNORED_RATES)
+"""In a comparison, `unequal_sides` or the test of the ratio handles these."""
 
 
 class Evidence(NamedTuple):

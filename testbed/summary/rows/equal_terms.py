@@ -48,9 +48,8 @@ def is_lower_bound(metric: str, row: Row) -> bool:
 def omits_delay(metric: str, row: Row) -> bool:
     """Returns whether a time is only a lower bound, because virtual time ignores the links'
     rates."""
-    return row.get("omitted_delay", {}).get(metric, 0) > cell_summary.MAX_OMITTED * _get_mean(
-        row, metric
-    )
+    omitted = row.get("omitted_delay", {}).get(metric, 0)
+    return omitted > 0 and omitted > cell_summary.MAX_OMITTED * _get_mean(row, metric)
 
 
 def omits_backlog(metric: str, row: Row) -> bool:

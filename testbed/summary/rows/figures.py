@@ -85,6 +85,11 @@ class Mean:
             return 1 / math.comb(self.samples + other.samples, self.samples) <= alpha
         return estimates.combine([1.0, -1.0], [other.estimate, self.estimate]).p_above(0) <= alpha
 
+    def plus(self, amount: float) -> Mean:
+        return replace(
+            self, value=self.value + amount, low=self.low + amount, high=self.high + amount
+        )
+
     def times(self, factor: float) -> Mean:
         """Returns this mean and its interval multiplied by a factor."""
         scaled = factor * self.value, factor * self.low, factor * self.high

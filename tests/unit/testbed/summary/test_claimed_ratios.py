@@ -13,7 +13,7 @@ from testbed.experiment.expect import claim_parser
 from testbed.summary.effects import baseline_choice, comparability
 from testbed.summary.effects.axes import Grid
 from testbed.summary.expect import comparison_claims
-from testbed.summary.rows import cell_summary, wording
+from testbed.summary.rows import cell_summary, equal_terms, wording
 from tests.generated.known_ratios import count_verdicts, make_row
 
 pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
@@ -50,6 +50,29 @@ def test_a_comparison_holds_if_every_pair_shows_it():
 def test_one_pair_refutes_it_and_the_others_are_named():
     verdict = judge("traffic <= 0.7 * push", (around(9), around(10)), (around(5), around(10)))
     assert tell(verdict) == "refuted; ×0.90 [0.84, 0.96] with 16 hosts; it holds with 32 hosts"
+
+
+@pytest.mark.parametrize(
+    ("claim", "own", "word"),
+    [
+        ("<= 0.51", 5, "open"),
+        (">= 0.51", 5, "open"),
+        ("<= 0.53", 5, "holds"),
+        ("<= 0.49", 5, "refuted"),
+        ("<= 2", 9.9, "holds"),
+    ],
+)
+def test_a_factor_must_hold_with_the_delay_of_ignored_rates(claim, own, word):
+    pair, omitted = (around(own, 0.01), around(10, 0.01)), {"seconds_to_all": 0.2}
+    verdict = judge(f"seconds_to_all {claim} * push", pair, omitted_delay=omitted)
+    assert wording.word(verdict) == word
+    assert ("clock=real" in verdict.remedy) == (word == "open")
+
+
+def test_a_negative_mean_is_no_lower_bound():
+    """A program's load can be negative, because its idle traffic is subtracted."""
+    [bound] = claim_parser.parse("added_core_packets <= push")
+    assert not equal_terms.omits_delay(bound.metric, make_row(bound, "mine", around(-1)))
 
 
 def test_the_interval_is_fiellers():
