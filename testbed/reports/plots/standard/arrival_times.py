@@ -108,6 +108,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
             )
             dot.set(color=style.colour, ms=theme.scale_mark(6), mew=0, zorder=3)
             notes.append(" Filled markers: the 95th percentile of all deliveries.")
+        if equal_terms.omits_delay("p95", curve.row):
+            notes.append(f" {captions.OMITTED_DELAY}")
         entries.append((line, _make_legend_label(curve, unit, unit_ms)))
     axes.axhline(_MARKED_SHARE, color=theme.GREY, lw=0.8, ls=":")
     axes.set(xlim=(0, end_ms / unit_ms), ylim=(0, 1.02), yticks=np.linspace(0, 1, 5))
@@ -147,6 +149,9 @@ def _make_legend_label(curve: Curve, unit: str, unit_ms: float) -> str:
     name, p95 = curve.name, cell_row.get_entry(curve.row, "seconds_to_p95")
     removed = figures.removed(curve.row)
     gone, whose = (f"{removed:.3g} dead or cut off, ", " of the others") if removed else ("", "")
+    if equal_terms.omits_delay("p95", curve.row):
+        least = figures.figure("p95").mean(curve.row).value / unit_ms
+        return f"{name}: {gone}p95{whose} ≥ {figures.number(least, 3)} {unit}"
     if math.isinf(curve._marked_ms):
         return f"{name}: {gone}{p95['n'] - p95['infinite']} of {p95['n']} runs reach 95%{whose}"
     return f"{name}: {gone}p95{whose} = {figures.number(curve._marked_ms / unit_ms, 3)} {unit}"

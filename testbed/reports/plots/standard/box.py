@@ -21,7 +21,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots.general import by_kind, drawing, labels, layout, marks, scales
 from testbed.reports.plots.general.cells import PlotCell, cells_of, make_comparable
 from testbed.reports.plots.general.points import Point
-from testbed.reports.plots.style import text_fitting, theme
+from testbed.reports.plots.style import captions, text_fitting, theme
 from testbed.reports.plots.view import INK, View
 from testbed.spelling import spell_option
 from testbed.summary.effects.chosen_metrics import request_metrics
@@ -177,10 +177,15 @@ class _BoxPlot(drawing.Plot):
         )
         if any(math.isinf(point.value) for point in self.points.values()):
             text += " Unfinished runs count as infinite."
-        for metric, cell in self.points:
-            if metric in cell.lower_bounds and np.isfinite(self.values[metric, cell]).all():
+        for (metric, cell), point in self.points.items():
+            is_cut_short = metric in cell.lower_bounds and not point.omits_delay
+            if is_cut_short and np.isfinite(self.values[metric, cell]).all():
                 return f"{text} The values of runs that were cut short are lower bounds."
         return text
+
+    def _explain_lower_bounds(self) -> Iterator[str]:
+        if any(point.omits_delay for point in self.points.values()):
+            yield captions.OMITTED_DELAY
 
     def _list_caveats_on_means(self, has_bars: bool) -> Iterator[str]:
         """Yields nothing, because a box has no confidence interval."""

@@ -17,6 +17,7 @@ from testbed.summary.rows.fault_line import list_fault_sentences
 from testbed.verdicts.selection import Arm
 from topologies.links import impairment_effects
 
+OMITTED_DELAY = "Times are lower bounds, because virtual time ignores the links' rates."
 _STATED = {
     "topology": "{}",
     "nodes": "N = {:,} hosts",

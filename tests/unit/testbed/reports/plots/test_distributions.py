@@ -1,8 +1,11 @@
 """The box plot and the CDF."""
 
+import re
+
 import numpy as np
 import pandas as pd
 import pytest
+from matplotlib.text import Text
 
 import testbed
 from testbed.cli.app import main
@@ -60,3 +63,15 @@ def test_the_cdf_needs_no_link_delay(result):
 def test_the_cdf_of_instant_deliveries_is_one(tmp_path):
     result = simulate(tmp_path, protocol="centralized", repeats=2)
     assert {*result.plot("arrival_times").axes[0].lines[0].get_ydata()} == {1}
+
+
+@pytest.mark.parametrize("name", ["box", "arrival_times"])
+def test_times_without_the_delay_of_rates_are_called_lower_bounds(name, tmp_path, monkeypatch):
+    monkeypatch.setattr(
+        "testbed.analysis.omitted_delay.compute_omitted_seconds",
+        lambda tables: pd.Series(1.0, tables.runs["run"]),
+    )
+    figure = simulate(tmp_path, repeats=3).plot(name)
+    text = " ".join(" ".join(each.get_text().split()) for each in figure.findobj(Text))
+    assert "Times are lower bounds" in text
+    assert not re.search("cut short|Arrows|runs reach", text)
