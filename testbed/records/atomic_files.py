@@ -16,6 +16,7 @@ import shutil
 import stat
 import sys
 import tempfile
+import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -320,6 +321,29 @@ def make_locked_folder(folder: Path) -> int:
             return lock
 
 
+def is_locked(directory: Path) -> bool:
+    """Returns whether a command holds a directory's lock. The test takes a shared lock, so that
+    neither a command nor another test mistakes it for a command."""
+    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_SH | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return True
+    finally:
+        os.close(descriptor)
+    return False
+
+
+def _take_lock(descriptor: int, flags: int) -> None:
+    """Takes an exclusive lock. Whatever the `flags`, it waits for calls of `is_locked`."""
+    while True:
+        with suppress(BlockingIOError):
+            return fcntl.flock(descriptor, fcntl.LOCK_EX | flags)
+        fcntl.flock(descriptor, fcntl.LOCK_SH | flags)  # fails if a command has the lock
+        fcntl.flock(descriptor, fcntl.LOCK_UN)
+        time.sleep(0.001)
+
+
 def lock_directory(directory: Path, flags: int = 0) -> int:
     """Locks a directory, and returns the lock's descriptor. Returns -1 if the directory is gone, or
     if it is locked and `flags` say not to wait.
@@ -332,7 +356,7 @@ def lock_directory(directory: Path, flags: int = 0) -> int:
     except FileNotFoundError, NotADirectoryError:
         return -1
     try:
-        fcntl.flock(descriptor, fcntl.LOCK_EX | flags)
+        _take_lock(descriptor, flags)
         # The count of its links would show it too, but some shares have none for folders.
         if os.path.samestat(os.fstat(descriptor), os.stat(directory)):
             return descriptor

@@ -45,7 +45,7 @@ def describe_environment(protocols: Iterable[str] = ()) -> dict[str, Any]:
     """
     hashed = code_hash(protocols)
     return {
-        "version": _find_own_version(),
+        "version": find_own_version(),
         "code": hashed,
         **_read_git_state(hashed),
         **_report_stale_modules(),
@@ -189,7 +189,7 @@ def _find_caller_uid() -> int:
 
 
 @cache
-def _find_own_version() -> str:
+def find_own_version() -> str:
     try:
         return str(sys.modules["testbed"].__version__)
     except OSError, KeyError, ValueError:  # the packages were copied without their pyproject.toml

@@ -1,7 +1,5 @@
 """The rows in the list of `testbed open`. They are read from manifests, without any table."""
 
-import fcntl
-import os
 import shlex
 from contextlib import suppress
 from pathlib import Path
@@ -9,7 +7,7 @@ from typing import NamedTuple
 from urllib.parse import quote
 
 from testbed.errors import TestbedError
-from testbed.records import atomic_files, listing, run_directory
+from testbed.records import atomic_files, listing, provenance, run_directory
 from testbed.records.derived_tables import list_cells
 from testbed.reports import sweep_trials
 from testbed.summary.answer.changed_settings import find_changed_settings
@@ -76,18 +74,10 @@ def read_entry(folder: Path) -> Entry:
     return entry
 
 
-def is_in_use(folder: Path) -> bool:
-    """Returns whether a command is working on an unfinished run or sweep, and so holds its lock."""
-    lock = atomic_files.lock_directory(folder, fcntl.LOCK_NB)
-    if lock >= 0:
-        os.close(lock)
-    return lock < 0
-
-
 def _add_sweep_progress(entry: Entry, folder: Path) -> Entry:
     trials = sweep_trials.count_trials(folder)
     entry = entry._replace(trials=trials, headline=sweep_trials.describe_unfinished(*trials))
-    if is_in_use(folder):
+    if atomic_files.is_locked(folder):
         return entry
     return entry._replace(
         headline=f"interrupted: {trials[0]} of {trials[1]} trials are complete",
@@ -97,7 +87,9 @@ def _add_sweep_progress(entry: Entry, folder: Path) -> Entry:
 
 def _explain_resuming(folder: Path) -> str:
     plan = run_directory.read_manifest(folder, run_directory.SWEEP)
-    words = shlex.split(plan.get("typed_command") or plan["command"])
+    if "typed_command" not in plan or plan["version"] != provenance.find_own_version():
+        return "Another version of the testbed started this sweep, and only that can continue it."
+    words = shlex.split(plan["typed_command"])
     if words[1:2] != ["sweep"]:
         return "To continue, repeat the Python call that started this sweep."
     # In the wrong directory, the command then fails instead of starting a new sweep.

@@ -18,7 +18,7 @@ from typing import Any
 from urllib.parse import parse_qs, unquote, urlsplit
 
 from testbed.errors import TestbedError, UsageError
-from testbed.records import listing, run_directory, unfinished
+from testbed.records import atomic_files, listing, run_directory, unfinished
 from testbed.reports.html import list_entries, rendering
 from testbed.reports.html.list_entries import Entry
 lazy from testbed.reports import compared_results, html, redraw
@@ -114,7 +114,7 @@ class ResultsServer(ThreadingHTTPServer):
         cells."""
         for path in sorted(self.folder.glob(f"*/{unfinished.PREFIX}*")):
             with suppress(TestbedError, OSError):
-                if list_entries.is_in_use(path):
+                if atomic_files.is_locked(path):
                     done, cells = unfinished.count_cells(path)
                     yield {"name": path.parent.name, "done": done, "cells": cells}
 

@@ -179,14 +179,12 @@ def open_folder(plan: Plan, results_folder: Path, *, resume: bool = False) -> It
     folder = _choose_folder(plan, results_folder, resume)
     with atomic_files.catch_write_errors(folder):
         atomic_files.make_folder(folder)
-        lock = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+        lock = atomic_files.lock_directory(folder, fcntl.LOCK_NB)
+    if lock < 0:
+        raise UsageError(
+            f"sweep {folder}: another command is running it; wait until it has finished"
+        )
     try:
-        try:
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            raise UsageError(
-                f"sweep {folder}: another command is running it; wait until it has finished"
-            ) from None
         if (folder / FILE).exists():
             document = schema_checks.read_document(folder / FILE)
             _check_origin(document, plan, folder)  # another command may have been faster

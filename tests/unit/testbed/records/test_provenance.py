@@ -33,4 +33,4 @@ def test_packages_that_were_copied_into_a_project_have_no_version(text, tmp_path
     if text is not None:
         (tmp_path / "pyproject.toml").write_text(text)
     monkeypatch.setattr(commit, "set_up_file", lambda name: tmp_path / name)
-    assert provenance._find_own_version.__wrapped__() == "unknown"
+    assert provenance.find_own_version.__wrapped__() == "unknown"

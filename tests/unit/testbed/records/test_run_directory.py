@@ -321,6 +321,18 @@ def test_cleanup_spares_a_directory_that_was_recreated_before_the_lock(
     assert abandoned.is_dir()
 
 
+def test_a_test_of_a_lock_is_not_mistaken_for_a_command(tmp_path: Path, monkeypatch) -> None:
+    """`testbed open` tests the lock of an interrupted sweep while a command resumes it."""
+    tester = os.open(tmp_path, os.O_RDONLY)
+    fcntl.flock(tester, fcntl.LOCK_SH)
+    assert not atomic_files.is_locked(tmp_path)
+    monkeypatch.setattr("time.sleep", lambda _: os.close(tester))
+    lock = atomic_files.lock_directory(tmp_path, fcntl.LOCK_NB)
+    assert lock >= 0 and atomic_files.is_locked(tmp_path)
+    assert atomic_files.lock_directory(tmp_path, fcntl.LOCK_NB) == -1
+    os.close(lock)
+
+
 def test_runs_that_begin_and_clear_up_at_once_do_no_harm(tmp_path: Path) -> None:
     """As several commands in one results folder: no run loses its directory to another."""
     end = threading.Event()

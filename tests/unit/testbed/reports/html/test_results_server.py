@@ -25,7 +25,7 @@ from agents import registry
 from testbed import experiment
 from testbed.cli import main
 from testbed.progress import Progress
-from testbed.records import atomic_files, run_directory
+from testbed.records import atomic_files, provenance, run_directory
 from testbed.reports import html, redraw
 from testbed.reports.html.results_server import LOOPBACK, ResultsServer
 from testbed.runner import simulation
@@ -230,7 +230,11 @@ def test_an_interrupted_sweep_has_no_progress_bar_but_a_command(home: ResultsSer
     for run in home.runs():
         run_directory.store_headline(home.folder / run.path, "known")
     shutil.rmtree(run_directory.complete_runs(home.folder / SWEEP)[0].parent)
-    os.utime(home.folder / SWEEP)
+    assert json.loads(get(home, "/news")[1])["remedies"][SWEEP].startswith("Another version")
+    file = home.folder / SWEEP / run_directory.SWEEP
+    plan = json.loads(file.read_text())
+    plan |= {"version": provenance.find_own_version(), "typed_command": plan["command"]}
+    file.write_text(json.dumps(plan))
     news = json.loads(get(home, "/news")[1])
     assert news["under_way"] == []
     assert news["changing"][SWEEP] == "interrupted: 1 of 2 trials are complete"
