@@ -55,6 +55,7 @@ class Setup:
     options: Any = field(compare=False)
     places: tuple[tuple[tuple[str, ...], ...], ...] = ()
     """For each pair of subnets, the kinds of place that count a packet between them."""
+    payload_bytes: int = 0
 
 
 class Call(NamedTuple):
@@ -97,6 +98,7 @@ def make_setups(
         all_hold=run.held,
         options_text=repr(cell.options),
         options=make(protocol.Options, cell.options),
+        payload_bytes=run.payload_bytes,
     )
     return setup, replace(setup, groups=((range(nodes),),) * nodes)
 
@@ -203,7 +205,9 @@ class Group:
         for me in (index * size // setup.nodes for index in range(setup.nodes)):
             ring = {(me + step) % size for step in (-1, 1)} - {me}
             neighbours = tuple(sorted(ring)) if setup.has_overlay else None
-            view = api.View(me, setup.groups[me], subnets, seed, neighbours, setup.round_s)
+            view = api.View(
+                me, setup.groups[me], subnets, seed, neighbours, setup.round_s, setup.payload_bytes
+            )
             self._rngs[me] = Random(f"{seed}:{me}")
             self._nodes[me] = setup.protocol(view, setup.options, self._rngs[me])
         self.receivers = frozenset(self._nodes)

@@ -23,10 +23,11 @@ PROMISE = "\n    stops_by_itself = classmethod(lambda cls, options: True)"
         (f"{TO_ONE} * (self.rng.random() < 0.99)", True),
         (TO_ONE, False),
         (f"print('sent') or {TO_ONE}", False),
+        (f"{TO_ONE} * bool(1 / self.view.payload_bytes)", False),
         (TO_ONE + PROMISE, True),
         ("1 / 0", True),  # the real run reports it
     ],
-    ids=["flood", "hop limit", "coin", "walk", "walk that prints", "promise", "error"],
+    ids=["flood", "hop limit", "coin", "walk", "walk that prints", "paced", "promise", "error"],
 )
 def test_a_run_waits_only_for_a_protocol_that_stops(
     forward: str, stops: bool, tmp_path: Path, capfd: pytest.CaptureFixture[str]
