@@ -55,6 +55,11 @@ def find_neighbour(name: str, folder: str, importer: str = "") -> ModuleSpec | N
     return spec
 
 
+def is_hidden(name: str, protocol: Path) -> bool:
+    """Returns whether a protocol's folder has a module of this name that cannot be imported."""
+    return name in NOT_THE_USERS and protocol.with_name(f"{name}.py").exists()
+
+
 def qualify_name(name: str, package: str, importer: str = "") -> str:
     """Returns the key in `sys.modules` of the module that the file `importer` means by an absolute
     name. That is `name` itself unless the file's `package` is private, or lies in a private one."""

@@ -105,6 +105,14 @@ def test_a_protocol_may_have_the_name_of_a_library_that_it_imports():
     assert count_copies(file) == 2
 
 
+@pytest.mark.parametrize("name", ["token", "agents"])
+def test_a_neighbour_with_a_reserved_name_must_be_renamed(name):
+    file = write("a/one.py", top=f"from {name} import COPIES")
+    Path(f"a/{name}.py").write_text("COPIES = 1")
+    with pytest.raises(UsageError, match=f"rename your module {name},"):
+        load(file)
+
+
 @pytest.mark.thorough
 def test_a_result_is_repeated_and_extended_without_the_originals():
     files = [write("a/one.py", 1), write("b/two.py", 3)]
