@@ -8,8 +8,8 @@ almost all nodes or almost none (`testbed.analysis.theory.pbcast`).
 
 The paper's optimisations are available as options. With `soft_failure_detection`, a round must be
 longer than the RTT. `retransmission_limit` includes headers, and a reply ends at the first copy
-that does not fit, so a copy larger than the limit is never retransmitted. For payloads of over 1,200
-bytes, the limit is raised to one copy. The spanning tree that the paper allows in place of IP
+that does not fit, so a copy larger than the limit is never retransmitted. For payloads of over
+1,200 bytes, the limit is raised to one copy. The spanning tree that the paper allows in place of IP
 multicast is not modelled.
 
 Implementation: with `most_recent_first`, requests take one multicast from each origin in turn,
