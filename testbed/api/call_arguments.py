@@ -22,7 +22,7 @@ from agents.options import OptionError, suggest_names
 from testbed import spelling
 from testbed.api import class_source
 from testbed.errors import TestbedError, UsageError
-from testbed.experiment import experiment_file, loader, plugin_index
+from testbed.experiment import experiment_file, file_reader, loader, plugin_index
 from testbed.experiment.expect import metric_names
 from testbed.experiment.files import text, toml
 from testbed.experiment.users_names import selects_protocol_or_topology
@@ -320,9 +320,7 @@ class Arguments:
         with suppress(UsageError, OptionError, GraphError), use_seed(self._find_network_seed()):
             loader.forget_files()
             settings = [*asked["settings"], *owners]
-            tables = experiment_file.read(
-                asked["name"], asked["variant"], asked["protocols"], settings
-            )
+            tables = file_reader.read(asked["name"], asked["variant"], asked["protocols"], settings)
             tables.grid["protocol"] = asked["protocols"] or tables.names("protocol")
             if name in (names := tables.find_users_names(settings)):
                 line = self._format_setting(name, value)

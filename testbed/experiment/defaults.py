@@ -13,11 +13,12 @@ from agents.registry import Plugin
 from testbed.errors import Notice
 from testbed.experiment import dead_ratio_fault, experiment_file
 from testbed.experiment.cells import Cell, build_graph
-from testbed.experiment.experiment_file import BySize, Document, as_list
+from testbed.experiment.experiment_file import BySize, Document
 from testbed.experiment.faults import Fault
 from testbed.experiment.files import overlays
 from testbed.experiment.probes.protocol_traits import knows_options
 from testbed.experiment.programs import catalog as programs
+from testbed.experiment.setting_values import as_list
 from testbed.experiment.settings import Grid, check_type
 from topologies import catalog
 from topologies.graph import GraphError
@@ -163,9 +164,7 @@ def _read_overlay_sizes(tables: Document) -> list[int]:
     named = tables.run.get("overlay")
     names = named.values() if isinstance(named, dict) else [named]
     files = (
-        tables._locate_data_file("overlay", name)
-        for name in names
-        if name and isinstance(name, str)
+        tables.locate_data_file("overlay", name) for name in names if name and isinstance(name, str)
     )
     numbers = {overlays.read_overlay(file).nodes for file in files}
     return [*numbers] if len(numbers) == 1 else []

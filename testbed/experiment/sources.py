@@ -21,7 +21,7 @@ from typing import Any
 from agents import opened_files
 from agents.neighbour_modules import strip_packages
 from testbed.errors import Notice, UsageError
-from testbed.experiment import experiment_file
+from testbed.experiment import experiment_file, setting_values
 from testbed.experiment.files import listings, text, user_modules
 from testbed.experiment.files.private_files import (
     HIDDEN,
@@ -271,7 +271,7 @@ class Sources:
         key, _, typed = (part.strip() for part in setting.partition("="))
         if owned := re.fullmatch(r"(protocol|topology)\.(.+)\.(\w+)", key):
             key = f"{owned[1]}.{self.relocate(owned[2])}.{owned[3]}"
-        value = experiment_file.parse_value(typed)
+        value = setting_values.parse_value(typed)
         if isinstance(value, str):
             moved = self.relocate(value)
             return f"{key}={typed if moved == value else moved}"

@@ -7,7 +7,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from testbed.errors import Notice
-from testbed.experiment.experiment_file import DEFAULT, Document, as_list
+from testbed.experiment.experiment_file import DEFAULT, Document
+from testbed.experiment.setting_values import as_list
 from topologies import catalog
 from topologies.graph import GraphError
 from topologies.parameters.setting_names import (

@@ -10,7 +10,7 @@ from typing import Any
 
 from agents import timing
 from agents.options import describe
-from testbed.experiment import experiment_file, loader, plugin_index
+from testbed.experiment import file_reader, grid_expansion, plugin_index
 from testbed.experiment.expect import expectations
 from testbed.experiment.expect.bound import Bound
 from testbed.experiment.files import networks
@@ -40,7 +40,7 @@ def make_pages() -> dict[str, str]:
 
 def _make_experiment_file_page() -> str:
     heading = format_table(
-        ("Key", "Meaning"), ((f"`{k}`", v) for k, v in experiment_file.ABOUT.items())
+        ("Key", "Meaning"), ((f"`{k}`", v) for k, v in file_reader.EXPERIMENT_KEYS.items())
     )
     bound = [
         (f"`{name}`", about)
@@ -54,7 +54,7 @@ def _make_experiment_file_page() -> str:
 An experiment is a TOML file; the [tutorial](../tutorial.md#4-write-an-experiment) has an example.
 Every table is optional. To vary a setting in `[grid]`, `[protocol]`, `[topology]` or `[[faults]]`,
 give it a list of values. The experiment runs one configuration (a *cell*) for each combination of
-values, up to a limit of {loader.MOST_CELLS:,}.
+values, up to a limit of {grid_expansion.MAX_CELLS:,}.
 
 Use `--set KEY=VALUE` to override a setting. A key is a dotted path, such as `run.repeats`,
 `protocol.push.fan_out` or `faults.0.share`. The last component is enough if it is unambiguous, as

@@ -50,7 +50,7 @@ from testbed.emulator.programs.node_state import Change, Phase
 from testbed.emulator.programs.output_parser import ProgramEvent
 from testbed.emulator.programs.polling import Get
 from testbed.emulator.programs.start_order import StartOrder
-from testbed.experiment.programs import description
+from testbed.experiment.programs import description, description_reader
 from testbed.experiment.programs.note_names import (
     EXCHANGED,
     MEMORY,
@@ -704,7 +704,7 @@ def main(arguments: list[str]) -> int:
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the runner
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
-    program = description.parse(options.program)
+    program = description_reader.parse(options.program)
     payload = {"payload_bytes": options.payload_bytes, "payload_file": str(host_sandbox.PAYLOAD)}
     program = replace(program, options={**payload, **program.options, **options.options})
     if options.pipe:

@@ -18,7 +18,7 @@ from agents.api import Protocol
 from agents.options import OptionError, option, suggest_names
 from agents.registry import Plugin
 from testbed.experiment.files import text, user_modules
-from testbed.experiment.programs import description, mistaken
+from testbed.experiment.programs import description, description_reader, mistaken
 from testbed.experiment.programs.description import MAELSTROM, Program
 
 FOLDER = Path(__file__).parent / "shipped"
@@ -65,7 +65,7 @@ def find(name: str) -> Program | None:
     """Returns the program with that name or path, or None if the name is a protocol's. Raises
     `UsageError`."""
     if name.startswith(f"{MAELSTROM}:"):
-        return description.parse(name)
+        return description_reader.parse(name)
     if name.lower().endswith(".toml"):
         return _read_cached(text.user_path(name).absolute(), name)
     return _read_cached(FOLDER / f"{name}.toml", name) if name in names() else None
@@ -133,4 +133,4 @@ def list_known_names() -> list[str]:
 
 @cache
 def _read_cached(path: Path, source: str) -> Program:
-    return description.read(path, source)
+    return description_reader.read(path, source)

@@ -19,7 +19,7 @@ import scipy
 
 from testbed import spelling
 from testbed.errors import UsageError
-from testbed.experiment import experiment_file
+from testbed.experiment import experiment_file, setting_values
 from testbed.experiment.experiment_file import Document
 from testbed.experiment.files import toml
 
@@ -114,7 +114,7 @@ def _parse_axis(key: str, text: str, tables: Document) -> Axis:
     axis = Axis(key, (), float(low), float(high), bool(log), int(steps or 0), kind is int)
     wrong = None
     if kind not in (int, float):
-        wrong = f"{experiment_file.word(kind)} cannot be given as a range; give a list"
+        wrong = f"{experiment_file.describe_type(kind)} cannot be given as a range; give a list"
     elif not axis.low < axis.high:
         wrong = "give the lower end first"
     elif log and axis.low <= 0:
@@ -137,7 +137,7 @@ def _format_example() -> str:
 
 
 def _parse_value_list(text: str) -> tuple[Any, ...]:
-    values = tuple(experiment_file.as_list(experiment_file.parse_value(text)))
+    values = tuple(setting_values.as_list(setting_values.parse_value(text)))
     if not values:
         raise UsageError(f"{spelling.spell_entry('over', '...', text)}: name at least one value")
     return tuple(json.loads(each) for each in dict.fromkeys(map(json.dumps, values)))

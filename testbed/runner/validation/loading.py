@@ -15,7 +15,7 @@ from testbed.analysis.queries.same_records import TWINS_SKIP
 from testbed.claims.limits import cases
 from testbed.claims.rules import three_levels
 from testbed.errors import Notice, PluginWarning, UsageError
-from testbed.experiment import Cell, Experiment, experiment_file
+from testbed.experiment import Cell, Experiment, file_reader, setting_values
 from testbed.experiment.experiment_file import Document
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.settings import Grid
@@ -59,7 +59,7 @@ class ExperimentLoader:
         self.errors = self._explain_fixed_experiments()
         """Why experiments cannot run, by their names. Loading may add more."""
         names = [name for name in self._registered if name not in self.errors]
-        self.documents = {name: experiment_file.read(name, variant) for name in names}
+        self.documents = {name: file_reader.read(name, variant) for name in names}
         # By default, only a named claim can lack experiments.
         judges_all = named or variant == "default"
         self.variant_of = _choose_variants(claims, self.documents, variant, judges_all)
@@ -140,7 +140,7 @@ class ExperimentLoader:
 
     def _load_with_enough_sizes(self, name: str) -> Experiment:
         document = self.documents[name]
-        shipped = experiment_file.as_list(document.grid.get("nodes", Grid().nodes))
+        shipped = setting_values.as_list(document.grid.get("nodes", Grid().nodes))
         loaded = missing_sizes.load_with_enough_sizes(
             partial(self.load, name), shipped, self.claims, self._keys
         )

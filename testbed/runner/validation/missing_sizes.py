@@ -73,7 +73,7 @@ def pool_runs(
     if not (is_single and any(_judges_growth(claim, loaded.name) for claim in claims)):
         return loaded
     pooled = deepcopy(shipped)
-    pooled.pair_lists()
+    pooled.map_lists_to_sizes()
     defaults.pool_rounds(pooled)
     _pool_repeats(pooled)
     replaced = {programs.load(new).name: old for old, new in stand_ins.items()}

@@ -22,7 +22,7 @@ from testbed.analysis.stats import estimates
 from testbed.analysis.theory.network_load import network_load
 from testbed.analysis.theory.network_time import sample_rounds_to_all
 from testbed.analysis.theory.target_laws import NESTED, UNIFORM, target_probabilities
-from testbed.experiment import defaults, experiment_file
+from testbed.experiment import defaults, file_reader
 from testbed.records.tables import RunTables
 from testbed.simulator.oracles import reference
 from testbed.summary.rows import wording
@@ -242,6 +242,6 @@ def test_eight_subnets_raise_the_bounds_of_the_time_but_pass_no_power_law(
 
 
 def test_one_size_gets_the_packets_of_the_whole_series() -> None:
-    tables = experiment_file.read("core_load", "default")
+    tables = file_reader.read("core_load", "default")
     defaults.pool_rounds(tables)
     assert [rounds[16] for rounds in tables.run["rounds"].values()] == [2420, 3100]

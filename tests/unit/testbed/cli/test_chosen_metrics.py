@@ -15,7 +15,7 @@ from testbed import experiment
 from testbed.analysis import metrics
 from testbed.cli import main
 from testbed.errors import Notice, UsageError
-from testbed.experiment import experiment_file
+from testbed.experiment import file_reader
 from testbed.runner import saving
 
 pytestmark = pytest.mark.long
@@ -187,9 +187,7 @@ def test_a_page_never_gets_the_suffix_of_another_format(command) -> None:
 
 
 def test_shipped_experiments_name_metrics_that_exist() -> None:
-    named = {
-        n for name in experiment.names() for n in experiment_file.read(name, "default").metrics
-    }
+    named = {n for name in experiment.names() for n in file_reader.read(name, "default").metrics}
     assert {"busiest_node", "requests_per_loss"} <= named <= {*metrics.names()}
 
 

@@ -13,7 +13,7 @@ from agents import registry
 from agents.options import OptionError, OptionInfo, describe
 from testbed import experiment
 from testbed.errors import Notice, UsageError
-from testbed.experiment import Experiment, experiment_file
+from testbed.experiment import Experiment, setting_values
 from testbed.experiment.settings import AUTO_ROUND_S, check_type
 
 pytestmark = pytest.mark.long
@@ -388,7 +388,7 @@ def test_a_missing_file_is_named() -> None:
 
 @pytest.mark.parametrize(("text", "value"), [(".5", 0.5), ("0.5", 0.5), ("1.", 1.0), ("a.", "a.")])
 def test_a_number_may_be_typed_short(text: str, value: object) -> None:
-    assert experiment_file.parse_value(text) == value
+    assert setting_values.parse_value(text) == value
 
 
 def test_a_file_that_is_no_text_is_named(tmp_path: Path) -> None:

@@ -14,7 +14,7 @@ from testbed.emulator.programs.maelstrom import Bridge, Cluster, list_neighbours
 from testbed.emulator.programs.maelstrom_client import IDLE_NS, TIMEOUT_NS, ProtocolError
 from testbed.emulator.programs.transport import WIRES, TooLong
 from testbed.errors import UsageError
-from testbed.experiment.programs import catalog, description
+from testbed.experiment.programs import catalog, description, description_reader
 
 
 def free_port() -> int:
@@ -243,7 +243,7 @@ def test_a_maelstrom_command_alone_describes_a_program(tmp_path, monkeypatch) ->
     program = catalog.find("maelstrom:python3 './my {node}.py' --fast")
     assert program.name == "my {node}" and program.speaks == "maelstrom"
     assert program.filled(program.start, {}) == ["python3", f"{tmp_path}/my {{node}}.py", "--fast"]
-    assert description.parse(program.source) == program
+    assert description_reader.parse(program.source) == program
 
 
 @pytest.mark.parametrize(
@@ -271,7 +271,7 @@ def test_a_description_with_a_slip_is_refused(tmp_path, line, said) -> None:
     path = tmp_path / "mine.toml"
     path.write_text(f'start = ["true"]\n{line}\n')
     with pytest.raises(UsageError) as raised:
-        description.read(path)
+        description_reader.read(path)
     assert said in str(raised.value)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from testbed.errors import UsageError
-from testbed.experiment.programs import catalog, description
+from testbed.experiment.programs import catalog, description, description_reader
 
 START = 'start = ["true"]\n'
 
@@ -13,7 +13,7 @@ START = 'start = ["true"]\n'
 def read(tmp_path, text: str) -> description.Program:
     path = tmp_path / "mine.toml"
     path.write_text(text)
-    return description.read(path, "./mine.toml")
+    return description_reader.read(path, "./mine.toml")
 
 
 def test_a_start_line_alone_describes_a_program(tmp_path) -> None:

@@ -7,14 +7,14 @@ from pathlib import Path
 import pytest
 
 from testbed.cli import main
-from testbed.experiment.programs import description, mistaken
+from testbed.experiment.programs import description_reader, mistaken
 
 
 def test_a_program_is_not_run_and_gets_a_valid_description(tmp_path: Path, capsys) -> None:
     (file := tmp_path / "node.py").write_text(f"import socket\nopen('{tmp_path}/ran', 'w')")
     assert main(["run", "latency", "--protocol", str(file)]) == 2
     (saved := tmp_path / "node.toml").write_text(capsys.readouterr().err.partition("\n")[2])
-    assert description.read(saved).start[:2] == ("python3", "{here}/node.py")
+    assert description_reader.read(saved).start[:2] == ("python3", "{here}/node.py")
     assert not (tmp_path / "ran").exists()
 
 

@@ -9,13 +9,13 @@ from typing import Any
 import pytest
 
 from testbed.errors import UsageError
-from testbed.experiment import experiment_file
+from testbed.experiment import file_reader, setting_values
 from testbed.runner.sweep import space
 
 
 def points(*over: str, number: int | None = None, seed: int = 1) -> list[dict[str, Any]]:
     return space.list_points(
-        space.parse_axes(over, experiment_file.read("latency", "default")), number, seed
+        space.parse_axes(over, file_reader.read("latency", "default")), number, seed
     )
 
 
@@ -76,7 +76,7 @@ def test_points_can_be_typed_again() -> None:
     typed = space.format_settings(point | {"hosts_per_subnet": [4, 4]})
     assert typed[:4] == ["nodes=8", "loss_ratio=0.25", "replacement=true", "timing=free"]
     again = dict(text.split("=", 1) for text in typed)
-    assert {key: experiment_file.parse_value(text) for key, text in again.items()} == {
+    assert {key: setting_values.parse_value(text) for key, text in again.items()} == {
         **point,
         "hosts_per_subnet": [4, 4],
     }

@@ -14,7 +14,7 @@ from testbed import claims, experiment
 from testbed.analysis.stats.alpha_spending import DOUBLING
 from testbed.claims.rules.model_samples import ModelSampler
 from testbed.errors import PluginWarning, UsageError
-from testbed.experiment import experiment_file
+from testbed.experiment import file_reader
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.fidelity import health
@@ -350,7 +350,7 @@ def test_a_claim_judges_the_replacement_of_each_protocol_that_is_not_shown_only(
         protocol
         for each in claim.experiments
         for protocol in claim.protocols.get(each)
-        or experiment_file.read(each, "full").names("protocol")
+        or file_reader.read(each, "full").names("protocol")
     }
     assert running - asked == {*claim.shown_only}
 
