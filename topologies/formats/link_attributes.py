@@ -56,10 +56,9 @@ _MENTIONS = {
     "rate": r"bandwidth|capacity|throughput|goodput|\bbw\b|bps\b|bit/s|\b[kmgt]bit\b"
     r"|\b(max|min|peak|avg|mean|nominal|(up|down)(link)?|tx|rx|data|bit|line) ?(rate|speed)$",
 }
-_UNRELATED = re.compile(
-    r"\b(count|num|n|id|class|type|cost|std\w*|sd|dev|var|variance|variation|db|[kmg]?hz)\b"
-)
-"""Words of counts, labels, spreads and signals."""
+_UNRELATED = re.compile(r"\b(cost|std\w*|sd|dev|var|variance|variation|db|[kmg]?hz)\b")
+"""Words of costs, spreads and signals."""
+_COUNT_OR_LABEL = re.compile(r"\b(count|num|n|id|class|type)\b")
 _NO_RATE = re.compile(r"\b(traffic|load|demand|used|usage|util\w*|queue|buffer|storage|size)\b")
 """Words of traffic and of memory, which have the units of a link's rate."""
 _COUNTED = re.compile(r"\b(drops|dropped|lost|losses|packets|pkts|events)\b")
@@ -140,6 +139,8 @@ def _is_unrelated(words: list[str], quantity: str) -> bool:
     """Returns whether a heading's words show that it holds something other than a quantity."""
     text = " ".join(words)
     if quantity == "rate" and _NO_RATE.search(text):
+        return True
+    if _COUNT_OR_LABEL.search(text) and _FRACTIONS.keys().isdisjoint(words):
         return True
     return is_remark(text) or bool(_UNRELATED.search(text))
 
