@@ -34,7 +34,7 @@ _COMMAND = re.compile(
     r"\b(qdisc|class|filter)\s+(add|change|replace|del|delete)\s.*\bdev\b"
     r"|\b(tc|root|parent)\s[^;&|\n]*\bnetem\s+(loss|delay|rate)\b|\btc(set|del)\s"
     r"|\b(ifconfig|ip\s+link\s+(set|del\w*))\s+(?!lo\b)[^;&|\n.]*\b(up|down)\b"
-    r"|\bip\s+link\s+del|\bovs-\w+\s.*\b(mod|del)-port\b|\broute\s+(change|replace|del)"
+    r"|\bip\s+link\s+del|\bovs-\w+\s.*\b(mod|del)-port\b|\broute\s+(change|replace|del|delete)\b"
     r"|-j\s+(DROP|REJECT)\b"
 )
 """Commands that change a link's queues or state, or divert or drop its packets."""
@@ -338,6 +338,8 @@ def _changes_link(call: ast.Call, values: _Values) -> bool:
         case ast.Call(ast.Attribute(owner, "stop")):
             return isinstance(_look_up(owner, values), Switch)
         case ast.Call(ast.Attribute(ast.Name("self"), "addLink")):  # of a Topo
+            return False
+        case ast.Call(ast.Attribute(attr="detach"), [], []):  # of a tensor or a socket
             return False
     return _get_name(call) in _METHODS
 
