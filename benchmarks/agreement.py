@@ -27,10 +27,10 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from testbed.analysis import metrics
 from testbed.analysis.stats.estimates import holm
+from testbed.evaluation.rows import protocol_costs, row_settings
 from testbed.records import run_directory
 from testbed.records.fidelity.health import MAX_LATE_SHARE
 from testbed.records.tables import RunTables
-from testbed.summary.rows import protocol_costs, row_settings
 
 RUN = (
     *("delivery_ratio", "t_ave", "t_last"),

@@ -26,11 +26,11 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from agents.trace import DTYPE, Event
 from testbed.analysis import metrics
+from testbed.evaluation.rows import cell_summary
 from testbed.records import collector, run_directory, schema_checks
 from testbed.records.fidelity import health
 from testbed.records.fidelity.expected_lateness import without_expected_lateness
 from testbed.records.tables import COLUMNS, RunTables
-from testbed.summary.rows import cell_summary
 
 NODES, MESSAGES, ROUNDS = 64, 500, 10
 DATA = 0x10

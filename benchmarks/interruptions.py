@@ -37,11 +37,11 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 from testbed import claims, cli, experiment, progress
 from testbed.emulator import lab
 from testbed.emulator.kernel import namespaces
+from testbed.evaluation.rows import cell_summary
 from testbed.records import provenance, run_directory, unfinished
 from testbed.reports import plots
 from testbed.runner import simulation
 from testbed.runner.validation import entry  # noqa: F401 - so that each command starts at once
-from testbed.summary.rows import cell_summary
 
 SIZES = ("--set", "protocol=push", "--set", "nodes=8,12,16")
 COMMANDS = {

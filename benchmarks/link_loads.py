@@ -23,10 +23,10 @@ from unittest.mock import patch
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from testbed import experiment
+from testbed.evaluation.rows import cell_summary
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner.simulation import simulate
-from testbed.summary.rows import cell_summary
 
 WORKLOADS = {
     "two subnets, 64 hosts, 100 multicasts": "latency nodes=64 repeats=100",

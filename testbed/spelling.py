@@ -6,7 +6,7 @@ the few phrases in constants and stored results are replaced later, by `testbed.
 
 import shlex
 import textwrap
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from itertools import pairwise
 
@@ -106,6 +106,17 @@ def spell_subcommand(name: str) -> str:
 
 def command_or_call() -> str:
     return choose_spelling("command", "call")
+
+
+MAX_NAMED = 4
+"""The most items that a sentence lists by name. For more, it gives only their number."""
+
+
+def join_or_count(names: Sequence[str], kind: str = "claims") -> str:
+    """Joins names as `C1, C2 and C3`, or gives their number and `kind` if there are many."""
+    if len(names) > MAX_NAMED:
+        return f"{len(names)} {kind}"
+    return " and ".join(filter(None, [", ".join(names[:-1]), names[-1]]))
 
 
 def join_words(words: Iterable[str], conjunction: str = "and") -> str:

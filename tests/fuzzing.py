@@ -28,13 +28,13 @@ from testbed import experiment
 from testbed.emulator.counters import routers
 from testbed.emulator.kernel import nft
 from testbed.errors import UsageError
+from testbed.evaluation.stored import result_tables
 from testbed.experiment import experiment_file
 from testbed.experiment.faults import weather
 from testbed.records import collector, schema_checks
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import COLUMNS
 from testbed.records.upgrade import FORMAT
-from testbed.reports import redraw
 from testbed.runner.sweep import plan
 from testbed.runner.validation import resumption
 from tests import fuzzing_manifests as manifests
@@ -160,7 +160,7 @@ def _manifest(data: bytes) -> None:
     """Beside whole tables, and as far as what its readers take out of it."""
     path = _file("run/manifest.json", data)
     try:
-        found = redraw.tables_of(path.parent)
+        found = result_tables.load_tables(path.parent)
     except RunError as error:
         assert "\n" not in str(error)
         return

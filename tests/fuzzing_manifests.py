@@ -11,12 +11,12 @@ from typing import Any
 
 from testbed import experiment
 from testbed.analysis.queries.protocols import cut_off_nodes
+from testbed.evaluation.rows import variant_names
 from testbed.progress import Progress
 from testbed.records import run_directory, schema_checks, upgrade
 from testbed.records.schema_checks import RunError
 from testbed.records.tables import RunTables
 from testbed.runner import simulation
-from testbed.summary.rows import variant_names
 
 FAULTY = """
 [grid]

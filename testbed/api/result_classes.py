@@ -14,16 +14,16 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 
 from testbed import spelling
+from testbed.evaluation.rows import cell_row
+from testbed.evaluation.rows.cell_row import Row
 from testbed.records.tables import RunTables
-from testbed.summary.rows import cell_row
-from testbed.summary.rows.cell_row import Row
 
 if TYPE_CHECKING:
     import pandas as pd
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
-    from testbed.summary.answer import differences
+    from testbed.summary.answer import group_comparison
     from testbed.summary.answer.assembly import Answer
     from testbed.verdicts.verdict import Verdict
 
@@ -41,7 +41,7 @@ def _shorten_headline(headline: str) -> str:
 def _make_effects_frame(answer: Answer) -> pd.DataFrame:
     import pandas as pd
 
-    from testbed.summary.effects.contrasts import FIELDS
+    from testbed.summary.answer.effect_words import FIELDS
 
     return pd.DataFrame(answer.effects, columns=[*FIELDS])
 
@@ -63,7 +63,7 @@ def _add_varied_settings(runs: pd.DataFrame, rows: Sequence[Row]) -> pd.DataFram
     option or parameter gets a prefix if another column, such as a metric, has its name."""
     import pandas as pd
 
-    from testbed.summary.rows import row_settings
+    from testbed.evaluation.rows import row_settings
 
     settings = row_settings.find_all_differences(rows)
     columns: dict[str, Any] = {}
@@ -112,7 +112,7 @@ def _check_plot_labels(labels: Any) -> tuple[tuple[str, str], ...]:
 def _check_plot_conditions(where: Any) -> tuple[tuple[str, str], ...]:
     """Returns the argument `where` of `plot` as pairs of a setting and one of its values."""
     from testbed.api.call_arguments import make_argument_error, to_list
-    from testbed.summary.rows.row_settings import format_value
+    from testbed.evaluation.rows.row_settings import format_value
 
     if not isinstance(where, Mapping) or not all(lists := [*map(to_list, where.values())]):
         raise make_argument_error("where", where, 'give a dict such as {"nodes": [16, 64]}')
@@ -272,7 +272,7 @@ class _Judged(_Stored):
         """The overall verdict on each claim, by its number: `claims["C1"]["holds"]`. The entries
         are those of `claims` in `--json`. A protocol of your own has the key "C1 mine"."""
         from testbed.claims import registry
-        from testbed.summary.answer import standing_lines
+        from testbed.summary.verdicts import standing_lines
 
         with spelling.in_python():
             return {
@@ -354,7 +354,7 @@ class Result(_Judged):
         """One row per run, including void (invalid) runs, which are marked `voided` and have no
         values. The columns are the varied settings, the metrics, `core_packets` and `core_bytes`.
         Per-run loads are not available for external programs."""
-        from testbed.summary.rows import run_values
+        from testbed.evaluation.rows import run_values
 
         runs = run_values.tabulate_runs_with_loads(self.tables)
         cells = self.tables.manifest.get("experiment", {}).get("cells", ())
@@ -431,7 +431,7 @@ class Result(_Judged):
         from testbed.reports.plots import figures
         from testbed.reports.terminal.outcome import Outcome
         from testbed.runner.stored.stored_outcome import adapt_to_script
-        from testbed.summary.answer import long_note
+        from testbed.summary import long_note
 
         manifest, health = self.tables.manifest, dict(self.tables.health)
         drawn = {path.stem: path for path in (self.run_dir / "plots").glob("*.png")}
@@ -498,10 +498,10 @@ class Validation(_Judged):
     @cached_property
     def experiments(self) -> list[Result]:
         """The result of each experiment that was evaluated."""
-        from testbed.reports import redraw
+        from testbed.evaluation.stored import result_tables
 
         with _reword_errors():
-            return [*map(_read_experiment, redraw.list_judged_directories(self.run_dir))]
+            return [*map(_read_experiment, result_tables.list_run_directories(self.run_dir))]
 
     def _tables(self) -> list[RunTables]:
         return [each.tables for each in self.experiments]
@@ -556,7 +556,7 @@ class Sweep(_Stored):
     @property
     def verdicts(self) -> list[Verdict]:
         """The verdicts on growth rates and comparisons, and then on each bound in each cell."""
-        from testbed.summary.expect import user_claims
+        from testbed.evaluation.expect import user_claims
 
         with spelling.in_python():
             trials = map(user_claims.judge_trial, self._tables(), self.points)
@@ -592,7 +592,7 @@ class Sweep(_Stored):
 class Comparison:
     """The differences between two runs, or between two protocols of a run."""
 
-    _found: differences.Comparison
+    _found: group_comparison.Comparison
 
     @property
     def headline(self) -> str:
@@ -653,7 +653,7 @@ def _test_later_claims(
 
 
 def _add_later_note(notes: Sequence[str], tables: RunTables) -> tuple[str, ...]:
-    from testbed.reports.stored_claims import describe_later_claims
+    from testbed.evaluation.stored.stored_claims import describe_later_claims
 
     return tuple(dict.fromkeys([*describe_later_claims(tables), *notes]))
 
@@ -666,13 +666,13 @@ def read_result(folder: Path, notes: Sequence[str] = ()) -> Result | Validation 
     """Returns the `Result`, `Validation` or `Sweep` that a folder holds. Without the `notes` of the
     call that made it, it gets notes on its faults and clock. Raises `RunError` if the folder is
     damaged."""
+    from testbed.evaluation.stored import result_tables, run_verdicts
     from testbed.records import run_directory, schema_checks
-    from testbed.reports import redraw
-    from testbed.reports.terminal import clock_lines, run_verdicts
+    from testbed.reports.terminal import clock_lines
 
     if (folder / run_directory.SWEEP).is_file():
         return _read_sweep(folder, notes)
-    if redraw.list_judged_directories(folder) == [folder]:
+    if result_tables.list_run_directories(folder) == [folder]:
         return _read_experiment(folder, notes)
     health = schema_checks.read_document(folder / "health.json")
     schema_checks.check_health(health, folder / "health.json")
@@ -687,12 +687,12 @@ def read_result(folder: Path, notes: Sequence[str] = ()) -> Result | Validation 
 def _read_experiment(
     folder: Path, notes: Sequence[str] = (), tables: RunTables | None = None
 ) -> Result:
-    from testbed.reports import redraw
-    from testbed.reports.terminal import clock_lines, run_verdicts
-    from testbed.summary.answer import congestion, save_lines
-    from testbed.summary.rows import cell_summary, fault_line
+    from testbed.evaluation.rows import cell_summary
+    from testbed.evaluation.stored import result_tables, run_verdicts
+    from testbed.reports.terminal import clock_lines
+    from testbed.summary.conditions import congestion, fault_line, save_lines
 
-    tables = tables or redraw.tables_of(folder)[0]
+    tables = tables or result_tables.load_tables(folder)[0]
     notes = notes or (
         *clock_lines.describe_runs([tables]),
         *save_lines.describe_saves(tables),
@@ -709,11 +709,10 @@ def _read_experiment(
 
 
 def _read_sweep(folder: Path, notes: Sequence[str]) -> Sweep:
+    from testbed.evaluation.stored import sweep_trials
     from testbed.records import run_directory
-    from testbed.reports import sweep_trials
     from testbed.reports.terminal import clock_lines
-    from testbed.summary.answer import congestion
-    from testbed.summary.rows import fault_line
+    from testbed.summary.conditions import congestion, fault_line
 
     planned, finished = run_directory.read_trials(folder)
     trials = [

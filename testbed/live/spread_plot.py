@@ -10,10 +10,10 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.ticker import MaxNLocator
 
+from testbed.evaluation.rows import row_settings
 from testbed.live.spread_series import HasSeries, Points, SpreadSeries
 from testbed.reports.plots import figures
 from testbed.reports.plots.style import captions, theme
-from testbed.summary.rows import row_settings
 
 _NAMED = 6
 """With more multicasts, those with the same protocol and conditions look alike."""

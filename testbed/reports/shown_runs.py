@@ -8,6 +8,8 @@ from pathlib import Path
 
 from testbed.analysis.queries import cell_choice
 from testbed.errors import Notice, UsageError
+from testbed.evaluation.effects.chosen_metrics import check_same_quantity, request_metrics
+from testbed.evaluation.rows.row_settings import format_value
 from testbed.records.code_changes import describe_code_changes
 from testbed.records.derived_tables import label_cells, select_cells
 from testbed.records.result_names import read_name
@@ -17,8 +19,6 @@ from testbed.reports.plots.general import layout
 from testbed.reports.plots.general.cells import PlotCell
 from testbed.reports.plots.view import View
 from testbed.spelling import join_words, spell_entry
-from testbed.summary.effects.chosen_metrics import check_same_quantity, request_metrics
-from testbed.summary.rows.row_settings import format_value
 
 
 def prepare_results(

@@ -6,12 +6,13 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from testbed.errors import Notice
+from testbed.evaluation.effects import chosen_metrics
+from testbed.evaluation.rows import cell_row, cell_summary
+from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.stored import result_tables, sweep_trials
 from testbed.records import run_directory
 from testbed.records.tables import RunTables
-from testbed.reports import redraw, sweep_trials
-from testbed.summary.effects import chosen_metrics
-from testbed.summary.rows import cell_row, cell_summary
-from testbed.summary.rows.cell_row import Row
+from testbed.summary.answer import metric_lines
 
 
 class StoredRows(NamedTuple):
@@ -43,12 +44,12 @@ def load(
         points = [each.point for each in trials]
         found.append(StoredRows(rows, [each.tables for each in trials], [*points[0]], {}, points))
     else:
-        is_validation = redraw.list_judged_directories(folder) != [folder]
-        for stored in loaded or redraw.tables_of(folder):
+        is_validation = result_tables.list_run_directories(folder) != [folder]
+        for stored in loaded or result_tables.load_tables(folder):
             tables = chosen_metrics.with_chosen_metrics(stored, chosen) if chosen else stored
             name = tables.manifest["experiment"]["name"]
             origin = {"experiment": name, "evidence": tables.evidence} if is_validation else {}
             found.append(StoredRows(cell_summary.summarize_cells(tables), [tables], (), origin))
-    for text in chosen_metrics.describe_missing([row for each in found for row in each.rows], ()):
+    for text in metric_lines.describe_missing([row for each in found for row in each.rows], ()):
         warnings.warn(f"warning: {text}", Notice, stacklevel=1)
     return found

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from testbed.errors import warn_plugin_failed
+from testbed.evaluation.rows.cell_row import Row
 from testbed.records import atomic_files
 from testbed.records.tables import RunTables
 from testbed.reports import plots, redraw
@@ -11,8 +12,7 @@ from testbed.reports.plots import scope
 from testbed.reports.plots.general import cells
 from testbed.reports.plots.standard import overview
 from testbed.reports.plots.view import OVERVIEW, View
-from testbed.summary.answer.changed_settings import Manifest
-from testbed.summary.rows.cell_row import Row
+from testbed.summary.conditions.changed_settings import Manifest
 
 
 class SweepPlot:

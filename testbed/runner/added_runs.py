@@ -14,6 +14,8 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from testbed.analysis.stats.growth_tests import LOOKS
+from testbed.evaluation.expect import user_claims
+from testbed.evaluation.rows import cell_summary
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.plan import saturation
 from testbed.experiment.plan.replicates import compute_concurrency
@@ -22,8 +24,6 @@ from testbed.records import unfinished
 from testbed.records.checkpoints import LOOK, Checkpoints
 from testbed.records.tables import RunTables
 from testbed.runner import message_types
-from testbed.summary.expect import user_claims
-from testbed.summary.rows import cell_summary
 
 _RUN_S = 1e-3
 """The work of setting up and analysing one run, however small it is."""

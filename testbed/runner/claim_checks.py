@@ -16,6 +16,11 @@ from testbed import spelling
 from testbed.analysis.queries import cell_choice, cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.errors import Notice, UsageError
+from testbed.evaluation.effects.axes import group_by
+from testbed.evaluation.expect import unequal_sides
+from testbed.evaluation.expect.remedy_text import format_settings
+from testbed.evaluation.rows.equal_terms import depends_on_stopping
+from testbed.evaluation.rows.row_settings import format_value
 from testbed.experiment import Experiment
 from testbed.experiment.cells import Cell
 from testbed.experiment.expect import formulas, growth_laws
@@ -30,11 +35,6 @@ from testbed.experiment.probes.protocol_traits import runs_until_quiet
 from testbed.experiment.programs import catalog as programs
 from testbed.experiment.settings import RunSettings
 from testbed.runner.stored.repetition import Arguments, format_arguments
-from testbed.summary.effects.axes import group_by
-from testbed.summary.expect import unequal_sides
-from testbed.summary.expect.remedy_text import format_settings
-from testbed.summary.rows.equal_terms import depends_on_stopping
-from testbed.summary.rows.row_settings import format_value
 from testbed.verdicts.bounds.cell_obstacles import find_missing_metric
 from topologies.graph import GraphError
 

@@ -11,6 +11,8 @@ from pathlib import Path
 
 from testbed import claims
 from testbed.errors import Notice
+from testbed.evaluation.rows import cell_summary
+from testbed.evaluation.stored.run_verdicts import judge_claims, judge_user_claims
 from testbed.records import analysis_cache, atomic_files, run_directory, unfinished
 from testbed.records.atomic_files import ResultsError
 from testbed.records.tables import RunTables
@@ -18,11 +20,9 @@ from testbed.records.upgrade import FORMAT
 from testbed.reports import plots
 from testbed.reports.export import table_csv
 from testbed.reports.terminal.outcome import Outcome
-from testbed.reports.terminal.run_verdicts import judge_claims, judge_user_claims
 from testbed.runner import fast_imports
 from testbed.runner.notes import list_notes
 from testbed.runner.workers import background
-from testbed.summary.rows import cell_summary
 
 SummaryCallback = Callable[[Outcome], None]
 """A callback that gets the summary and the verdicts on `[expect]` bounds, before claims are judged

@@ -9,18 +9,19 @@ from typing import Any
 from testbed import claims
 from testbed.analysis.queries import cell_conditions, networks, notes, program_runs
 from testbed.analysis.queries.load import loads
+from testbed.evaluation.expect.remedy_commands import shorten_path
+from testbed.evaluation.rows import cell_row, cell_summary, figures, row_settings
+from testbed.evaluation.rows.cell_row import Row
 from testbed.experiment.programs import note_names
 from testbed.records import run_directory
 from testbed.records.merging import describe_looks
 from testbed.records.tables import RunTables
 from testbed.reports.terminal import clock_lines, text_tables
-from testbed.reports.terminal.remedy_commands import shorten_path
 from testbed.runner.stored import repetition
 from testbed.simulator.sandbox import captured_output
-from testbed.summary.answer import network_line
-from testbed.summary.answer.long_note import LongNote
-from testbed.summary.rows import cell_row, cell_summary, figures, row_settings, wording
-from testbed.summary.rows.cell_row import Row
+from testbed.spelling import MAX_NAMED
+from testbed.summary.conditions import network_line
+from testbed.summary.long_note import LongNote
 from testbed.verdicts import user_protocols
 from testbed.verdicts.selection import LEAST_RUNS
 
@@ -41,7 +42,7 @@ def list_notes(
     asked_claim_files = [] if script and script.get("claims") is None else claim_files
     network_notes = describe_user_networks(experiment["cells"], asked_claim_files, judged_claim_ids)
     comparisons = user_protocols.describe_against_push(
-        [tables], row_settings.name_arms, max_variants=wording.NAMED
+        [tables], row_settings.name_arms, max_variants=MAX_NAMED
     )
     return (
         *network_line.describe_run_networks([tables]),

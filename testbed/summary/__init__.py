@@ -1,5 +1,6 @@
-"""Summarizes runs and verdicts as data and sentences, which `testbed.reports` displays.
+"""Writes the sentences about a result, which `testbed.reports` displays.
 
-The summary of a result is its `Answer`. `rows/` condenses each cell into a row, `effects/` compares
-the rows, `expect/` tests the user's claims on them, and `answer/` adds the sentences.
+It runs no statistical test and decides no verdict; `testbed.evaluation` does. `verdicts/` describes
+claims and their verdicts, `conditions/` the network, the faults and the settings, and `answer/` the
+results table.
 """

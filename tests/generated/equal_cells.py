@@ -11,9 +11,9 @@ from dataclasses import astuple, dataclass
 from pathlib import Path
 from statistics import fmean
 
+from testbed.evaluation.rows import cell_summary
 from testbed.records import run_directory
 from testbed.summary.answer import assembly
-from testbed.summary.rows import cell_summary
 from tests.generated import simulation
 
 LOAD = "core_packets_per_round"

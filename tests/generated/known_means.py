@@ -16,9 +16,9 @@ import pandas as pd
 
 import testbed
 from testbed.analysis import metrics
+from testbed.evaluation.rows import cell_summary, intervals
 from testbed.experiment.expect.bound import Bound
 from testbed.records.tables import RunTables
-from testbed.summary.rows import cell_summary, intervals
 from testbed.verdicts.bounds import means
 from testbed.verdicts.selection import arm_rows, group_into_arms
 from testbed.verdicts.verdict import ALPHA, Finding

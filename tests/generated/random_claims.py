@@ -16,7 +16,7 @@ from testbed.errors import UsageError
 from testbed.experiment.expect import claim_parser
 from testbed.experiment.expect.bound import WITH_HOSTS, Bound
 from testbed.runner.simulation.rounds import MODELLED
-from testbed.summary.rows import wording
+from testbed.summary.verdicts import wording
 
 QUIET = {"plots": False, "progress": False}
 STOPPING_RULES = (

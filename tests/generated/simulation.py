@@ -14,12 +14,12 @@ from unittest import mock
 
 from testbed import experiment
 from testbed.cli.exits import present
+from testbed.evaluation.effects import chosen_metrics
 from testbed.progress import Progress
 from testbed.reports.terminal import table_layout, text_tables
 from testbed.reports.terminal.outcome import Outcome
 from testbed.runner import simulation
 from testbed.runner.preflight import allow_encoding
-from testbed.summary.effects import chosen_metrics
 from tests.generated.screen import BAR, COLUMNS, Screen, read
 from topologies.graph import Graph
 

@@ -18,13 +18,13 @@ from testbed.analysis.metrics.registry import traits
 from testbed.analysis.queries.cell_conditions import read_conditions
 from testbed.cli import main
 from testbed.errors import UsageError
+from testbed.evaluation.effects.comparability import Mismatch, find_mismatches
+from testbed.evaluation.expect import user_claims
+from testbed.evaluation.rows import cell_summary, figures
 from testbed.experiment.expect.bound import WITH_HOSTS, Bound
 from testbed.experiment.plan.void_reasons import CUT_SHORT
 from testbed.reports.terminal import text_tables
 from testbed.runner.stored import later_claims
-from testbed.summary.effects.comparability import Mismatch, find_mismatches
-from testbed.summary.expect import user_claims
-from testbed.summary.rows import cell_summary, figures
 from testbed.verdicts.bounds import censoring
 from tests.generated import known_means
 from tests.generated import random_claims as claims

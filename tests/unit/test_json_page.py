@@ -15,10 +15,10 @@ from testbed.analysis.queries import program_runs
 from testbed.cli import main
 from testbed.cli.commands.list import KINDS
 from testbed.emulator import lab
+from testbed.evaluation.rows import cell_summary
 from testbed.experiment.plan.batches import batches
 from testbed.runner.remote import dispatch, machines
 from testbed.runner.simulation import events
-from testbed.summary.rows import cell_summary
 from testbed.teaching.grading import grade_class
 from testbed.teaching.grading.grade import Grade
 from testbed.verdicts.bounds import censoring

@@ -14,12 +14,13 @@ from typing import Any
 
 from testbed.claims.limits.cases import ID
 from testbed.errors import UsageError
+from testbed.evaluation.stored import result_tables
 from testbed.experiment.files import spreadsheet
-from testbed.reports import plots, redraw
+from testbed.reports import plots
 from testbed.reports.export import frames
 from testbed.reports.plots.style import theme
 from testbed.spelling import wrap_lines
-from testbed.summary.rows.limit_results import (
+from testbed.summary.verdicts.limit_results import (
     REPRODUCED,
     LimitResult,
     LimitResults,
@@ -85,7 +86,7 @@ def _name_condition(row: LimitResult) -> str:
 
 def _draw_plots(run: Path, folder: Path, images: Path) -> Mapping[str, str]:
     """Draws each plot at full size, and at column width for the manual. Returns the captions."""
-    draw = partial(plots.draw, redraw.tables_of(run), chosen=[ID], formats=["png"])
+    draw = partial(plots.draw, result_tables.load_tables(run), chosen=[ID], formats=["png"])
     draw(folder)
     captions = {}
     with tempfile.TemporaryDirectory() as temporary, theme.use_size("column"):

@@ -18,10 +18,11 @@ from PIL import Image
 from testbed import claims
 from testbed.claims.limits import cases
 from testbed.errors import UsageError
+from testbed.evaluation.stored import result_tables
 from testbed.experiment.files import spreadsheet
 from testbed.records import atomic_files, run_directory
 from testbed.records.tables import RunTables
-from testbed.reports import plots, redraw
+from testbed.reports import plots
 from testbed.reports.export import frames
 from testbed.reports.plots.style import theme
 from testbed.reports.terminal.main_results import NetworkTable
@@ -97,7 +98,7 @@ def _write_files(runs: Sequence[Path], root: Path, staged: Path) -> None:
     variants = dict.fromkeys(each.get("variant", "default") for each in manifests)
     options = ("" if variant == "default" else f" --{variant}" for variant in variants)
     commands = " and ".join(f"`testbed validate{option}`" for option in options)
-    tables = [each for run in runs for each in redraw.tables_of(run)]
+    tables = [each for run in runs for each in result_tables.load_tables(run)]
     pairs = ([name for name in pair if name in captions] for pair in _README_PLOTS)
     readme = [
         f"**{summary.headline}**",
@@ -155,7 +156,7 @@ def _draw_plots(run: Path, staged: Path) -> dict[str, str]:
     manual. Returns their captions by name."""
     if not (names := [name for name in PLOTS if (run / "plots" / f"{name}.png").exists()]):
         return {}
-    tables = redraw.tables_of(run)
+    tables = result_tables.load_tables(run)
     draw = partial(plots.draw, tables, chosen=names, of=claims.experiments(tables), formats=["png"])
     draw(staged / FOLDER)
     captions = {}

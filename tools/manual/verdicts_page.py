@@ -8,14 +8,13 @@ from typing import Any
 
 from testbed import claims
 from testbed.claims import registry
+from testbed.evaluation.stored.unreliable_loads import reopen_doubted
 from testbed.records import run_directory, schema_checks
 from testbed.records.schema_checks import RunError
-from testbed.reports.doubted_loads import reopen_doubted
 from testbed.reports.terminal.main_results import describe_evidence
 from testbed.reports.terminal.validation_screen import select_shown_verdicts
 from testbed.reports.terminal.validation_summary import STATUSES
-from testbed.summary.answer import standing_lines
-from testbed.summary.rows import wording
+from testbed.summary.verdicts import standing_lines, wording
 from testbed.verdicts import claim_evidence
 from testbed.verdicts.claim_standing import Standing
 from testbed.verdicts.upgrade import read_stored_verdicts

@@ -14,7 +14,7 @@ lazy from testbed.reports import html
 lazy from testbed.reports.terminal import effects_table, table_layout, verdict_blocks
 lazy from testbed.reports.terminal.console import Terminal
 lazy from testbed.runner import tasks
-lazy from testbed.summary.answer.differences import Comparison, format_condition_value
+lazy from testbed.summary.answer.group_comparison import Comparison, format_condition_value
 
 
 @click.command()

@@ -10,14 +10,14 @@ from testbed.cli.exits import print_json, say
 from testbed.cli.options import UserPathType, as_json, metric_option, names_of, results_option, runs
 from testbed.cli.screen import is_standard_output
 from testbed.errors import UsageError
+lazy from testbed.evaluation.stored import result_tables, run_verdicts
 lazy from testbed.experiment.expect.metric_names import parse_names
 lazy from testbed.progress import progress_bar
 lazy from testbed.records.named_result import find_result
-lazy from testbed.reports import html, redraw, single_plot
+lazy from testbed.reports import html, single_plot
 lazy from testbed.reports.export import runs_csv
 lazy from testbed.reports.plots import View
 lazy from testbed.reports.plots.style import theme
-lazy from testbed.reports.terminal import run_verdicts
 lazy from testbed.runner import fast_imports
 lazy from testbed.runner.workers import background
 
@@ -194,7 +194,7 @@ def _write_one_plot(
     if len(names) > 1:
         raise UsageError(f"--output {file}: a file holds one plot; name {' or '.join(names)}")
     results, verdicts = (
-        [*map(redraw.tables_of, folders)],
+        [*map(result_tables.load_tables, folders)],
         run_verdicts.read_built_in_verdicts(folders[0]),
     )
     figure = single_plot.draw_plot(folders, results, verdicts, names, view, size)

@@ -59,9 +59,9 @@ def show(
     """
     folder, metrics = named_result.find_result(run, results), parse_names(metrics)
     with fast_imports.pause_gc_for_import("pandas"):
+        from testbed.evaluation.expect.remedy_commands import shorten_path
+        from testbed.evaluation.stored import result_tables
         from testbed.records import analysis_cache
-        from testbed.reports import redraw
-        from testbed.reports.terminal.remedy_commands import shorten_path
         from testbed.runner.stored import stored_outcome
 
     if (short := Path(shorten_path(folder))).parent.name:  # the parents must stay in the path
@@ -69,7 +69,7 @@ def show(
     if (folder / run_directory.SWEEP).is_file():
         sweep = stored_outcome.read_sweep(folder, metrics, expect)
         return present_sweep(sweep, as_json, details, junit)
-    if redraw.list_judged_directories(folder) != [folder]:
+    if result_tables.list_run_directories(folder) != [folder]:
         if expect:
             raise UsageError(
                 f"--expect: {folder} is a validation; name one of its experiments instead "

@@ -299,7 +299,7 @@ class Kind:
     needs_time: bool = True
     """Whether the table must say when; otherwise it begins with the run."""
     words: str = "a fault hits {hosts}, {during}"
-    """Its sentence in the line `faults:` of a result. `testbed.summary.rows.fault_line`
+    """Its sentence in the line `faults:` of a result. `testbed.summary.conditions.fault_line`
     fills in the blanks; a numeric field of the fault is one, too."""
 
     @property

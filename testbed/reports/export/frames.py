@@ -7,8 +7,8 @@ from typing import Any, cast
 
 import pandas as pd
 
-from testbed.summary.rows import cell_row, intervals, optional_parameters, row_settings
-from testbed.summary.rows.cell_row import Row
+from testbed.evaluation.rows import cell_row, intervals, optional_parameters, row_settings
+from testbed.evaluation.rows.cell_row import Row
 from testbed.verdicts.verdict import Verdict
 
 _OF_VERDICT = (

@@ -14,10 +14,9 @@ from typing import NamedTuple
 from xml.etree import ElementTree
 
 from testbed.records import atomic_files
+lazy from testbed.evaluation.expect import user_claims
 lazy from testbed.reports.terminal.outcome import Outcome
-lazy from testbed.summary.answer import standing_lines
-lazy from testbed.summary.expect import claim_text, user_claims
-lazy from testbed.summary.rows import wording
+lazy from testbed.summary.verdicts import claim_text, standing_lines, wording
 lazy from testbed.verdicts.claim_standing import Standing
 lazy from testbed.verdicts.verdict import BOUND, NOT_RUN, REFUTED
 

@@ -13,15 +13,15 @@ from typing import Any
 
 from testbed.analysis import metrics
 from testbed.errors import Notice
+from testbed.evaluation.effects import row_results
+from testbed.evaluation.effects.compared_measures import Measure
+from testbed.evaluation.rows import figures, run_kinds, run_values
+from testbed.evaluation.rows.cell_row import Row
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.reports import stored_rows
 from testbed.reports.export import table_csv
 from testbed.reports.export.table_csv import Record
 from testbed.spelling import join_words
-from testbed.summary.effects import result_words
-from testbed.summary.effects.compared_measures import Measure
-from testbed.summary.rows import figures, run_kinds, run_values
-from testbed.summary.rows.cell_row import Row
 
 _Run = Mapping[Any, Any]
 """A row of `run_values.tabulate_runs_with_loads`."""
@@ -43,7 +43,7 @@ def format_stored_csv(folder: Path, chosen: Sequence[str] = ()) -> str:
 def _list_records(stored: stored_rows.StoredRows) -> Iterator[Record]:
     runs_by_row = dict(zip(map(id, stored.rows), _list_runs_of_cells(stored), strict=True))
     for kind, rows in run_kinds.split_by_kind(stored.rows).items():
-        shown = result_words.choose_figures(rows)
+        shown = row_results.choose_figures(rows)
         measures = table_csv.choose_measures([*filter(figures.has_result, rows)], shown)
         mismatches = [table_csv.describe_mismatches(measure, rows) for measure in measures]
         records_by_row = []

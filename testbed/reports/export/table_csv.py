@@ -13,16 +13,22 @@ from pathlib import Path
 from typing import Any
 
 from testbed.analysis import metrics
+from testbed.evaluation.effects import cheapest_cell, chosen_metrics, compared_measures, row_results
+from testbed.evaluation.effects.compared_measures import Measure
+from testbed.evaluation.rows import (
+    equal_terms,
+    figures,
+    percentile_entries,
+    row_settings,
+    run_kinds,
+)
+from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.rows.figures import Figures, Mean
 from testbed.experiment.files import spreadsheet
 from testbed.records import atomic_files
 from testbed.records.tables import RunTables
 from testbed.reports import stored_rows
-from testbed.summary.answer import remark_lines
-from testbed.summary.effects import cheapest_cell, chosen_metrics, compared_measures, result_words
-from testbed.summary.effects.compared_measures import Measure
-from testbed.summary.rows import equal_terms, figures, percentile_entries, row_settings, run_kinds
-from testbed.summary.rows.cell_row import Row
-from testbed.summary.rows.figures import Figures, Mean
+from testbed.summary.answer import metric_lines, remark_lines
 from testbed.verdicts.verdict import REFUTED, SUPPORTED, VERIFIED
 
 FILE = "table.csv"
@@ -51,7 +57,7 @@ def format_stored_csv(
 
 def _list_records(all_rows: Sequence[Row], swept: Sequence[str] = ()) -> Iterator[Record]:
     for kind, rows in run_kinds.split_by_kind(all_rows).items():
-        shown = result_words.choose_figures(rows)
+        shown = row_results.choose_figures(rows)
         measures = choose_measures([*filter(figures.has_result, rows)], shown)
         mismatches = [describe_mismatches(measure, rows) for measure in measures]
         records = []
@@ -136,7 +142,7 @@ def describe_measure(measure: Measure, row: Row, mismatch: str) -> Record:
         f"counted {until}" if until else "",
         "a lower bound" if measure.is_lower_bound(row) else "",
         f"of {mean.runs} runs" if is_of_some_runs else "",
-        chosen_metrics.describe_omission(measure, row),
+        metric_lines.describe_omission(measure, row),
         *percentile_entries.explain_missing_intervals(name, [row]),
         f"overestimated by up to {wait:.2g}, because hosts are polled" if wait else "",
         mismatch,

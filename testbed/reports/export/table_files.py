@@ -7,8 +7,12 @@ import io
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from testbed.evaluation.expect import user_claims
+from testbed.evaluation.rows import row_settings
+from testbed.evaluation.stored import stored_claims
+from testbed.evaluation.stored.run_verdicts import read_verdicts
 from testbed.records.tables import RunTables
-from testbed.reports import stored_claims, stored_rows
+from testbed.reports import stored_rows
 from testbed.reports.export import table_formats
 from testbed.reports.stored_rows import StoredRows
 from testbed.reports.terminal import (
@@ -19,12 +23,11 @@ from testbed.reports.terminal import (
     verdict_lines,
 )
 from testbed.reports.terminal.console import Terminal
-from testbed.reports.terminal.run_verdicts import read_verdicts
 from testbed.reports.terminal.table_layout import Texts
-from testbed.summary.answer import assembly, changed_settings, long_note, network_line
+from testbed.summary import long_note
+from testbed.summary.answer import assembly
 from testbed.summary.answer.assembly import Answer
-from testbed.summary.expect import user_claims
-from testbed.summary.rows import row_settings
+from testbed.summary.conditions import changed_settings, network_line
 
 _MARKUPS = {".md": table_formats.format_markdown, ".tex": table_formats.format_latex}
 _WIDTH = 80

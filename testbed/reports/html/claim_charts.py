@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from testbed.reports.html import charts
 from testbed.reports.plots.view import COLOURS, INK, PROTOCOL_ORDER
-from testbed.summary.rows import wording
+from testbed.summary.verdicts import wording
 from testbed.verdicts.verdict import Curve, Verdict
 
 LEFT, RIGHT, TOP, BOTTOM = 56, 388, 6, 196

@@ -7,10 +7,10 @@ from typing import NamedTuple
 from urllib.parse import quote
 
 from testbed.errors import TestbedError
+from testbed.evaluation.stored import sweep_trials
 from testbed.records import atomic_files, listing, provenance, run_directory
 from testbed.records.derived_tables import list_cells
-from testbed.reports import sweep_trials
-from testbed.summary.answer.changed_settings import find_changed_settings
+from testbed.summary.conditions.changed_settings import find_changed_settings
 
 _DAMAGE = (TestbedError, OSError, ValueError, LookupError, TypeError, AttributeError)
 """The errors that reading a damaged manifest can raise. They must affect only that result's row."""

@@ -21,9 +21,10 @@ from testbed.errors import TestbedError, UsageError
 from testbed.records import atomic_files, listing, run_directory, unfinished
 from testbed.reports.html import list_entries, rendering
 from testbed.reports.html.list_entries import Entry
-lazy from testbed.reports import compared_results, html, redraw
+lazy from testbed.evaluation.stored import compared_results, result_tables
+lazy from testbed.reports import html
 lazy from testbed.reports.html import content
-lazy from testbed.reports.terminal import text_tables
+lazy from testbed.summary.answer import group_comparison
 
 LOOPBACK = "127.0.0.1"
 ANSWER_S = 1.0
@@ -148,7 +149,7 @@ class ResultsServer(ThreadingHTTPServer):
         paths = [run_directory.find(str(self.folder / each.path), self.folder) for each in chosen]
         with self.reading:
             groups = compared_results.read_groups(paths)
-            return html.comparison(text_tables.compare_groups(*groups), self.address)
+            return html.comparison(group_comparison.compare_groups(*groups), self.address)
 
 
 def _render_version(run_dir: Path, home: str, _files: object) -> str:
@@ -164,7 +165,7 @@ def _describe_files(run_dir: Path) -> frozenset[tuple[Path, int, int]]:
     of a validation's experiments are outside its own directory."""
     folders = {run_dir}
     if not (run_dir / run_directory.SWEEP).is_file():
-        folders.update(redraw.list_judged_directories(run_dir))
+        folders.update(result_tables.list_run_directories(run_dir))
     files = set()
     for folder in folders:
         for path in folder.rglob("*"):

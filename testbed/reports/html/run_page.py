@@ -17,7 +17,7 @@ from testbed.errors import UsageError
 
 if TYPE_CHECKING:
     from testbed.records.tables import RunTables
-    from testbed.summary.answer.differences import Comparison
+    from testbed.summary.answer.group_comparison import Comparison
 
 NAME = "report.html"
 _OTHER_FORMAT = re.compile(
@@ -87,13 +87,14 @@ def text(
     stored choice. `home` is the address of a list to link to. Raises `RunError` for a result that
     cannot be read."""
     from testbed import claims
+    from testbed.evaluation.stored import stored_claims
     from testbed.records.result_names import read_name
     from testbed.records.schema_checks import RunError
-    from testbed.reports import plots, redraw, stored_claims
+    from testbed.reports import plots, redraw
     from testbed.reports.html import charts, claim_charts, content, network_layout, rendering
     from testbed.reports.terminal import effects_table
-    from testbed.summary.answer import network_line
-    from testbed.summary.rows import wording
+    from testbed.summary.conditions import network_line
+    from testbed.summary.verdicts import wording
     from testbed.verdicts import claim_standing
 
     page, tables = content.load_content(run_dir, metrics, loaded)
@@ -155,10 +156,10 @@ def write_comparison(found: Comparison, file: Path) -> Path:
 def comparison(found: Comparison, home: str = "") -> str:
     """Returns the HTML page of a comparison. `home` is the address of a list to link to."""
     from testbed.analysis.stats.estimates import Interval
+    from testbed.evaluation.effects.comparability import ALIKE
     from testbed.reports.html import charts, rendering
     from testbed.reports.terminal import effects_table, text_tables, verdict_blocks
-    from testbed.summary.answer.differences import format_condition_value
-    from testbed.summary.effects.comparability import ALIKE
+    from testbed.summary.answer.group_comparison import format_condition_value
 
     strips = [
         charts.make_strip(

@@ -5,6 +5,7 @@ from contextlib import suppress
 from typing import Any
 
 from testbed.errors import UsageError
+from testbed.evaluation.rows import row_settings
 from testbed.records.tables import RunTables
 from testbed.reports.plots.general import labels, layout
 from testbed.reports.plots.general.cells import (
@@ -16,7 +17,6 @@ from testbed.reports.plots.general.cells import (
 )
 from testbed.reports.plots.style import renaming, theme
 from testbed.reports.plots.style.renaming import Label
-from testbed.summary.rows import row_settings
 
 
 def find_label_phrases(

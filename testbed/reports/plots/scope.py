@@ -10,7 +10,7 @@ from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
 from testbed.reports.plots.view import View
 from testbed.spelling import join_words
-from testbed.summary.answer.changed_settings import Manifest, describe_changed_settings
+from testbed.summary.conditions.changed_settings import Manifest, describe_changed_settings
 
 _IN_CONDITIONS = (
     *("protocol", "topology", "nodes", "loss_ratio", "timing", "repeats", "faults", "dead_ratio"),

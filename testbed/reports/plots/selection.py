@@ -7,13 +7,13 @@ import pandas as pd
 from testbed.analysis.queries import cell_conditions, notes
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.load import cost_period
+from testbed.evaluation.rows import figures, long_values
 from testbed.records.tables import RunTables
 from testbed.reports.plots import general
 from testbed.reports.plots.general import labels
 from testbed.reports.plots.style import theme
 from testbed.reports.plots.style.renaming import rename
 from testbed.spelling import join_words
-from testbed.summary.rows import figures, long_values
 from testbed.verdicts.selection import Arm
 
 

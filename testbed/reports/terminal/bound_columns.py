@@ -3,12 +3,12 @@
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
+from testbed.evaluation.effects import cheapest_cell
+from testbed.evaluation.rows import percentile_entries
+from testbed.evaluation.rows.cell_row import Row
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.reports.terminal import entry_marks, text_tables
 from testbed.reports.terminal.table_layout import Heading
-from testbed.summary.effects import cheapest_cell
-from testbed.summary.rows import percentile_entries
-from testbed.summary.rows.cell_row import Row
 
 
 def make_headings(rows: Sequence[Row], stated: Collection[str]) -> Iterator[Heading]:

@@ -9,6 +9,12 @@ from dataclasses import dataclass, replace
 from operator import methodcaller
 from typing import Any
 
+from testbed.evaluation.effects import comparability
+from testbed.evaluation.effects.axes import RIVALS, TableCell, group_by
+from testbed.evaluation.effects.compared_measures import COVERAGE, MISSED, UNTESTED, Measure
+from testbed.evaluation.effects.contrasts import NO_TEST, CellComparison, MeasureEffect, Table
+from testbed.evaluation.rows import cell_row, equal_terms, figures, row_settings, run_kinds
+from testbed.evaluation.rows.cell_row import Row
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.experiment.faults.kinds import KINDS
 from testbed.reports.terminal import (
@@ -22,16 +28,12 @@ from testbed.reports.terminal import (
 from testbed.reports.terminal.console import Terminal
 from testbed.reports.terminal.table_layout import Heading, Texts
 from testbed.reports.terminal.text_tables import Column
-from testbed.summary.answer import sample_line
+from testbed.summary import caveat
+from testbed.summary.answer import metric_lines, sample_line
 from testbed.summary.answer.assembly import Answer, make_sentences
-from testbed.summary.answer.differences import Comparison
-from testbed.summary.effects import chosen_metrics, comparability
-from testbed.summary.effects.axes import RIVALS, TableCell, group_by
-from testbed.summary.effects.compared_measures import COVERAGE, MISSED, UNTESTED, Measure
-from testbed.summary.effects.contrasts import NO_TEST, CellComparison, MeasureEffect, Table
-from testbed.summary.rows import caveat, cell_row, equal_terms, figures, row_settings, run_kinds
-from testbed.summary.rows.caveat import Place
-from testbed.summary.rows.cell_row import Row
+from testbed.summary.answer.effect_words import format_factor, is_in_parentheses
+from testbed.summary.answer.group_comparison import Comparison
+from testbed.summary.caveat import Place
 
 MAX_CELLS = 40
 """A terminal or a notebook shows no more cells."""
@@ -138,7 +140,7 @@ def _make_comparison_columns(table: Table) -> list[Column]:
     the outer settings. Each factor has its interval."""
     lines = [line.between_ends for line in table.lines]
     return [Column("comparison", [f"{line.name} {line.heading}" for line in lines])] + [
-        Column(measure.head, [line.factor(at, interval=True) for line in lines])
+        Column(measure.head, [format_factor(line, at, interval=True) for line in lines])
         for at, measure in enumerate(table.measures)
     ]
 
@@ -250,7 +252,7 @@ def _explain_parentheses(table: Table, rows: Rows) -> list[tuple[str, str]]:
         (line, effect)
         for line in filter(None, lines)
         for at, effect in enumerate(line.effects)
-        if line.is_unproven(at)
+        if is_in_parentheses(line, at)
     ]
     untested = [
         _explain_missing_test(line, each) for line, each in effects if each.result == UNTESTED
@@ -361,7 +363,11 @@ def _make_headings(table: Table, rows: Rows, versus: str) -> Iterator[Heading]:
         factor of the measure with the index `at`, or else stay empty."""
         own = iter(column.cells)
         texts = [
-            next(own) if isinstance(row, TableCell) else "" if at is None else row.line.factor(at)
+            next(own)
+            if isinstance(row, TableCell)
+            else ""
+            if at is None
+            else format_factor(row.line, at)
             for row in rows
         ]
         return replace(column, head=head, cells=texts)
@@ -375,7 +381,7 @@ def _make_headings(table: Table, rows: Rows, versus: str) -> Iterator[Heading]:
     for at, measure in measures:
         means = _format_means(measure, summaries)
         lines = (table.rivals.get(row) if isinstance(row, TableCell) else None for row in rows)
-        factors = Column(versus, [line.factor(at) if line else "" for line in lines])
+        factors = Column(versus, [format_factor(line, at) if line else "" for line in lines])
         has_factors = any(factors.cells) and measure.kind != COVERAGE
         head = "all runs" if measure.figure.metric in PERCENTILES else "mean"
         columns = [add_change_rows(means, head, at), *([factors] if has_factors else [])]
@@ -413,7 +419,7 @@ def _format_means(measure: Measure, rows: Sequence[Row]) -> Column:
         column = Column("", [measure.amounts([row]) for row in known])
     else:
         column = text_tables.make_metric_column(measure.figure, known, narrow=True)
-    if omission := max(chosen_metrics.describe_omission(measure, row) for row in known):
+    if omission := max(metric_lines.describe_omission(measure, row) for row in known):
         column = replace(column, note=column.note or omission)
     signs = ["?" if measure.is_biased(row) else "" for row in known]
     if any(signs):

@@ -4,8 +4,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from testbed.reports.terminal.validation_screen import BLANK, ScreenLine
-from testbed.summary.rows import limit_results
-from testbed.summary.rows.limit_results import LimitResults
+from testbed.summary.verdicts import limit_results
+from testbed.summary.verdicts.limit_results import LimitResults
 from testbed.verdicts.verdict import Verdict
 
 _INDENT = 5

@@ -11,7 +11,8 @@ from typing import NamedTuple
 
 from testbed.analysis.queries.load.cost_period import SATURATED
 from testbed.claims.rules.three_levels import CLAIM as HIERARCHY
-from testbed.summary.rows import wording
+from testbed.spelling import join_or_count
+from testbed.summary.verdicts import wording
 from testbed.verdicts import claim_standing
 from testbed.verdicts.claim_standing import Standing
 from testbed.verdicts.verdict import Verdict
@@ -221,4 +222,4 @@ def _describe_method(rows: Sequence[Verdict]) -> Iterator[str]:
         if len(values) == 1 and all(values)
     ]
     if shared:
-        yield f"The figures are means, with {wording.join_or_count(shared)}."
+        yield f"The figures are means, with {join_or_count(shared)}."

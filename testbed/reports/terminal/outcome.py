@@ -12,6 +12,9 @@ from rich.box import SIMPLE_HEAD
 from rich.table import Table
 
 from testbed.claims import registry
+from testbed.evaluation.expect.user_claims import is_law_or_comparison
+from testbed.evaluation.rows import row_settings
+from testbed.evaluation.rows.cell_row import Row
 from testbed.records import merging, origin
 from testbed.reports.terminal import (
     effects_table,
@@ -25,10 +28,11 @@ from testbed.reports.terminal import (
     verdict_lines,
 )
 from testbed.reports.terminal.console import Terminal
-from testbed.summary.answer import assembly, changed_settings, long_note, standing_lines
-from testbed.summary.expect.user_claims import is_law_or_comparison
-from testbed.summary.rows import row_settings, wording
-from testbed.summary.rows.cell_row import Row
+from testbed.spelling import MAX_NAMED
+from testbed.summary import long_note
+from testbed.summary.answer import assembly
+from testbed.summary.conditions import changed_settings
+from testbed.summary.verdicts import standing_lines, wording
 from testbed.verdicts.verdict import BOUND, NOT_RUN, REFUTED, Verdict
 
 STYLE = {"holds": "green", "kept": "green", "refuted": "red", "broken": "red", "open": "yellow"}
@@ -189,7 +193,7 @@ class Outcome:
 
     def _show_validation_footer(self, console: Terminal) -> None:
         """Prints the end of the summary. The command adds the path of the report."""
-        if len({row.claim for row in self.verdicts}) <= wording.NAMED:
+        if len({row.claim for row in self.verdicts}) <= MAX_NAMED:
             self._show_claim_tables(console)
         console.line()
         console.unbroken(summary_screen.format_details_line(self.run_dir))

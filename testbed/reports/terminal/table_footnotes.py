@@ -11,7 +11,7 @@ from itertools import count
 from typing import NamedTuple
 
 from testbed.reports.terminal.table_layout import Heading
-from testbed.summary.rows.caveat import as_caveat
+from testbed.summary.caveat import as_caveat
 
 INDENT = len("( ) ")
 """The width of the marks below a table, and the indent of each wrapped line there."""

@@ -6,20 +6,11 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from testbed import spelling
 from testbed.analysis import metrics as measures
-from testbed.analysis.metrics.registry import shown_in, traits
+from testbed.analysis.metrics.registry import traits
 from testbed.analysis.queries.load import added_load, cost_period
-from testbed.errors import UsageError
-from testbed.experiment.expect.metric_traits import PERCENTILES
-from testbed.experiment.settings import RunSettings
-from testbed.records.fidelity.balance import NOT_CHECKED
-from testbed.reports.terminal import entry_marks
-from testbed.reports.terminal.entry_marks import TableEntry
-from testbed.summary.answer import assembly, differences
-from testbed.summary.answer.differences import Comparison, Group
-from testbed.summary.effects import cheapest_cell, chosen_metrics
-from testbed.summary.rows import (
+from testbed.evaluation.effects import cheapest_cell, chosen_metrics
+from testbed.evaluation.rows import (
     cell_row,
     cell_summary,
     equal_terms,
@@ -28,11 +19,19 @@ from testbed.summary.rows import (
     percentile_entries,
     row_settings,
     run_kinds,
-    wording,
 )
-from testbed.summary.rows.cell_row import Row
-from testbed.summary.rows.cell_summary import is_shown_in_ms, label_sweep_rows, names
-from testbed.summary.rows.figures import Figure
+from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.rows.cell_summary import label_sweep_rows, names
+from testbed.evaluation.rows.default_columns import choose_default_columns
+from testbed.evaluation.rows.figures import Figure
+from testbed.experiment.expect.metric_traits import PERCENTILES
+from testbed.experiment.settings import RunSettings
+from testbed.records.fidelity.balance import NOT_CHECKED
+from testbed.reports.terminal import entry_marks
+from testbed.reports.terminal.entry_marks import TableEntry
+from testbed.summary.answer import assembly, group_comparison
+from testbed.summary.answer.group_comparison import Comparison
+from testbed.summary.verdicts import wording
 from testbed.verdicts.bounds import censoring
 from testbed.verdicts.verdict import Verdict
 
@@ -137,68 +136,6 @@ def _make_paired_columns(rows: Sequence[Row], excluded: Collection[str] = ()) ->
     ]
 
 
-def compare_groups(one: Group, other: Group, metrics: Sequence[str] = ()) -> Comparison:
-    """Compares two groups of runs in `metrics`. The default is the metrics of the summary table,
-    and the network's loads. Raises `UsageError` if nothing can be compared."""
-    tables = {
-        each: chosen_metrics.request_metrics(each, metrics) for each in (one.tables, other.tables)
-    }
-    one, other = (replace(group, tables=tables[group.tables]) for group in (one, other))
-    rows = [
-        row
-        for group in (one, other)
-        for row in cell_summary.summarize_cells(group.tables)
-        if group.has(row["cell"])
-    ]
-    has_chosen_metrics, metrics = bool(metrics), cell_summary.fit_metrics(metrics, rows)
-    chosen_metrics.check_same_quantity([one.tables, other.tables], metrics)
-    if not metrics:
-        shown, loads = (
-            [each.metric for each in _choose_figures(rows)],
-            differences.choose_load_metrics(rows),
-        )
-        if load_metric.CROSSINGS in loads:  # the same load, with an interval
-            shown = [name for name in shown if name != figures.LOAD]
-        metrics = [*dict.fromkeys([*chosen_metrics.list_available_metrics(rows), *shown, *loads])]
-        metrics = [name for name in metrics if len(equal_terms.list_host_shares(name, rows)) < 2]
-    comparison = differences.compare(one, other, metrics)
-    lacks = _describe_missing_metrics((one, other), metrics) if has_chosen_metrics else {}
-    if not comparison.rows and lacks.keys() >= {*metrics}:
-        listing = spelling.choose_spelling("`testbed list metrics`", "the manual's page on metrics")
-        raise UsageError(f"{'; '.join(lacks.values())}; {listing} explains what each one measures")
-    if not comparison.rows:
-        raise UsageError(
-            f"{one.name} and {other.name}: no comparable cells; choose runs with the same number "
-            "of nodes, and at least two valid runs each"
-        )
-    left_out = (*comparison._unmeasurable, *lacks.values())
-    return replace(comparison, has_chosen_metrics=has_chosen_metrics, _unmeasurable=left_out)
-
-
-def _describe_missing_metrics(groups: Sequence[Group], metrics: Sequence[str]) -> dict[str, str]:
-    """Returns a sentence for each metric that no valid run of a group has."""
-    valid = [
-        [
-            r
-            for r in cell_summary.summarize_cells(group.tables)
-            if group.has(r["cell"]) and figures.healthy(r)
-        ]
-        for group in groups
-    ]
-    lacks = {}
-    for name in metrics:
-        lacking = [
-            (group.name, rows)
-            for group, rows in zip(groups, valid, strict=True)
-            if rows and not any(name in r or equal_terms.is_unmeasurable(name, r) for r in rows)
-        ]
-        if lacking:
-            side, rows = lacking[0]
-            subject = "these runs" if len(lacking) > 1 else f"the runs of {side}"
-            lacks[name] = chosen_metrics.describe_lacking_metrics([name], rows, subject)
-    return lacks
-
-
 def make_comparison_columns(found: Comparison) -> list[Column]:
     """Returns the columns of a comparison table."""
     rows, (first, second) = found.rows, found.labels
@@ -217,7 +154,7 @@ def make_comparison_columns(found: Comparison) -> list[Column]:
     ]
 
 
-def format_difference(row: differences.Difference) -> dict[str, str]:
+def format_difference(row: group_comparison.Difference) -> dict[str, str]:
     """Formats the numbers of one row of a comparison. If the first mean is 0, the signed difference
     is shown in place of the ratio."""
     factor = row.figure.factor
@@ -267,7 +204,7 @@ def list_comparison_notes(found: Comparison, sample: str = "") -> list[str]:
         *unmatched_note,
         *found._unmeasurable,
         *(f"{side}: run in virtual time (clock = skip)" for side in found._skipping),
-        *(f"{wording.name_metric(name)}: {unfinished_note}" for name in found.never),
+        *(f"{figures.name_metric(name)}: {unfinished_note}" for name in found.never),
         *dict.fromkeys(
             f"{row.label}: {single_count_note}"
             for row in found.rows
@@ -334,7 +271,7 @@ def make_result_columns(rows: Sequence[Row], among: Sequence[Row] = ()) -> list[
     if any(figures.stopped(row, rows) and cell_row.is_stream(row) for row in rows):
         # The times of a stream are those of the hosts that it reached, so they look complete.
         columns.append(Column("runs stopped", [str(figures.stopped(row, rows)) for row in rows]))
-    shown = {figure.metric: figure for figure in _choose_figures(among or rows)}
+    shown = {figure.metric: figure for figure in choose_default_columns(among or rows)}
     for figure in cheapest_cell.list_bound_figures(among or rows):
         shown.setdefault(figure.metric, figure)
     means = (make_metric_column(figure, rows) for figure in shown.values())
@@ -419,46 +356,6 @@ def _annotate_column(column: Column, figure: Figure, rows: Sequence[Row]) -> Col
         for row in rows
     )
     return replace(column, cells=[*map(str.__add__, column.cells, marks)])
-
-
-def _choose_table_kind(rows: Sequence[Row]) -> str:
-    """Returns the kind of table for these rows, such as "rounds" or "stream". A metric gets a
-    column if its `shown_in` names that kind."""
-    has_streams = any(map(cell_row.is_stream, rows))
-    results = [row for row in rows if figures.has_result(row)]
-    if figures.has_detection_only(rows):
-        return "detectors"
-    if has_streams and any("noticed" in row for row in rows):
-        return "members"
-    if any("maelstrom_valid" in row for row in rows):
-        return "maelstrom"
-    if figures.has_programs(rows):
-        return "program_stream" if has_streams else "programs"
-    if results and all(is_shown_in_ms(row) and "outdated" not in row for row in results):
-        return "stream_at_once" if has_streams else "at_once"
-    return "stream" if has_streams else "rounds"
-
-
-def _choose_figures(rows: Sequence[Row]) -> list[Figure]:
-    """Returns the metrics that get a column for these rows, each with its format."""
-    shown = list(shown_in(_choose_table_kind(rows)))
-    if figures.is_saturated(rows):  # the traffic only says how long the runs were
-        shown = [name for name in shown if name != "traffic"]
-        if any(row.get("topology") != "two_subnets" for row in rows):
-            shown += figures.BUSIEST.values()
-    if any("outdated" in row for row in rows):  # it says more than `different_states`
-        shown = [name for name in shown if name != "different_states"]
-    if all("rounds_to_agreement" in row for row in rows):  # it takes the place of these
-        shown = [name for name in shown if name not in ("rounds_to_half", "rounds_to_all")]
-    if any(figures.figure("false_convictions").mean(row).value > 0 for row in rows):
-        shown.append(figures.FALSE_RATE)
-    if figures.FALSE_RATE in shown and "false_convictions" not in shown:
-        shown.insert(shown.index(figures.FALSE_RATE), "false_convictions")
-    if any(figures.figure("pause_convictions").mean(row).value > 0 for row in rows):
-        shown.append("pause_convictions")
-    if (load := load_metric.choose_core_load(rows)) and load.metric == load_metric.CROSSINGS:
-        shown = [load.metric if name == figures.LOAD else name for name in shown]
-    return figures.columns(rows, shown)
 
 
 def _format_entries(figure: Figure, rows: Sequence[Row], narrow: bool) -> list[TableEntry]:

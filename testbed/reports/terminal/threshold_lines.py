@@ -12,15 +12,15 @@ from typing import Any, NamedTuple
 from testbed.analysis import metrics
 from testbed.analysis.metrics.registry import traits
 from testbed.analysis.queries.load import cost_period
+from testbed.evaluation.effects.axes import group_by
+from testbed.evaluation.rows import figures, row_settings
+from testbed.evaluation.rows.cell_row import Row
 from testbed.experiment.expect.bound import Bound, count_needed_runs
 from testbed.experiment.probes import recurring_timers
 from testbed.reports.terminal import text_tables
 from testbed.summary.answer import remark_lines
-from testbed.summary.effects.axes import group_by
-from testbed.summary.expect import claim_text
-from testbed.summary.expect.bound_claims import WORST_FIRST, BoundSummary, CellVerdict
-from testbed.summary.rows import figures, row_settings, wording
-from testbed.summary.rows.cell_row import Row
+from testbed.summary.verdicts import claim_text, wording
+from testbed.summary.verdicts.bound_claims import WORST_FIRST, BoundSummary, CellVerdict
 from testbed.verdicts.verdict import ALPHA, INCONCLUSIVE, NOT_RUN, REFUTED
 
 MAX_LINES = 8

@@ -13,8 +13,8 @@ from testbed.claims import registry
 from testbed.claims.limits import cases
 from testbed.claims.rules.three_levels import CLAIM as HIERARCHY
 from testbed.reports.terminal.main_results import describe_evidence, describe_network
-from testbed.summary.answer import standing_lines
-from testbed.summary.rows import wording
+from testbed.spelling import MAX_NAMED
+from testbed.summary.verdicts import standing_lines, wording
 from testbed.verdicts import claim_evidence, claim_standing, relation
 from testbed.verdicts.claim import ALL
 from testbed.verdicts.claim_standing import Standing
@@ -58,7 +58,7 @@ def list_every_claim(verdicts: Sequence[Verdict]) -> list[ScreenLine]:
     passed = [each for each in standings if each.held and not each.failed]
     modelled = _select_modelled(passed)
     in_part = [each for each in passed if not each.holds]
-    is_short = len(standings) <= wording.NAMED
+    is_short = len(standings) <= MAX_NAMED
     lines: list[ScreenLine] = []
     for evidence, where in _HEADINGS.items():
         held = [s for s in passed if s.holds and claim_evidence.name_evidence(s) == evidence]

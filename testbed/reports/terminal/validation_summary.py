@@ -15,10 +15,10 @@ from testbed.claims import registry
 from testbed.claims.limits import cases
 from testbed.experiment import plugin_index
 from testbed.reports.terminal.main_results import MainResults, tabulate_main_results
-from testbed.spelling import join_words
-from testbed.summary.answer import changed_settings, standing_lines
-from testbed.summary.rows import wording
-from testbed.summary.rows.limit_results import LimitResults, summarize_limits
+from testbed.spelling import MAX_NAMED, join_or_count, join_words
+from testbed.summary.conditions import changed_settings
+from testbed.summary.verdicts import standing_lines, wording
+from testbed.summary.verdicts.limit_results import LimitResults, summarize_limits
 from testbed.verdicts import claim_evidence, claim_standing, relation
 from testbed.verdicts.claim_standing import Standing
 from testbed.verdicts.verdict import Verdict
@@ -91,13 +91,13 @@ def count_relations(summary: Summary) -> str:
     """Returns how many claims have each relation to the lecture: "4 as stated and 2 corrected"."""
     counts = Counter(each.kind for each in summary.relations.values())
     kinds = [f"{counts[kind]} {kind}" for kind in relation.KINDS if counts[kind]]
-    return wording.join_or_count(kinds) if kinds else ""
+    return join_or_count(kinds) if kinds else ""
 
 
 def _make_headline(standings: Sequence[Standing], table: MainResults) -> str:
     if not standings:
         return "No claim was tested."
-    if len(standings) <= wording.NAMED or any(each.own for each in standings):
+    if len(standings) <= MAX_NAMED or any(each.own for each in standings):
         return wording.summarize_claims([row for each in standings for row in each.rows])
     if clauses := _name_failures(standings):
         return f"{'; '.join(clauses)}."
@@ -147,7 +147,7 @@ def _describe_scope(standings: Sequence[Standing], manifest: Mapping[str, Any]) 
     untested = [each for each in standings if not (each.holds or each.failed)]
     helped = [each for each in untested if each.claim and postponed & {*each.claim.experiments}]
     option = "without --quick" if manifest.get("variant") == "quick" else "with --full"
-    if len(standings) <= wording.NAMED:
+    if len(standings) <= MAX_NAMED:
         if helped:
             yield f"A validation {option} runs the missing experiments for {_join_ids(helped)}."
         return

@@ -16,16 +16,16 @@ from pathlib import Path
 from typing import NamedTuple
 
 from testbed.errors import UsageError
+from testbed.evaluation.effects.axes import group_by
+from testbed.evaluation.expect import remedy_commands
+from testbed.evaluation.rows.row_settings import capitalize
 from testbed.records import run_directory
-from testbed.reports.terminal import remedy_commands, threshold_lines
+from testbed.reports.terminal import threshold_lines
 from testbed.reports.terminal.console import Terminal
 from testbed.reports.terminal.threshold_lines import VerdictLine
 from testbed.summary.answer.assembly import Answer, make_sentences
-from testbed.summary.effects.axes import group_by
-from testbed.summary.expect.claim_text import describe_claim
-from testbed.summary.expect.growth_claims import describe_test
-from testbed.summary.rows import wording
-from testbed.summary.rows.row_settings import capitalize
+from testbed.summary.verdicts import wording
+from testbed.summary.verdicts.claim_text import describe_claim, describe_growth_test
 from testbed.verdicts.verdict import REFUTED, Verdict
 
 _STYLES = {"refuted": "red", "open": "yellow", "holds": "green"}
@@ -55,7 +55,7 @@ def make_blocks(
             capitalize(describe_claim(alike[0])),
             [*map(_make_line, alike)],
             [*dict.fromkeys(each.remedy for each in alike if each.remedy)],
-            make_sentences(sorted({*map(describe_test, alike)} - {""})) if details else (),
+            make_sentences(sorted({*map(describe_growth_test, alike)} - {""})) if details else (),
         )
         for alike in group_by(answer.laws, describe_claim)
     ]

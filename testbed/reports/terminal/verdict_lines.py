@@ -7,8 +7,8 @@ from testbed import spelling
 from testbed.claims import registry
 from testbed.records.fidelity.remedies import read_problem
 from testbed.reports.terminal.validation_screen import ScreenLine
-from testbed.summary.answer import standing_lines
-from testbed.summary.rows import wording
+from testbed.spelling import join_or_count
+from testbed.summary.verdicts import standing_lines, wording
 from testbed.verdicts import claim_standing
 from testbed.verdicts.claim_standing import Standing
 from testbed.verdicts.verdict import BOUND, Verdict
@@ -92,7 +92,7 @@ def _summarize_standings(standings: Sequence[Standing]) -> str:
         if ids := [each.id for each in standings if each.word == one and not each.own]:
             words = several if len(ids) > 1 else claim_standing.LABELS.get(one, one)
             names = [claim + titles.pop(claim, "") for claim in ids]
-            clauses.append(f"{wording.join_or_count(names)} {words.replace('still ', '')}")
+            clauses.append(f"{join_or_count(names)} {words.replace('still ', '')}")
     clauses += (
         claim_standing.describe_standing(each) + titles.pop(each.id, "")
         for each in standings

@@ -19,6 +19,7 @@ from testbed import spelling
 from testbed.analysis.metrics.registry import restate, traits
 from testbed.analysis.queries.cell_conditions import Conditions, read_conditions
 from testbed.errors import UsageError
+from testbed.evaluation.stored import stored_claims
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.expect import claim_parser, fitted_defaults
 from testbed.experiment.expect.bound import Bound, format_expect_argument, to_fields
@@ -26,7 +27,6 @@ from testbed.experiment.expect.formulas import FormulaError
 from testbed.experiment.probes import protocol_traits
 from testbed.records import origin, result_names
 from testbed.records.tables import RunTables
-from testbed.reports import stored_claims
 from testbed.runner.claim_checks import check_claims
 from testbed.verdicts.bounds.flaws import Flaw
 from topologies.formats import manifest_json

@@ -14,7 +14,7 @@ from testbed.experiment import Experiment
 from testbed.experiment.sources import FOLDER, PLACEHOLDER, Sources
 from testbed.records import atomic_files, unfinished
 from testbed.records.repeat_command import format_repeat_command
-from testbed.summary.answer.long_note import LongNote
+from testbed.summary.long_note import LongNote
 
 Arguments = Mapping[str, Any]
 """`name`, `variant`, `protocols`, `settings`, `repeats` and perhaps `metrics` and `expect`, as

@@ -12,16 +12,17 @@ from typing import Any
 
 from testbed import claims, spelling
 from testbed.claims.rules.real_time import is_real_time_copy
+from testbed.evaluation.effects import chosen_metrics
+from testbed.evaluation.stored import stored_claims, sweep_trials
+from testbed.evaluation.stored.run_verdicts import read_built_in_verdicts
 from testbed.records import run_directory, schema_checks
 from testbed.records.tables import RunTables
-from testbed.reports import stored_claims, stored_rows, sweep_trials
+from testbed.reports import stored_rows
 from testbed.reports.terminal.outcome import Outcome
-from testbed.reports.terminal.run_verdicts import read_built_in_verdicts
 from testbed.runner import finish
 from testbed.runner.notes import list_notes
 from testbed.runner.stored import later_claims
-from testbed.summary.effects import chosen_metrics
-from testbed.summary.rows import wording
+from testbed.summary.verdicts import wording
 from testbed.verdicts.upgrade import read_stored_verdicts
 from testbed.verdicts.verdict import BOUND
 lazy from testbed.runner.sweep import Sweep

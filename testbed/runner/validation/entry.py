@@ -17,6 +17,7 @@ from testbed.analysis.queries.same_records import TWINS_SKIP
 from testbed.claims.limits import remedies
 from testbed.claims.rules import three_levels
 from testbed.errors import warn_plugin_failed
+from testbed.evaluation.rows import cell_summary, row_settings
 from testbed.experiment.plan import virtual_time
 from testbed.progress import Progress
 from testbed.records import analysis_cache, inner_runs, provenance, run_directory
@@ -41,7 +42,6 @@ from testbed.runner.validation.resumption import NAME, ResumeLog
 from testbed.runner.workers import work_queue
 from testbed.runner.workers.process_pool import Workers
 from testbed.runner.workers.work_queue import Task, WorkQueue
-from testbed.summary.rows import cell_summary, row_settings
 from testbed.verdicts import user_protocols
 from topologies.file_reader_hook import use_seed
 

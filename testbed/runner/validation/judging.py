@@ -23,7 +23,7 @@ from testbed.runner.validation import clocks
 from testbed.runner.validation.plans import Plan
 from testbed.runner.workers import background
 from testbed.runner.workers.work_queue import WorkQueue
-from testbed.summary.answer import standing_lines
+from testbed.summary.verdicts import standing_lines
 from testbed.verdicts import claim_standing
 from testbed.verdicts.claim import Claim
 from testbed.verdicts.verdict import ALPHA, INCONCLUSIVE, REFUTED, Finding, Verdict

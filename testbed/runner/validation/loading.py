@@ -21,7 +21,7 @@ from testbed.experiment.programs import catalog as programs
 from testbed.experiment.settings import Grid
 from testbed.runner import simulation
 from testbed.runner.validation import clocks, missing_sizes
-from testbed.summary.answer.hierarchy_line import describe_hierarchies
+from testbed.summary.conditions.hierarchy_line import describe_hierarchies
 from testbed.verdicts.claim import Claim
 from topologies.file_reader_hook import OTHER_DRAWS
 

@@ -12,7 +12,7 @@ from testbed.errors import Notice, UsageError
 from testbed.experiment import Cell, Experiment, defaults, experiment_file
 from testbed.experiment.experiment_file import BySize, Document
 from testbed.experiment.programs import catalog as programs
-from testbed.summary.answer.standing_lines import format_sizes_setting
+from testbed.summary.verdicts.standing_lines import format_sizes_setting
 from testbed.verdicts.claim import Claim
 from testbed.verdicts.rules import LEAST_SIZES, LEAST_SPAN
 from testbed.verdicts.size_series import extend_sizes

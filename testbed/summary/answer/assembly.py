@@ -11,34 +11,34 @@ from operator import itemgetter
 from typing import Any
 
 from testbed.analysis.queries import missed_hosts
-from testbed.summary.answer import remark_lines, sample_line
-from testbed.summary.effects import (
+from testbed.evaluation.effects import (
     baseline_choice,
     cheapest_cell,
     chosen_metrics,
     comparability,
     compared_measures,
     contrasts,
+    row_results,
+)
+from testbed.evaluation.effects.axes import RIVALS, Grid, TableCell, describe_axis_values
+from testbed.evaluation.effects.comparability import Mismatch
+from testbed.evaluation.effects.compared_measures import CHANCE, COVERAGE
+from testbed.evaluation.effects.contrasts import CellComparison, Gaps, MeasureEffect, Table
+from testbed.evaluation.expect import user_claims
+from testbed.evaluation.rows import cell_row, cell_summary, figures, run_kinds
+from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.rows.figures import healthy
+from testbed.evaluation.rows.row_settings import capitalize
+from testbed.spelling import MAX_NAMED, join_or_count
+from testbed.summary.answer import (
+    effect_words,
+    metric_lines,
+    remark_lines,
     result_words,
-    shifted_times,
+    sample_line,
 )
-from testbed.summary.effects.axes import RIVALS, Grid, TableCell, describe_axis_values
-from testbed.summary.effects.comparability import Mismatch
-from testbed.summary.effects.compared_measures import CHANCE, COVERAGE
-from testbed.summary.effects.contrasts import CellComparison, Gaps, MeasureEffect, Table
-from testbed.summary.expect import bound_claims, growth_claims, user_claims
-from testbed.summary.rows import cell_row, cell_summary, figures, load_metric, run_kinds, wording
-from testbed.summary.rows.caveat import (
-    GAPS,
-    PARENTHESES,
-    PARTIAL_COSTS,
-    Caveat,
-    Place,
-    select_by_place,
-)
-from testbed.summary.rows.cell_row import Row
-from testbed.summary.rows.figures import healthy
-from testbed.summary.rows.row_settings import capitalize
+from testbed.summary.caveat import GAPS, PARENTHESES, PARTIAL_COSTS, Caveat, Place, select_by_place
+from testbed.summary.verdicts import bound_claims, claim_text, wording
 from testbed.verdicts.verdict import REFUTED, Verdict
 
 _FEW_RUNS = 5
@@ -87,9 +87,13 @@ class Answer:
         return " ".join([*usual, *(each for each in self._list_sentences() if each not in usual)])
 
     def _list_sentences(self) -> list[str]:
-        lines = (line.sentence for table in self.tables for line in table.main_lines)
-        more = (table.more for table in self.tables)
-        laws = make_sentences(growth_claims.summarize_verdicts(self.laws))
+        lines = (
+            effect_words.describe_comparison(line)
+            for table in self.tables
+            for line in table.main_lines
+        )
+        more = (effect_words.describe_omitted_lines(table) for table in self.tables)
+        laws = make_sentences(claim_text.summarize_verdicts(self.laws))
         return [*laws, *self.statements, *make_sentences([*lines, *more]), *self.caveats]
 
     @property
@@ -130,15 +134,20 @@ class Answer:
     def title(self) -> str:
         """The text at the top of a page."""
         opening = " ".join(
-            [*make_sentences(growth_claims.summarize_verdicts(self.laws)), self.opening]
+            [*make_sentences(claim_text.summarize_verdicts(self.laws)), self.opening]
         ).strip()
-        return opening or capitalize(contrasts.describe_axes(self.tables))
+        return opening or capitalize(effect_words.describe_axes(self.tables))
 
     @property
     def effects(self) -> list[dict[str, Any]]:
         """A record for each measure of each comparison. Metrics that the user chose only add
         records, which may have another baseline."""
-        own = [each for table in self.tables for line in table.lines for each in line.records()]
+        own = [
+            each
+            for table in self.tables
+            for line in table.lines
+            for each in effect_words.list_records(line)
+        ]
         key = itemgetter("metric", "measure", "setting", "name", "comparison", "conditions")
         usual = self._usual_answer.effects if self.usual else []
         stated = {*map(key, usual)}
@@ -215,12 +224,10 @@ class _Writer:
 
     def __init__(self, rows: Sequence[Row], swept: Sequence[str] = (), kind: str = "") -> None:
         self.rows, self.swept = rows, swept
-        self.grid, self.shown = Grid(rows, swept), result_words.choose_figures(rows)
+        self.grid, self.shown = Grid(rows, swept), row_results.choose_figures(rows)
         with_result = [cell for cell in self.grid.cells if figures.has_result(cell.row)]
-        self.cells = [
-            cell for cell in with_result if result_words.has_figures(cell.row, self.shown)
-        ]
-        self.failed = [cell for cell in self.cells if result_words.has_failed(cell.row, self.shown)]
+        self.cells = [cell for cell in with_result if row_results.has_figures(cell.row, self.shown)]
+        self.failed = [cell for cell in self.cells if row_results.has_failed(cell.row, self.shown)]
         self.failed.sort(key=lambda cell: self.shown.share(cell.row))
         results, has_misses = [cell.row for cell in with_result], bool(self.failed)
         self.usual_measures = compared_measures.choose_measures(
@@ -247,7 +254,7 @@ class _Writer:
 
     def _count_missing_measures(self, cell: TableCell) -> int:
         """Counts the measures in which a cell cannot be tested: all of them if it missed hosts."""
-        has_failed = result_words.has_failed(cell.row, self.shown)
+        has_failed = row_results.has_failed(cell.row, self.shown)
         return sum(has_failed or not measure.applies(cell.row) for measure in self.measures)
 
     def compare(
@@ -317,7 +324,7 @@ class _Writer:
             text = self._describe_protocols_and_sizes()
             results, below = [text], [text]
         if len(self.rows) == 1:
-            results += chosen_metrics.describe_means(self.rows[0], self.measures)
+            results += metric_lines.describe_means(self.rows[0], self.measures)
         return results, below
 
     def _make_statements(
@@ -383,9 +390,7 @@ class _Writer:
         )
 
     def _describe_protocols_and_sizes(self) -> str:
-        protocols = wording.join_or_count(
-            [*dict.fromkeys(r["protocol"] for r in self.rows)], "protocols"
-        )
+        protocols = join_or_count([*dict.fromkeys(r["protocol"] for r in self.rows)], "protocols")
         sizes = figures.span([row["nodes"] for row in self.rows])
         result = result_words.describe_uncompared(self.rows, self.shown)
         return f"{protocols} ran with {sizes} hosts{result}"
@@ -408,7 +413,7 @@ class _Writer:
         `otherwise` if they have no short name."""
         axes = self.grid.numeric
         is_series = self.grid.varied == axes and len({r["protocol"] for r in self.rows}) == 1
-        if is_series and len(axes) == 1 and len(cells) <= 2 * wording.NAMED:
+        if is_series and len(axes) == 1 and len(cells) <= 2 * MAX_NAMED:
             ordered = sorted(cells, key=lambda cell: cell.position(axes[0]))
             return f"runs {describe_axis_values(axes[0], ordered, ', ')}"
         if len(cells) > 2:
@@ -417,7 +422,7 @@ class _Writer:
             _join_nonempty(self.grid.names([c])[0], self._describe_conditions([c]) if axes else "")
             for c in cells
         )
-        return wording.join_or_count([*names])
+        return join_or_count([*names])
 
     # Missed hosts
 
@@ -507,13 +512,15 @@ class _Writer:
         effects = [effect for line in lines for effect in line.effects]
         if any(each.measure.figure.metric == "traffic_to_last" for each in effects):
             yield from map(Caveat, self._describe_totals())
-        yield from chosen_metrics.describe_missing(self.rows, self.measures)
-        yield from shifted_times.list_warnings(self.rows, [each.figure for each in self.measures])
+        yield from metric_lines.describe_missing(self.rows, self.measures)
+        yield from metric_lines.list_time_warnings(
+            self.rows, [each.figure for each in self.measures]
+        )
         yield from map(Caveat, _explain_missing_tests(lines))
         if any(measure.kind == compared_measures.LOAD for measure in self.measures):
             yield from (
                 Caveat(text, compared_measures.LOAD)
-                for text in load_metric.explain_busiest_router(self.rows)
+                for text in metric_lines.explain_busiest_router(self.rows)
             )
         if not self.failed:
             yield from remark_lines.describe_causes(self.rows, self.swept)
@@ -549,8 +556,8 @@ class _Writer:
             if idle:
                 rows = [row for row in judged if row["protocol"] in idle]
                 load = result_words.describe_no_load(topic, rows)
-                yield f"{wording.join_or_count(idle, 'protocols')} {load}"
-        elif rows := [row for row in judged if not result_words.has_figures(row, self.shown)]:
+                yield f"{join_or_count(idle, 'protocols')} {load}"
+        elif rows := [row for row in judged if not row_results.has_figures(row, self.shown)]:
             cells = [cell for cell in self.grid.cells if cell.row in rows]
             which = self._name_cells(cells, f"{len(rows)} of {len(self.rows)} cells")
             reason = "too few runs have a result"
@@ -630,7 +637,7 @@ def _name_total_and_partial_counts(rows: Sequence[Row]) -> tuple[str, str]:
         if len(sides) == len({*names}):
             whole = [name for name, is_partial in sides if not is_partial]
             partial = [name for name, is_partial in sides if is_partial]
-            return wording.join_or_count(whole, noun), wording.join_or_count(partial, noun)
+            return join_or_count(whole, noun), join_or_count(partial, noun)
     return "some cells", "others"
 
 

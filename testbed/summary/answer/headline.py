@@ -9,9 +9,9 @@ main comparison of the effects is a sentence in one fixed wording:
 
 from collections.abc import Sequence
 
+from testbed.evaluation.effects import contrasts
+from testbed.evaluation.rows.cell_row import Row
 from testbed.summary.answer import assembly
-from testbed.summary.effects import contrasts
-from testbed.summary.rows.cell_row import Row
 from testbed.verdicts.verdict import Verdict
 
 

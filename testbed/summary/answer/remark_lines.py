@@ -6,16 +6,17 @@ from operator import itemgetter
 from typing import Any
 
 from testbed.analysis.queries.load import added_load
+from testbed.evaluation.effects import comparability, row_results, varied
+from testbed.evaluation.effects.compared_measures import COVERAGE, TIME
+from testbed.evaluation.rows import cell_row, equal_terms, figures
+from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.rows.figures import Figures, healthy
 from testbed.experiment.faults.kinds import KINDS
 from testbed.experiment.probes import recurring_timers
 from testbed.experiment.probes.steady_state import LONG_RUN_ROUNDS
-from testbed.spelling import join_words
-from testbed.summary.effects import comparability, result_words, varied
-from testbed.summary.effects.compared_measures import COVERAGE, TIME
-from testbed.summary.rows import cell_row, equal_terms, figures, wording
-from testbed.summary.rows.caveat import GAPS, MISSING_LOADS, ROUND_LENGTH, Caveat, Place
-from testbed.summary.rows.cell_row import Row
-from testbed.summary.rows.figures import Figures, healthy
+from testbed.spelling import MAX_NAMED, join_or_count, join_words
+from testbed.summary.answer import metric_lines, result_words
+from testbed.summary.caveat import GAPS, MISSING_LOADS, ROUND_LENGTH, Caveat, Place
 
 _MS_PER_S = 1e3
 _USUAL_LATE_MS, _LATE_SHARE = 10, 0.02
@@ -136,7 +137,7 @@ def describe_runs(rows: Sequence[Row], shown: Figures, kind: str = "") -> Iterat
     silent = [row["protocol"] for row in rows if cell_row.is_detector(row) and row["messages"]]
     for name in dict.fromkeys(silent):
         yield f"{name} reported no delivery, so it counts only as a failure detector"
-    is_described = len(rows) == 1 and result_words.has_figures(rows[0], shown)
+    is_described = len(rows) == 1 and row_results.has_figures(rows[0], shown)
     if is_described and (shown.is_whole(rows[0]) or figures.is_saturated(rows)):
         yield from (f"{kind}, {text}" if kind else text for text in _name_busiest(rows[0]))
     yield from describe_interval_omissions(rows)
@@ -170,7 +171,7 @@ def describe_interval_omissions(rows: Sequence[Row], *, with_remedy: bool = True
             if key == "slow_timers" and (slowest := find_slowest_timer(own)):
                 names = [*dict.fromkeys(row["protocol"] for row in own)]
                 if cells and sum(row["protocol"] in names for row in rows) == len(own):
-                    cells = f" of {wording.join_or_count(names, 'protocols')}"
+                    cells = f" of {join_or_count(names, 'protocols')}"
                 text, remedy = recurring_timers.describe_bias(slowest, cells)
             yield f"{text}; {remedy}" if with_remedy and remedy else text
 
@@ -232,9 +233,9 @@ def _describe_removed_hosts(rows: Sequence[Row], shown: Figures, *, with_missed:
             parts.append(f"{count} {predicate}")
     mean = " on average" if figures.vary(states, rows) else ""
     hosts = figures.span(sizes, max(sizes))
-    text = f"of the {hosts} hosts,{mean} {wording.join_or_count(parts)} at the end"
+    text = f"of the {hosts} hosts,{mean} {join_or_count(parts)} at the end"
     # The sentence on a single cell that missed hosts has the same counts.
-    is_described = len(rows) == 1 and result_words.has_figures(rows[0], shown)
+    is_described = len(rows) == 1 and row_results.has_figures(rows[0], shown)
     is_stated = is_described and shown.topic is figures.SINGLE and not shown.is_whole(rows[0])
     return Caveat(text, COVERAGE, TIME, otherwise=Place.HEADLINE if is_stated else Place.LINE)
 
@@ -328,8 +329,8 @@ def _describe_common_settings(
     share, and all rows that fit it."""
     some = [*dict.fromkeys(names[place] for place in places)]
     words, cells, first = "", rows, rows[places[0]]
-    if len(some) < min(len(set(names)), wording.NAMED):
-        words = f" of {wording.join_or_count(some)}"
+    if len(some) < min(len(set(names)), MAX_NAMED):
+        words = f" of {join_or_count(some)}"
         cells = [row for name, row in zip(names, rows, strict=True) if name in some]
     for key in ("nodes", "loss_ratio"):
         if len({row[key] for row in rows}) > 1 and all(rows[p][key] == first[key] for p in places):
@@ -341,7 +342,7 @@ def _describe_common_settings(
 def _describe_program_counts(rows: Sequence[Row], names: Sequence[str]) -> Iterator[str]:
     """Yields caveats on programs whose load is not measurable, or was cut short although every host
     was reached."""
-    for text in equal_terms.explain_unmeasurable_loads(rows):
+    for text in metric_lines.explain_unmeasurable_loads(rows):
         yield Caveat(text, MISSING_LOADS, otherwise=Place.LINE)
     cut = [
         row["runs_cut_short"]
@@ -369,9 +370,7 @@ def describe_false_convictions(rows: Sequence[Row]) -> Iterator[str]:
     figure = figures.figure("false_convictions")
     detectors = [row for row in rows if figure.metric in row]
     if any(means := [figure.mean(row).value for row in detectors]):
-        names = wording.join_or_count(
-            [*dict.fromkeys(row["protocol"] for row in detectors)], "protocols"
-        )
+        names = join_or_count([*dict.fromkeys(row["protocol"] for row in detectors)], "protocols")
         yield f"the hosts of {names} made a mean of {figure.say(figures.span(means))}"
 
 

@@ -2,12 +2,12 @@
 
 from collections.abc import Sequence
 
-from testbed.spelling import join_words
+from testbed.evaluation.effects import chosen_metrics
+from testbed.evaluation.effects.axes import Grid, TableCell
+from testbed.evaluation.rows import figures, percentile_entries, row_settings
+from testbed.evaluation.rows.cell_row import Row
+from testbed.spelling import join_or_count, join_words
 from testbed.summary.answer import remark_lines
-from testbed.summary.effects import chosen_metrics
-from testbed.summary.effects.axes import Grid, TableCell
-from testbed.summary.rows import figures, percentile_entries, row_settings, wording
-from testbed.summary.rows.cell_row import Row
 
 _SIMULATED, _ON_HOSTS = "simulated", "on emulated hosts"
 
@@ -54,5 +54,5 @@ def _describe_fan_out(rows: Sequence[Row], *, is_named: bool) -> str:
     values = {row_settings.format_value(row["fan_out"]) for row in own}
     if len(values) != 1 or is_named:
         return ""
-    protocols = wording.join_or_count([*dict.fromkeys(row["protocol"] for row in own)], "protocols")
+    protocols = join_or_count([*dict.fromkeys(row["protocol"] for row in own)], "protocols")
     return f"fan-out {values.pop()}{f' for {protocols}' if len(own) < len(rows) else ''}"

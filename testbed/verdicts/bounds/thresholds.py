@@ -6,7 +6,7 @@ interval of a proportion, for each protocol, size and set of conditions. A run w
 left out, and a note counts it. Each bound is a question of its own, with the error
 rate `ALPHA`. A bound on the load of a router or link is about the mean, as is a bound with `mean`;
 `means` tests these, except for loads per round or second.
-`summary/expect/user_claims.py` judges laws of growth and comparisons.
+`evaluation/expect/user_claims.py` judges laws of growth and comparisons.
 """
 
 import math

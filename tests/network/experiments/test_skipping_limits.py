@@ -7,12 +7,12 @@ import pytest
 import testbed
 from testbed import experiment
 from testbed.analysis.queries.load import backlog
+from testbed.evaluation.rows import cell_summary
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.tables import COLUMNS
 from testbed.reports.terminal import clock_lines
 from testbed.runner import emulation, simulation
-from testbed.summary.rows import cell_summary
 
 pytestmark = [pytest.mark.network, pytest.mark.in_lab, pytest.mark.long]
 

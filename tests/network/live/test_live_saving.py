@@ -28,7 +28,7 @@ from testbed.errors import Notice, UsageError
 from testbed.live import session
 from testbed.live.saving import pending_result
 from testbed.records.checkpoints import Checkpoints
-from testbed.summary.rows import wording
+from testbed.summary.verdicts import wording
 from tests.network.dead_links import make_prompt
 from tests.network.live.test_live import ROUND_S
 from tests.network.live.test_shell import piped

@@ -15,8 +15,8 @@ from testbed import errors
 from testbed.analysis import metrics
 from testbed.emulator.kernel import namespaces
 from testbed.errors import Notice
+from testbed.evaluation.rows import cell_summary
 from testbed.reports.terminal import text_tables
-from testbed.summary.rows import cell_summary
 from tests import packages
 from tests.lateness import Late, assert_healthy
 from tests.network.programs.test_programs import EXPERIMENT, play, short_idle_times  # noqa: F401

@@ -9,8 +9,8 @@ import pytest
 
 import testbed
 from testbed.analysis import metrics
+from testbed.evaluation.rows import cell_summary
 from testbed.runner.emulation.dissemination import Dissemination
-from testbed.summary.rows import cell_summary
 from tests.lateness import assert_healthy
 from tests.network.programs.test_programs import play
 from tests.unit.testbed.summary.answer.test_headline import with_remarks

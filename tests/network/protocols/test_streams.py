@@ -9,12 +9,12 @@ import pytest
 from agents import registry
 from testbed import experiment
 from testbed.analysis import metrics
+from testbed.evaluation.rows import cell_summary
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner import simulation
 from testbed.runner.emulation import emulate
-from testbed.summary.rows import cell_summary
 from tests.lateness import assert_in_time
 
 pytestmark = [pytest.mark.long, pytest.mark.network, pytest.mark.in_lab]

@@ -26,12 +26,12 @@ from testbed.analysis.queries import notes
 from testbed.analysis.theory import chain
 from testbed.claims.rules import target_check
 from testbed.errors import PluginWarning
+from testbed.evaluation.rows import cell_summary
 from testbed.experiment.programs.note_names import MEMORY, PROCESSOR, TRANSIT
 from testbed.records.tables import RunTables
 from testbed.reports import plots
 from testbed.reports.terminal import effects_table
 from testbed.summary.answer import assembly
-from testbed.summary.rows import cell_summary
 from testbed.verdicts.claim import Claim
 from testbed.verdicts.selection import CONDITIONS
 from testbed.verdicts.verdict import INCONCLUSIVE, NOT_RUN, REFUTED, SUPPORTED

@@ -4,10 +4,10 @@ Interactive sessions have such results. Each metric is drawn from the cells of o
 from collections.abc import Sequence
 from dataclasses import replace
 
+from testbed.evaluation.rows import run_kinds
 from testbed.reports.plots.general import layout
 from testbed.reports.plots.general.cells import PlotCell
 from testbed.reports.plots.view import View
-from testbed.summary.rows import run_kinds
 
 _KIND_SETTINGS = frozenset({"kind", "sources", "messages"})
 """The settings by which the kinds of run differ."""

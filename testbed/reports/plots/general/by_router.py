@@ -7,12 +7,12 @@ from typing import Any
 
 from testbed.analysis.queries.load import independent_runs, loads, router_groups
 from testbed.errors import UsageError
+from testbed.evaluation.rows import cell_row, cell_summary, figures, intervals
 from testbed.records.tables import RunTables
 from testbed.reports.plots.general.cells import PlotCell, cells_of
 from testbed.reports.plots.general.layout import MAX_LINES
 from testbed.reports.plots.view import View
 from testbed.spelling import spell_option
-from testbed.summary.rows import cell_row, cell_summary, figures, intervals
 from topologies.model.link_levels import group_routers_by_level
 
 # The metrics of a router: packets per round, bytes per round, and packets per multicast.

@@ -17,6 +17,7 @@ from matplotlib.lines import Line2D
 
 from testbed.analysis.stats import growth_classes
 from testbed.analysis.stats.estimates import Estimate
+from testbed.evaluation.rows import cell_row, equal_terms, row_settings
 from testbed.records.tables import RunTables
 from testbed.reports.plots.general import drawing, marks, points, pooling, predictions, scales
 from testbed.reports.plots.general.cells import (
@@ -30,7 +31,6 @@ from testbed.reports.plots.general.layout import Layout, find_varied_settings
 from testbed.reports.plots.style import text_fitting, theme
 from testbed.reports.plots.style.renaming import rename
 from testbed.reports.plots.view import View
-from testbed.summary.rows import cell_row, equal_terms, row_settings
 from testbed.verdicts.selection import Arm
 
 SERIES = "series"

@@ -18,12 +18,12 @@ from testbed.analysis import metrics
 from testbed.analysis.queries import subnet_arrivals
 from testbed.analysis.queries.load import independent_runs
 from testbed.errors import UsageError
+from testbed.evaluation.rows import cell_row, cell_summary, figures, intervals
 from testbed.records.tables import RunTables
 from testbed.reports.plots.general import censoring, labels, layout
 from testbed.reports.plots.general.cells import SUBNET, PlotCell, cells_of
 from testbed.reports.plots.view import View
 from testbed.spelling import join_words, spell_option
-from testbed.summary.rows import cell_row, cell_summary, figures, intervals
 from topologies.graph import Graph
 
 LOCAL, REMOTE, SEVERAL = "source in the same subnet", "source in another subnet", "several sources"

@@ -11,10 +11,10 @@ from weakref import WeakKeyDictionary
 from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.evaluation.rows import cell_summary, fault_names, long_values, optional_parameters
+from testbed.evaluation.rows.cell_row import Row
 from testbed.records.tables import RunTables
 from testbed.reports.plots.general import censoring, verdicts
-from testbed.summary.rows import cell_summary, fault_line, long_values, optional_parameters
-from testbed.summary.rows.cell_row import Row
 from testbed.verdicts import user_protocols
 from topologies.graph import GraphError
 from topologies.links.impairments import parse
@@ -121,7 +121,7 @@ def make_cells(tables: RunTables, rows: Sequence[Row]) -> list[PlotCell]:
         bounds = censoring.compute_lower_bounds(row, runs[is_valid_run])
         settings = {name.replace(" ", "."): value for name, value in conditions.settings.items()}
         if conditions.is_live:
-            settings["faults"] = fault_line.name_live_faults(conditions)
+            settings["faults"] = fault_names.name_live_faults(conditions)
         cells.append(
             PlotCell(
                 conditions,

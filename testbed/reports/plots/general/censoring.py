@@ -13,8 +13,8 @@ import pandas as pd
 
 from testbed.analysis.metrics.registry import traits
 from testbed.analysis.queries import outcomes
-from testbed.summary.rows import cell_row, equal_terms, figures
-from testbed.summary.rows.cell_row import Row
+from testbed.evaluation.rows import cell_row, equal_terms, figures
+from testbed.evaluation.rows.cell_row import Row
 from testbed.verdicts.bounds.censoring import count_from_start
 
 _REPORTED_SHARES = {"seconds_to_last_notice": "noticed", "seconds_to_pause_notice": "pause_noticed"}

@@ -12,13 +12,13 @@ import numpy as np
 from matplotlib.lines import Line2D
 
 from testbed.analysis.stats import growth_tests
+from testbed.evaluation.rows import figures
 from testbed.reports.plots.general.cells import PlotCell, group_cells
 from testbed.reports.plots.general.layout import Layout
 from testbed.reports.plots.general.marks import Style
 from testbed.reports.plots.style import theme
 from testbed.reports.plots.style.renaming import rename
 from testbed.reports.plots.view import INK
-from testbed.summary.rows import figures
 
 FOOTNOTE = "Pale lines: the claimed growth rate, fitted without the largest size."
 _DASHES = ((0, (1, 0.7)), (0, (2.5, 1)), (0, (3, 0.7, 1, 0.7)))

@@ -7,8 +7,8 @@ plot. The same applies to the times to reach different percentages of the hosts.
 
 from collections.abc import Sequence
 
+from testbed.evaluation.rows import cell_row, equal_terms
 from testbed.reports.plots.general.cells import PlotCell
-from testbed.summary.rows import cell_row, equal_terms
 
 STOPPED, SENDING = "total: stopped sending", "partial: still sending"
 """The titles of the panels."""

@@ -16,6 +16,10 @@ from matplotlib.lines import Line2D
 
 from testbed.analysis import metrics
 from testbed.errors import UsageError
+from testbed.evaluation.effects.comparability import Mismatch, find_mismatches
+from testbed.evaluation.rows import equal_terms, figures, load_metric, percentile_entries
+from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.rows.row_settings import capitalize
 from testbed.experiment.expect.bound import Bound
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.reports.plots import plotted_values
@@ -49,10 +53,6 @@ from testbed.reports.plots.style.renaming import rename
 from testbed.reports.plots.view import INK, View
 from testbed.spelling import join_words, spell_option
 from testbed.summary.answer import remark_lines
-from testbed.summary.effects.comparability import Mismatch, find_mismatches
-from testbed.summary.rows import equal_terms, figures, load_metric, percentile_entries
-from testbed.summary.rows.cell_row import Row
-from testbed.summary.rows.row_settings import capitalize
 
 MAX_PANELS_PER_ROW = {"": 4, "page": 4, "column": 1}
 """The maximum number of panels side by side, for the screen ("") and for each paper size."""

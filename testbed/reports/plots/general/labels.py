@@ -10,6 +10,14 @@ from typing import Any
 from agents.options import describe
 from testbed.analysis import metrics
 from testbed.analysis.metrics.registry import display, traits
+from testbed.evaluation.rows import (
+    cell_row,
+    equal_terms,
+    figures,
+    load_metric,
+    row_settings,
+    run_kinds,
+)
 from testbed.experiment.settings import Grid, RunSettings
 from testbed.reports.plots.general.cells import (
     REPETITION,
@@ -29,14 +37,7 @@ from testbed.reports.plots.general.verdicts import Claim
 from testbed.reports.plots.style import captions
 from testbed.reports.plots.style.renaming import rename
 from testbed.spelling import join_words
-from testbed.summary.rows import (
-    cell_row,
-    equal_terms,
-    figures,
-    load_metric,
-    row_settings,
-    run_kinds,
-)
+from testbed.summary.answer import metric_lines
 
 _SETTING_LABELS = {
     **{info.name: info.words for info in describe(Grid) + describe(RunSettings) if info.words},
@@ -367,7 +368,7 @@ def describe_conditions(cells: Sequence[PlotCell], layout: Layout) -> str:
         equal_terms.make_partial_cost_footnote(name, rows) for name in layout.y
     )
     shows_load = any("packets" in name for name in layout.y)
-    missing_load_notes = equal_terms.explain_unmeasurable_loads(rows) if shows_load else []
+    missing_load_notes = metric_lines.explain_unmeasurable_loads(rows) if shows_load else []
     sentences = (f"{text[0].upper()}{text[1:]}." for text in missing_load_notes)
     return " ".join(filter(None, [footnote + unshown_sentence, *partial_cost_notes, *sentences]))
 

@@ -14,6 +14,10 @@ from typing import Literal
 from testbed.analysis import metrics
 from testbed.analysis.metrics.registry import shown_in
 from testbed.errors import UsageError
+from testbed.evaluation.effects import chosen_metrics, row_results
+from testbed.evaluation.effects.groups import advise_label
+from testbed.evaluation.rows import cell_row, cell_summary, equal_terms, figures, load_metric
+from testbed.evaluation.rows.cell_row import Row
 from testbed.reports.plots.general.cells import (
     REPETITION,
     RESULT,
@@ -25,10 +29,7 @@ from testbed.reports.plots.general.cells import (
 )
 from testbed.reports.plots.view import View
 from testbed.spelling import choose_spelling, spell_option
-from testbed.summary.answer.save_lines import advise_label
-from testbed.summary.effects import chosen_metrics, result_words
-from testbed.summary.rows import cell_row, cell_summary, equal_terms, figures, load_metric
-from testbed.summary.rows.cell_row import Row
+from testbed.summary.answer import metric_lines
 
 MAX_LINES = 36
 """The maximum number of lines: each needs its own pair of a marker and a line style."""
@@ -319,8 +320,8 @@ def choose_default_metrics(cells: Sequence[PlotCell]) -> tuple[list[str], str]:
     rows = [cell.row for cell in cells if figures.has_result(cell.row)]
     names, omitted_reach = _choose_headline_metrics(rows)
     if chosen := chosen_metrics.list_available_metrics(rows):
-        shown = result_words.choose_figures(rows)
-        if shown.topic and any(result_words.has_failed(row, shown) for row in rows):
+        shown = row_results.choose_figures(rows)
+        if shown.topic and any(row_results.has_failed(row, shown) for row in rows):
             chosen = [*dict.fromkeys([*chosen, shown.topic.metric])]
         names = chosen
     else:
@@ -509,7 +510,7 @@ def resolve_metric(cells: Sequence[PlotCell], name: str, role: str = "y") -> str
             f"value, use {spell_option('hue', name)}"
         )
     if any(equal_terms.is_unmeasurable(name, cell.row) for cell in cells):
-        reason, *_ = equal_terms.explain_unmeasurable_loads([cell.row for cell in cells])
+        reason, *_ = metric_lines.explain_unmeasurable_loads([cell.row for cell in cells])
         raise UsageError(f"{spell_option(role, name)}: {reason}")
     if not measured_metrics:
         raise UsageError("all runs are void, so there is nothing to draw; run the experiment again")

@@ -12,9 +12,9 @@ import pandas as pd
 
 from testbed.analysis import metrics
 from testbed.analysis.queries import host_clock
+from testbed.evaluation.rows import equal_terms, figures
 from testbed.reports.plots.general import labels, predictions
 from testbed.reports.plots.general.cells import PlotCell
-from testbed.summary.rows import equal_terms, figures
 
 
 @dataclass(frozen=True)

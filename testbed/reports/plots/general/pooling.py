@@ -7,10 +7,10 @@ from dataclasses import replace
 import numpy as np
 
 from testbed.analysis.stats.estimates import Estimate
+from testbed.evaluation.rows import cell_row, figures
 from testbed.reports.plots.general.cells import PlotCell
 from testbed.reports.plots.general.censoring import LowerBound
 from testbed.reports.plots.style import theme
-from testbed.summary.rows import cell_row, figures
 
 
 def pool_cells(cells: Sequence[PlotCell], metrics: Sequence[str]) -> PlotCell:

@@ -7,12 +7,12 @@ from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.theory.final_size import infect_and_die_residue
 from testbed.analysis.theory.network_load import ExpectedLoad, network_load
 from testbed.analysis.theory.target_laws import UNIFORM
+from testbed.evaluation.rows import figures
 from testbed.records import computed
 from testbed.reports.plots import reference_means
 from testbed.reports.plots.general import by_router
 from testbed.reports.plots.general.cells import PlotCell
 from testbed.simulator.oracles.reference import crossings_per_round
-from testbed.summary.rows import figures
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import rules
 from testbed.verdicts.predicted_load import predicted_load

@@ -19,6 +19,9 @@ from matplotlib.lines import Line2D
 
 from testbed.analysis import metrics
 from testbed.errors import UsageError
+from testbed.evaluation.effects import pareto
+from testbed.evaluation.rows import equal_terms, figures
+from testbed.evaluation.rows.row_settings import capitalize
 from testbed.reports.plots.general import drawing, labels, layout, marks, point_names, scales
 from testbed.reports.plots.general.cells import (
     PlotCell,
@@ -34,9 +37,7 @@ from testbed.reports.plots.general.verdicts import Claim
 from testbed.reports.plots.style import text_fitting, theme
 from testbed.reports.plots.view import INK, View
 from testbed.spelling import join_words, spell_option
-from testbed.summary.effects import pareto
-from testbed.summary.rows import equal_terms, figures, load_metric
-from testbed.summary.rows.row_settings import capitalize
+from testbed.summary.answer import metric_lines
 
 _CHOSEN_WITH_PROTOCOL = ("protocol", "timing", "round_s")
 """The settings, besides its options, that belong to the choice of a protocol."""
@@ -269,7 +270,9 @@ class TradeOffPlot(drawing.Plot):
             name.startswith(("core_", "between_groups_", "busiest_router_"))
             for name in self.layout.y
         ):
-            yield from (f"{capitalize(note)}." for note in load_metric.explain_busiest_router(rows))
+            yield from (
+                f"{capitalize(note)}." for note in metric_lines.explain_busiest_router(rows)
+            )
         unplaced = {
             cell
             for panel in self.grid.values()

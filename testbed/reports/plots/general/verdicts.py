@@ -10,17 +10,15 @@ from typing import NamedTuple
 
 from testbed.analysis.queries import cell_choice
 from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.evaluation.effects import cheapest_cell, row_results
+from testbed.evaluation.effects.axes import Grid, group_by
+from testbed.evaluation.expect import user_claims
+from testbed.evaluation.rows import cell_row, figures, run_kinds
+from testbed.evaluation.rows.cell_row import Row
 from testbed.experiment.expect.bound import Bound, set_limit
-from testbed.summary.effects import cheapest_cell, result_words
-from testbed.summary.effects.axes import Grid, group_by
-from testbed.summary.expect import bound_claims, user_claims
-from testbed.summary.expect.claim_text import (
-    describe_claim,
-    limits_share_of_runs,
-    word_claim,
-)
-from testbed.summary.rows import cell_row, figures, run_kinds, wording
-from testbed.summary.rows.cell_row import Row
+from testbed.spelling import join_or_count
+from testbed.summary.verdicts import bound_claims, wording
+from testbed.summary.verdicts.claim_text import describe_claim, limits_share_of_runs, word_claim
 from testbed.verdicts.verdict import REFUTED, Verdict
 
 
@@ -72,7 +70,7 @@ def _describe_missing_runs(bound: Bound, cells: Sequence[Conditions]) -> str:
             missing.append(cell_choice.format_configuration(each))
     if not missing:
         return ""
-    return f" (open without runs of {wording.join_or_count(missing, 'configurations')})"
+    return f" (open without runs of {join_or_count(missing, 'configurations')})"
 
 
 def _judge_means(rows: Sequence[Row]) -> Iterator[Verdict]:
@@ -126,6 +124,6 @@ def find_cheapest(rows: Sequence[Row]) -> Iterator[tuple[int, str]]:
     script's result with several kinds of run can have more than one."""
     for own in run_kinds.split_for_answer(rows).values():
         grid = Grid(own)
-        if choice := cheapest_cell.choose_cheapest_cell(grid, result_words.choose_figures(own)):
+        if choice := cheapest_cell.choose_cheapest_cell(grid, row_results.choose_figures(own)):
             conditions = grid.conditions(choice.rivals, with_size=True)
             yield rows.index(choice.row), f"{conditions}, {choice.text}"

@@ -17,11 +17,11 @@ from matplotlib.figure import Figure
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.theory import k_ary_tree
 from testbed.claims.rules import proportions
+from testbed.evaluation.rows import row_settings
 from testbed.records.tables import RunTables
 from testbed.reports.plots import general
 from testbed.reports.plots.general import by_size
 from testbed.reports.plots.style import theme
-from testbed.summary.rows import row_settings
 from testbed.verdicts import assumptions as assume
 
 TITLE = "what acknowledgements cost the sender"

@@ -14,13 +14,13 @@ from matplotlib.figure import Figure
 from testbed.analysis.queries import program_runs
 from testbed.analysis.queries.load import added_load
 from testbed.analysis.stats import estimates
+from testbed.evaluation.rows import row_settings
+from testbed.evaluation.rows.figures import LOAD
 from testbed.records.tables import RunTables
 from testbed.reports.plots import general, selection
 from testbed.reports.plots.general import by_size
 from testbed.reports.plots.general.predictions import predict_mean
 from testbed.reports.plots.style import captions, theme
-from testbed.summary.rows import row_settings
-from testbed.summary.rows.figures import LOAD
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import predicted_load
 from testbed.verdicts.selection import Arm, select_saturated_arms

@@ -11,12 +11,12 @@ from matplotlib.figure import Figure
 
 from testbed.analysis.queries import program_runs
 from testbed.analysis.stats import growth_classes, growth_fit
+from testbed.evaluation.rows import row_settings
 from testbed.experiment.expect import growth_laws
 from testbed.records.tables import RunTables
 from testbed.reports.plots import general, selection
 from testbed.reports.plots.general import by_size, predictions
 from testbed.reports.plots.style import captions, theme
-from testbed.summary.rows import row_settings
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import rules, user_protocols
 from testbed.verdicts.selection import Arm, select_dissemination_arms

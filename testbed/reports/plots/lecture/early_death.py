@@ -13,12 +13,12 @@ from matplotlib.figure import Figure
 from testbed.analysis.queries import cell_conditions, outcomes
 from testbed.analysis.theory.branching import infect_and_die_extinction
 from testbed.claims.lecture import die_out
+from testbed.evaluation.rows import long_values
+from testbed.evaluation.rows.row_settings import format_setting
 from testbed.records.tables import RunTables
 from testbed.reports.plots import selection
 from testbed.reports.plots.style import captions, theme
 from testbed.reports.plots.view import INK
-from testbed.summary.rows import long_values
-from testbed.summary.rows.row_settings import format_setting
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts.assumptions import LOSS_RATIO_ONLY
 from testbed.verdicts.selection import Arm, select_dissemination_arms

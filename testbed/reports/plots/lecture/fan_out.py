@@ -13,13 +13,13 @@ from matplotlib.figure import Figure
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.stats.estimates import Proportion
+from testbed.evaluation.rows import cell_row, figures
+from testbed.evaluation.rows.cell_summary import LEVEL
 from testbed.records.tables import RunTables
 from testbed.reports.plots import general, selection
 from testbed.reports.plots.general import labels, layout, points, predictions
 from testbed.reports.plots.general.cells import group_cells, make_comparable
 from testbed.spelling import join_words
-from testbed.summary.rows import cell_row, figures
-from testbed.summary.rows.cell_summary import LEVEL
 
 TITLE = "which fan-out reaches 99.9% of the hosts?"
 NEEDS = (

@@ -17,12 +17,12 @@ from matplotlib.figure import Figure
 from testbed.analysis import metrics
 from testbed.analysis.queries import streams
 from testbed.analysis.queries.protocols import cut_off_nodes
+from testbed.evaluation.rows import row_settings, variant_names
 from testbed.records.tables import RunTables
 from testbed.reports.plots import selection
 from testbed.reports.plots.style import captions, theme
 from testbed.reports.plots.style.renaming import rename
 from testbed.reports.plots.view import BLUE, INK, RED
-from testbed.summary.rows import row_settings, variant_names
 
 TITLE = "deliveries when a host of the tree dies"
 NEEDS = (

@@ -11,11 +11,11 @@ from matplotlib.figure import Figure
 
 from testbed.analysis.theory import srm_star
 from testbed.claims.rules import srm_arms
+from testbed.evaluation.rows import row_settings
 from testbed.records.tables import RunTables
 from testbed.reports.plots import general
 from testbed.reports.plots.general import by_size
 from testbed.reports.plots.style import theme
-from testbed.summary.rows import row_settings
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts.selection import Arm
 

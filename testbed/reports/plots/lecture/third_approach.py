@@ -17,12 +17,12 @@ from matplotlib.figure import Figure
 from agents import registry
 from agents.options import describe, make
 from testbed.analysis.queries import cell_conditions, program_runs
+from testbed.evaluation.rows import equal_terms, protocol_costs, row_settings, variant_names
 from testbed.records.tables import RunTables
 from testbed.reports import plots
 from testbed.reports.plots import general
 from testbed.reports.plots.general import scales
 from testbed.reports.plots.style import captions, named_lines, text_fitting, theme
-from testbed.summary.rows import equal_terms, protocol_costs, row_settings, variant_names
 
 TITLE = "Cost and delivery ratio of each multicast protocol"
 NEEDS = "it needs streams of two protocols or more, such as the experiment third_approach"

@@ -15,13 +15,13 @@ from numpy.typing import NDArray
 
 from testbed.analysis.queries import arrival_times, cell_conditions
 from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.evaluation.rows import cell_row, cell_summary, equal_terms, figures, long_values
+from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.rows.row_settings import format_setting
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.records.tables import RunTables
 from testbed.reports.plots import general, selection
 from testbed.reports.plots.style import captions, partitions, theme
-from testbed.summary.rows import cell_row, cell_summary, equal_terms, figures, long_values
-from testbed.summary.rows.cell_row import Row
-from testbed.summary.rows.row_settings import format_setting
 from topologies.links import impairment_effects
 
 TITLE = "CDF of the delivery latency"

@@ -16,6 +16,8 @@ from matplotlib.figure import Figure
 
 from testbed.analysis.stats.estimates import Floats
 from testbed.errors import UsageError
+from testbed.evaluation.effects.chosen_metrics import request_metrics
+from testbed.evaluation.rows import cell_row, figures, run_values
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.records.tables import RunTables
 from testbed.reports.plots.general import by_kind, drawing, labels, layout, marks, scales
@@ -24,8 +26,6 @@ from testbed.reports.plots.general.points import Point
 from testbed.reports.plots.style import captions, text_fitting, theme
 from testbed.reports.plots.view import INK, View
 from testbed.spelling import spell_option
-from testbed.summary.effects.chosen_metrics import request_metrics
-from testbed.summary.rows import cell_row, figures, run_values
 
 TITLE = "the distribution of the runs"
 NEEDS = "it needs valid runs, and a metric that --y names"

@@ -11,6 +11,8 @@ from functools import cached_property
 import pandas as pd
 from matplotlib.figure import Figure
 
+from testbed.evaluation.rows import cell_summary, figures, load_metric
+from testbed.evaluation.rows.cell_row import get_count_end
 from testbed.records.tables import RunTables
 from testbed.reports import plots
 from testbed.reports.plots.general import labels, marks, trade_off
@@ -18,8 +20,6 @@ from testbed.reports.plots.general.cells import PlotCell, cells_of, group_cells,
 from testbed.reports.plots.general.points import Point
 from testbed.reports.plots.style import theme
 from testbed.reports.plots.view import View
-from testbed.summary.rows import cell_summary, figures, load_metric
-from testbed.summary.rows.cell_row import get_count_end
 
 TITLE = "Time against cost"
 NEEDS = "it needs three protocols or variants with a time and a cost under the same conditions"

@@ -18,6 +18,8 @@ from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.spread import select_correct_nodes, tabulate_delays
 from testbed.analysis.theory import logistic
 from testbed.errors import UsageError
+from testbed.evaluation.rows import row_settings
+from testbed.evaluation.rows.equal_terms import describe_round_lengths
 from testbed.records import computed
 from testbed.records.tables import RunTables
 from testbed.reports.plots import plotted_values, reference_means, selection
@@ -27,8 +29,6 @@ from testbed.reports.plots.style import captions, partitions, text_fitting, them
 from testbed.reports.plots.style.renaming import rename
 from testbed.reports.plots.view import INK, View
 from testbed.spelling import spell_option
-from testbed.summary.rows import row_settings
-from testbed.summary.rows.equal_terms import describe_round_lengths
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import rules
 from testbed.verdicts.assumptions import LOSS_RATIO_ONLY, NO_FAULTS

@@ -23,12 +23,12 @@ from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions, host_clock
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.load import loads
+from testbed.evaluation.rows import row_settings, variant_names
 from testbed.records.tables import RunTables
 from testbed.reports.plots import map_layout, selection
 from testbed.reports.plots.style import captions, theme
 from testbed.reports.plots.style.renaming import rename
 from testbed.reports.plots.view import INK, RED
-from testbed.summary.rows import row_settings, variant_names
 from topologies.graph import Graph
 
 TITLE = "the load of every link"

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 from matplotlib.figure import Figure
 
+from testbed.evaluation.effects.chosen_metrics import request_metrics
 from testbed.records.tables import RunTables
 from testbed.reports.plots import general
 from testbed.reports.plots.general import (
@@ -14,7 +15,6 @@ from testbed.reports.plots.general import (
     over_time,
     trade_off,
 )
-from testbed.summary.effects.chosen_metrics import request_metrics
 
 TITLE = "time, hosts reached and load against the varied setting"
 NEEDS = "it needs runs that differ in a setting, or a metric that --y names"

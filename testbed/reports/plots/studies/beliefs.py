@@ -14,11 +14,11 @@ from testbed.analysis import metrics
 from testbed.analysis.queries.protocols import membership
 from testbed.analysis.queries.protocols.membership import Belief
 from testbed.claims.rules import proportions
+from testbed.evaluation.rows import row_settings
 from testbed.records.tables import RunTables
 from testbed.reports.plots import selection
 from testbed.reports.plots.style import captions, text_fitting, theme
 from testbed.reports.plots.style.renaming import rename
-from testbed.summary.rows import row_settings
 from testbed.verdicts.selection import Arm
 
 TITLE = "hosts declared dead, and hosts that are really unreachable"

@@ -19,12 +19,12 @@ from testbed.analysis import metrics
 from testbed.analysis.metrics.registry import traits
 from testbed.analysis.queries import streams
 from testbed.analysis.theory.even_copies import even_copies
+from testbed.evaluation.rows import row_settings, variant_names
 from testbed.records.tables import RunTables
 from testbed.reports.plots import selection
 from testbed.reports.plots.general import scales
 from testbed.reports.plots.style import captions, named_lines, text_fitting, theme
 from testbed.reports.plots.view import INK
-from testbed.summary.rows import row_settings, variant_names
 
 KIND = "stream"
 TITLE = "How many multicasts are delivered when packets are full?"

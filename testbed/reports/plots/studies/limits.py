@@ -23,7 +23,7 @@ from testbed.reports.plots import plotted_values
 from testbed.reports.plots.general import scales
 from testbed.reports.plots.style import captions, theme
 from testbed.reports.plots.view import INK
-from testbed.summary.rows import limit_results
+from testbed.summary.verdicts import limit_results
 from testbed.verdicts import infection_curves
 
 TITLE = "where the lecture's claims stop holding"

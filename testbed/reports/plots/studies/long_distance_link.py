@@ -13,11 +13,11 @@ from matplotlib.figure import Figure
 from testbed.analysis.stats.estimates import Estimate
 from testbed.analysis.theory.near_partners import far_share
 from testbed.claims.studies.clearinghouse import CLAIM, LINK, PROTOCOL, select_anti_entropy_arms
+from testbed.evaluation.rows import cell_row
+from testbed.evaluation.rows.figures import LOAD
 from testbed.records.tables import RunTables
 from testbed.reports.plots import general, selection
 from testbed.reports.plots.style import theme
-from testbed.summary.rows import cell_row
-from testbed.summary.rows.figures import LOAD
 from testbed.verdicts import assumptions as assume
 
 TITLE = "core load and latency as hosts prefer nearer peers"

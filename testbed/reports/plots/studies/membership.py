@@ -6,9 +6,9 @@ from matplotlib.figure import Figure
 
 from testbed.analysis import metrics
 from testbed.claims.studies.membership import LOAD
+from testbed.evaluation.rows import figures
 from testbed.records.tables import RunTables
 from testbed.reports.plots import general, selection
-from testbed.summary.rows import figures
 
 TITLE = "failure detection: time, false convictions and load"
 NEEDS = "it needs runs with a failure detector, such as the experiment failure_detection"

@@ -9,10 +9,10 @@ from matplotlib.ticker import FuncFormatter
 from testbed.analysis.queries import streams
 from testbed.claims.rules import proportions
 from testbed.claims.studies.usenet import ASKING, INN
+from testbed.evaluation.rows import row_settings
 from testbed.records.tables import RunTables
 from testbed.reports.plots import selection
 from testbed.reports.plots.style import captions, theme
-from testbed.summary.rows import row_settings
 
 TITLE = "when the other news servers receive an article"
 NEEDS = "it needs streams of news servers at several loss ratios, such as the experiment news"

@@ -12,6 +12,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.patches import Patch
 
+from testbed.evaluation.rows import row_settings
 from testbed.records.tables import RunTables
 from testbed.reports.plots import selection
 from testbed.reports.plots.standard.infection_curve import (
@@ -19,7 +20,6 @@ from testbed.reports.plots.standard.infection_curve import (
     compute_infection_times,
 )
 from testbed.reports.plots.style import captions, theme
-from testbed.summary.rows import row_settings
 from testbed.verdicts.selection import Arm, select_dissemination_arms
 
 TITLE = "How far does a multicast spread despite faults?"

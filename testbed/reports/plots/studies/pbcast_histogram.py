@@ -17,11 +17,11 @@ from numpy.typing import NDArray
 
 from testbed.analysis.stats.estimates import Proportion
 from testbed.claims.rules import bimodal
+from testbed.evaluation.rows import variant_names
 from testbed.records.tables import RunTables
 from testbed.reports.plots.style import captions, theme
 from testbed.reports.plots.style.renaming import rename
 from testbed.reports.plots.view import INK
-from testbed.summary.rows import variant_names
 
 TITLE = "how many hosts receive a multicast"
 NEEDS = (

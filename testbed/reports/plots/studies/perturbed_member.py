@@ -20,10 +20,10 @@ from matplotlib.figure import Figure
 
 from testbed.analysis.queries import cell_conditions, streams
 from testbed.analysis.stats import estimates
+from testbed.evaluation.rows import variant_names
 from testbed.experiment.faults.kinds import SLOW_PERIOD_S
 from testbed.records.tables import RunTables
 from testbed.reports.plots.style import captions, named_lines, theme
-from testbed.summary.rows import variant_names
 
 TITLE = "Does a member that sleeps slow down the others?"
 NEEDS = "it needs streams in which a host is slow for a while, such as perturbed_member"

@@ -14,12 +14,12 @@ from matplotlib.figure import Figure
 
 from testbed.analysis.queries import streams
 from testbed.analysis.queries.protocols import cut_off_nodes
+from testbed.evaluation.rows import row_settings, variant_names
 from testbed.records.tables import RunTables
 from testbed.reports.plots import selection
 from testbed.reports.plots.style import captions, theme
 from testbed.reports.plots.style.renaming import rename
 from testbed.reports.plots.view import BLUE, ORANGE
-from testbed.summary.rows import row_settings, variant_names
 
 TITLE = "Which hosts receive a failed sender's multicasts?"
 NEEDS = "it needs streams whose source is killed, such as the experiment sender_dies_midway"

@@ -7,13 +7,13 @@ import numpy as np
 from matplotlib.figure import Figure
 
 from testbed.analysis.queries.cell_conditions import Conditions, describe_loss
+from testbed.evaluation.rows import long_values, row_settings
+from testbed.evaluation.rows.equal_terms import describe_round_lengths
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import UNRECORDED
 from testbed.reports.plots.style import text_fitting, theme
 from testbed.reports.plots.style.renaming import rename
-from testbed.summary.rows import long_values, row_settings
-from testbed.summary.rows.equal_terms import describe_round_lengths
-from testbed.summary.rows.fault_line import list_fault_sentences
+from testbed.summary.conditions.fault_line import list_fault_sentences
 from testbed.verdicts.selection import Arm
 from topologies.links import impairment_effects
 

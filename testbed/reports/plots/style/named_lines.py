@@ -12,9 +12,9 @@ import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.colors import to_rgb
 
+from testbed.evaluation.rows import row_settings
 from testbed.reports.plots.style import text_fitting, theme
 from testbed.reports.plots.style.renaming import rename
-from testbed.summary.rows import row_settings
 
 MOST = 6
 GAP = 0.075

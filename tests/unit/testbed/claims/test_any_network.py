@@ -25,7 +25,7 @@ from testbed.analysis.theory.target_laws import NESTED, UNIFORM, target_probabil
 from testbed.experiment import defaults, file_reader
 from testbed.records.tables import RunTables
 from testbed.simulator.oracles import reference
-from testbed.summary.rows import wording
+from testbed.summary.verdicts import wording
 from testbed.verdicts import selection, size_series
 from testbed.verdicts.predicted_load import LAWS, predicted_load
 from testbed.verdicts.predicted_time import reference_time

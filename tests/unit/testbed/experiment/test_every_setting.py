@@ -14,13 +14,13 @@ from agents import registry
 from testbed import experiment
 from testbed.cli import main
 from testbed.errors import Notice, UsageError
+from testbed.evaluation.rows import cell_summary
 from testbed.experiment import faults
 from testbed.experiment.faults import sampling, weather
 from testbed.experiment.faults.kinds import KINDS, WHEN
 from testbed.simulator.events.engine import Simulation
 from testbed.simulator.events.fault_injector import SimulatedFaultInjector
 from testbed.simulator.events.unicast_paths import Network
-from testbed.summary.rows import cell_summary
 from topologies import catalog
 from topologies.graph import PERFECT, Graph, Impairment, Router, topology
 

@@ -9,7 +9,7 @@ import pytest
 
 from testbed import experiment
 from testbed.experiment.cells import Experiment
-from testbed.summary.answer import network_line
+from testbed.summary.conditions import network_line
 
 
 def load_chain(folder: Path, fault: str, *settings: str) -> tuple[Experiment, list[str]]:

@@ -8,12 +8,13 @@ import pytest
 
 import testbed
 from testbed.analysis import metrics
+from testbed.evaluation.effects import chosen_metrics
+from testbed.evaluation.rows import cell_summary
+from testbed.evaluation.stored import result_tables
 from testbed.records import analysis_cache, computed, run_directory
 from testbed.reports import redraw
 from testbed.reports.html import content
 from testbed.runner.stored import later_claims
-from testbed.summary.effects import chosen_metrics
-from testbed.summary.rows import cell_summary
 from testbed.verdicts import rules
 
 pytestmark = pytest.mark.long
@@ -61,7 +62,7 @@ def test_the_stored_results_equal_new_ones(run_dir, monkeypatch) -> None:
     rows, per_run = cell_summary.summarize_cells(fresh), metrics.per_run(fresh)
     monkeypatch.delattr(cell_summary, "_compute_rows")
     monkeypatch.delattr(metrics.registry, "_compute_metrics")
-    (tables,) = redraw.tables_of(run_dir)
+    (tables,) = result_tables.load_tables(run_dir)
     assert cell_summary.summarize_cells(tables) == rows
     assert metrics.per_run(tables)[metrics_of(per_run)].equals(per_run[metrics_of(per_run)])
 
@@ -119,5 +120,5 @@ def test_a_change_makes_the_cache_invalid(run_dir, changed, tmp_path, monkeypatc
         monkeypatch.setattr(analysis_cache, "_compute_code_crc", lambda: 0)
     else:
         (copy / changed).write_text((copy / changed).read_text() + " ")
-    (tables,) = redraw.tables_of(copy)
+    (tables,) = result_tables.load_tables(copy)
     assert computed.memoize_result(tables, "summary", lambda: "computed") == "computed"

@@ -13,19 +13,20 @@ import pytest
 
 from testbed import claims
 from testbed.errors import UsageError
+from testbed.evaluation.rows import cell_summary
+from testbed.evaluation.stored import result_tables
+from testbed.evaluation.stored.run_verdicts import read_built_in_verdicts
 from testbed.experiment import Experiment
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.reports import redraw
 from testbed.reports.terminal.outcome import Outcome
-from testbed.reports.terminal.run_verdicts import read_built_in_verdicts
 from testbed.runner import emulation, simulation
 from testbed.runner import sweep as sweeps
 from testbed.runner.sweep.entry import TABLE
 from testbed.runner.sweep.plan import Plan
 from testbed.runner.validation import plans
 from testbed.runner.validation.entry import validate
-from testbed.summary.rows import cell_summary
 
 STORED = Path(__file__).parents[3] / "data" / "format2"
 SETTINGS = ("nodes=4,8", "protocol=push", "repeats=2", "rounds=2", "round_s=0.2")
@@ -79,7 +80,7 @@ def test_a_validation_is_plotted_and_judged_from_any_folder(
     monkeypatch.chdir("/")  # it names its runs by relative paths
     validation = run_directory.find("validation", stored)
     assert redraw.redraw(validation, ["core_load"])["core_load"].is_file()
-    tables = redraw.tables_of(validation)
+    tables = result_tables.load_tables(validation)
     assert [each.manifest["experiment"]["name"] for each in tables] == ["latency", "core_load"]
     written = json.loads((validation / "verdicts.json").read_text())["verdicts"]
     parts = {row["part"] for row in written}  # a claim may have got more of them since

@@ -18,8 +18,8 @@ from testbed.records.fidelity.packet_counts import Count, select_leaving_core
 from testbed.records.loads import sum_amounts
 from testbed.reports.plots.view import View
 from testbed.simulator.events import unicast_paths
-from testbed.summary.answer import network_line
-from testbed.summary.answer.hierarchy_line import describe_hierarchies
+from testbed.summary.conditions import network_line
+from testbed.summary.conditions.hierarchy_line import describe_hierarchies
 from testbed.verdicts.predicted_load import predicted_load
 from tests import meshes
 from tests.tiers import first_seeds

@@ -10,7 +10,7 @@ import testbed
 from testbed.errors import UsageError
 from testbed.records import run_directory, upgrade
 from testbed.records.schema_checks import RunError
-from testbed.summary.expect.claim_text import describe_claim
+from testbed.summary.verdicts.claim_text import describe_claim
 from testbed.verdicts import upgrade as verdict_upgrade
 from tests import released
 

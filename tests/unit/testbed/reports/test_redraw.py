@@ -20,7 +20,7 @@ def test_a_full_disk_during_a_redraw_advises_room_and_no_other_folder(
     def full(*_: object, **__: object) -> None:
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
-    monkeypatch.setattr(redraw, "tables_of", lambda _: [])
+    monkeypatch.setattr(redraw, "load_tables", lambda _: [])
     monkeypatch.setattr(plots, "draw", full)
     with pytest.raises(
         ResultsError, match=r"/plots: No space left .*; free up disk space; the run itself"
@@ -39,7 +39,7 @@ def test_each_plot_of_a_validation_shows_the_runs_of_its_claims(
         return {}
 
     tables = SimpleNamespace(manifest={})
-    monkeypatch.setattr(redraw, "tables_of", lambda _: [tables] * runs)
+    monkeypatch.setattr(redraw, "load_tables", lambda _: [tables] * runs)
     monkeypatch.setattr(plots, "draw", draw)
     redraw.redraw(tmp_path)
     assert asked == [own]

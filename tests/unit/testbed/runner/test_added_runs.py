@@ -18,7 +18,7 @@ from testbed.records.checkpoints import LOOK, Checkpoints
 from testbed.runner.added_sizes import load_with_needed_sizes
 from testbed.runner.simulation import expected_s
 from testbed.runner.simulation.costs import count_runs
-from testbed.summary.rows import wording
+from testbed.summary.verdicts import wording
 
 pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
 

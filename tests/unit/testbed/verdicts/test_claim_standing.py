@@ -10,8 +10,7 @@ from testbed import claims
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion
 from testbed.claims.registry import standing, standings
 from testbed.reports.html import content
-from testbed.summary.answer import standing_lines
-from testbed.summary.rows import wording
+from testbed.summary.verdicts import standing_lines, wording
 from testbed.verdicts.claim_standing import choose_worst_status, exit_statuses
 from testbed.verdicts.verdict import (
     INCONCLUSIVE,

@@ -11,8 +11,8 @@ import pytest
 
 import testbed
 from testbed import claims
+from testbed.evaluation.rows import row_settings
 from testbed.records.tables import RunTables
-from testbed.summary.rows import row_settings
 from testbed.verdicts.assumptions import UNDISTURBED
 from testbed.verdicts.selection import (
     distinguishing_conditions,

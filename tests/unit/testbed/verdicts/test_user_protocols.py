@@ -7,11 +7,12 @@ from pathlib import Path
 import pytest
 
 from testbed import claims, experiment
+from testbed.evaluation.rows import row_settings
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner import simulation
-from testbed.summary.rows import row_settings, wording
+from testbed.summary.verdicts import wording
 from testbed.teaching.grading import assignment
 from testbed.verdicts import user_protocols
 

@@ -8,7 +8,7 @@ import math
 import pytest
 
 from testbed.analysis.stats.estimates import Estimate, Interval, Proportion
-from testbed.summary.rows import wording
+from testbed.summary.verdicts import wording
 from testbed.verdicts import verdict
 from testbed.verdicts.verdict import Finding, decide
 

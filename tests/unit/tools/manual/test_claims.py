@@ -11,7 +11,7 @@ import pytest
 
 from testbed import claims
 from testbed.claims.rules.model_samples import ModelSampler
-from testbed.summary.rows import wording
+from testbed.summary.verdicts import wording
 from testbed.verdicts.verdict import Verdict
 from tools.manual import claims as claims_page
 from tools.manual import lecture

@@ -17,9 +17,9 @@ from scipy import stats
 import testbed
 from testbed import claims, errors
 from testbed.claims.limits.remedies import REMEDIES
+from testbed.evaluation.stored import result_tables
 from testbed.progress import Progress
 from testbed.records import listing, run_directory
-from testbed.reports import redraw
 from testbed.reports.terminal.main_results import NetworkTable, ResultRow, Section, Topic
 from testbed.runner.validation import entry
 from testbed.verdicts.upgrade import read_stored_verdicts
@@ -76,7 +76,7 @@ def test_the_readme_gets_the_hierarchy_with_its_plots_and_intervals(root: Path) 
     pattern = r"\| (\S+) ± (\S+) with 16 hosts, \S+ ± \S+ with 256 \|"
     (mean, margin), *others = re.findall(pattern, readme)
     assert len(others) == 3
-    first_look = testbed.load(redraw.list_judged_directories(outcome.run_dir)[0])
+    first_look = testbed.load(result_tables.list_run_directories(outcome.run_dir)[0])
     candidates = [first_look.runs]
     candidates.append(pd.concat(testbed.load(run).runs for run in root.glob("*_scaling/2*")))
     figures = []

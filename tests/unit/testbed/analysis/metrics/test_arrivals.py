@@ -9,12 +9,12 @@ from typing import Any
 import pytest
 
 from testbed import experiment
+from testbed.evaluation.rows import cell_summary
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.reports.terminal import text_tables
 from testbed.runner import simulation
 from testbed.summary.answer import headline
-from testbed.summary.rows import cell_summary
 
 pytestmark = pytest.mark.long
 

@@ -6,10 +6,10 @@ import pytest
 
 from testbed.analysis import metrics
 from testbed.analysis.metrics import display_labels, registry
+from testbed.evaluation.rows import figures
 from testbed.experiment import plugin_index
 from testbed.experiment.expect import claim_parser, metric_names
 from testbed.reports.plots.general import labels
-from testbed.summary.rows import figures
 
 
 def test_all_arrival_times_are_shown_in_ms():

@@ -10,8 +10,8 @@ import pytest
 
 from testbed.analysis import metrics
 from testbed.analysis.queries import streams
+from testbed.evaluation.rows import cell_summary
 from testbed.records.tables import RunTables
-from testbed.summary.rows import cell_summary
 from tests import synthetic
 
 pytestmark = pytest.mark.long

@@ -15,13 +15,13 @@ from testbed.analysis import metrics
 from testbed.analysis.queries import outcomes
 from testbed.analysis.queries.load import loads
 from testbed.errors import Notice
+from testbed.evaluation.rows import cell_summary
 from testbed.experiment import load
 from testbed.progress import Progress
 from testbed.records.tables import RunTables
 from testbed.runner import manifest_entries
 from testbed.runner.simulation.events import EventSimulation
 from testbed.summary.answer import headline
-from testbed.summary.rows import cell_summary
 
 pytestmark = pytest.mark.long
 

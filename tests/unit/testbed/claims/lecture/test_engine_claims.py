@@ -22,7 +22,7 @@ from testbed.simulator.oracles import reference, srm_star
 from testbed.simulator.rounds.curves import InfectionCurves
 from testbed.simulator.rounds.median import MedianOutcome
 from testbed.simulator.rounds.rumor import RumorOutcome
-from testbed.summary.rows import wording
+from testbed.summary.verdicts import wording
 from testbed.verdicts.verdict import NOT_RUN, SUPPORTED, VERIFIED, Verdict, decide
 
 pytestmark = pytest.mark.long

@@ -20,7 +20,7 @@ from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner.simulation import simulate
 from testbed.simulator.oracles import reference
-from testbed.summary.rows import wording
+from testbed.summary.verdicts import wording
 from testbed.verdicts import verdict
 from testbed.verdicts.selection import Arm
 from testbed.verdicts.verdict import INCONCLUSIVE, REFUTED, SUPPORTED, Finding

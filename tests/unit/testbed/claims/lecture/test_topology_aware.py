@@ -11,11 +11,11 @@ import pytest
 from agents import registry
 from testbed import claims, experiment
 from testbed.analysis import metrics
+from testbed.evaluation.rows import cell_summary
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.records.tables import RunTables
 from testbed.runner import simulation
-from testbed.summary.rows import cell_summary
 from testbed.verdicts.verdict import Verdict
 from tests import synthetic
 

@@ -33,8 +33,8 @@ from testbed.runner import simulation
 from testbed.runner.validation import clocks, plans
 from testbed.runner.validation.early_verdicts import EarlyVerdicts
 from testbed.runner.validation.judging import Family
-from testbed.summary.rows import wording
-from testbed.summary.rows.limit_results import LimitResult, summarize_limits
+from testbed.summary.verdicts import wording
+from testbed.summary.verdicts.limit_results import LimitResult, summarize_limits
 from testbed.verdicts import claim_standing
 from testbed.verdicts.verdict import INCONCLUSIVE, REFUTED, SUPPORTED, VERIFIED, Verdict
 

@@ -6,7 +6,7 @@ import testbed
 from testbed.errors import UsageError
 from testbed.experiment.expect import claim_parser, expectations, formulas
 from testbed.experiment.expect.bound import Bound, format_expect_argument
-from testbed.summary.rows import wording
+from testbed.summary.verdicts import wording
 
 pytestmark = pytest.mark.long
 

@@ -24,9 +24,10 @@ import pytest
 from agents import registry
 from testbed import experiment
 from testbed.cli import main
+from testbed.evaluation.stored import result_tables
 from testbed.progress import Progress
 from testbed.records import atomic_files, provenance, run_directory
-from testbed.reports import html, redraw
+from testbed.reports import html
 from testbed.reports.html.results_server import LOOPBACK, ResultsServer
 from testbed.runner import simulation
 from tests.chromium import opened
@@ -105,7 +106,7 @@ def test_a_report_is_made_again_only_after_its_result_has_changed(
     versions = iter(range(99))
     monkeypatch.setattr(html, "text", lambda run_dir, home: f"version {next(versions)}")
     validation = next(run.path for run in home.runs() if run.path.startswith("validation/"))
-    experiment_dir = redraw.list_judged_directories(home.folder / validation)[0]
+    experiment_dir = result_tables.list_run_directories(home.folder / validation)[0]
     assert get(home, f"/run/{validation}")[1] == "version 0"
     run_directory.store_headline(experiment_dir, "The list stores this meanwhile.")
     assert get(home, f"/run/{validation}")[1] == "version 0"

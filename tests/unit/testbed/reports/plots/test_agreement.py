@@ -11,9 +11,9 @@ import pandas as pd
 import pytest
 
 import testbed
+from testbed.evaluation.rows import figures
 from testbed.experiment import load, names
 from testbed.reports.plots import plotted_values
-from testbed.summary.rows import figures
 from tests.tiers import further
 
 pytestmark = pytest.mark.long

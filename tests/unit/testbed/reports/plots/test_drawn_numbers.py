@@ -14,6 +14,7 @@ from matplotlib.colors import to_hex
 from pytest import approx
 
 from testbed.claims.lecture import node_failure
+from testbed.evaluation.rows import cell_summary
 from testbed.records.derived_tables import label_cells
 from testbed.reports import plots
 from testbed.reports.plots import View, plotted_values
@@ -26,7 +27,6 @@ from testbed.reports.plots.lecture import (
 )
 from testbed.reports.plots.standard import infection_curve, overview
 from testbed.reports.plots.style import theme
-from testbed.summary.rows import cell_summary
 from tests import synthetic
 from tests.plain_epidemic import Epidemic
 from tests.unit.testbed.reports.plots.small_runs import Runs, on_hosts

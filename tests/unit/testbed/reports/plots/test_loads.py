@@ -11,7 +11,7 @@ import testbed
 from testbed.errors import UsageError
 from testbed.reports.plots import View, plotted_values
 from testbed.reports.plots.standard import overview
-from tests.unit.testbed.summary.rows.test_run_loads import CHAIN, LOAD
+from tests.unit.testbed.evaluation.rows.test_run_loads import CHAIN, LOAD
 
 pytestmark = pytest.mark.long
 

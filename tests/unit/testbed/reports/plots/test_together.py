@@ -12,11 +12,11 @@ from matplotlib.figure import Figure
 from agents.protocols.centralized import CentralizedData
 from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions
+from testbed.evaluation.rows import cell_summary
 from testbed.records.tables import RunTables
 from testbed.reports import plots
 from testbed.reports.plots import plotted_values
 from testbed.reports.plots.style import captions, theme
-from testbed.summary.rows import cell_summary
 from tests.unit.testbed.reports.plots import legibility
 from tests.unit.testbed.reports.plots.small_runs import Runs, on_hosts
 

@@ -9,8 +9,7 @@ import pytest
 from testbed.reports.html import notebook
 from testbed.reports.terminal import effects_table, verdict_blocks
 from testbed.reports.terminal.console import Terminal
-from testbed.summary.answer import assembly
-from testbed.summary.effects import contrasts
+from testbed.summary.answer import assembly, effect_words
 from testbed.verdicts.verdict import BOUND, INCONCLUSIVE, REFUTED, SUPPORTED
 from tests.unit.testbed.reports.terminal.test_outcome import verdict
 from tests.unit.testbed.summary.answer.test_headline import row
@@ -349,7 +348,7 @@ def test_a_page_has_the_interval_of_each_factor() -> None:
     assert (names.cells[0], times.cells[0]) == ("push from 0% to 50% loss", "×2.0 [1.9, 2.1]")
     assert answer.title == "The effects of packet loss and the protocol"
     first = answer.effects[0]
-    assert tuple(first) == contrasts.FIELDS
+    assert tuple(first) == effect_words.FIELDS
     assert first["ratio_low"] < first["ratio"] == 2 < first["ratio_high"]
 
 
@@ -443,7 +442,7 @@ def test_a_load_that_a_timer_biases_has_no_ratio_and_no_verdict_in_the_effects()
     time, cost = answer.effects
     assert (time["ratio"], time["verdict"]) == (2, "higher")
     assert (cost["ratio"], cost["ratio_low"], cost["verdict"]) == (None, None, "none")
-    assert cost["text"] == "8 vs 4, in doubt" and tuple(cost) == contrasts.FIELDS
+    assert cost["text"] == "8 vs 4, in doubt" and tuple(cost) == effect_words.FIELDS
     assert "(in doubt)" in answer.headline and "missed hosts" not in answer.headline
 
 

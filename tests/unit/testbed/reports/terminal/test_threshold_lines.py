@@ -8,7 +8,7 @@ import pytest
 
 from testbed.experiment.expect import claim_parser
 from testbed.reports.terminal.threshold_lines import make_lines
-from testbed.summary.expect.bound_claims import BoundSummary, CellVerdict
+from testbed.summary.verdicts.bound_claims import BoundSummary, CellVerdict
 from testbed.verdicts.verdict import REFUTED, VERIFIED
 
 TIME = "rounds_to_all <= 9 in 50% of the runs"

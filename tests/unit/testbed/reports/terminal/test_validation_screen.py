@@ -17,7 +17,7 @@ from testbed.reports.terminal.console import Terminal
 from testbed.reports.terminal.outcome import Outcome
 from testbed.reports.terminal.text_tables import Column
 from testbed.reports.terminal.validation_screen import describe_unmet_assumptions
-from testbed.summary.rows import wording
+from testbed.summary.verdicts import wording
 from testbed.verdicts.verdict import (
     BOUND,
     INCONCLUSIVE,

@@ -14,7 +14,7 @@ from testbed.records.upgrade import FORMAT
 from testbed.reports import html
 from testbed.reports.terminal import summary_screen
 from testbed.reports.terminal.outcome import Outcome
-from testbed.summary.rows import wording
+from testbed.summary.verdicts import wording
 from testbed.verdicts.verdict import INCONCLUSIVE, NOT_RUN, REFUTED, VERIFIED, Verdict
 from tests import chromium
 from tests.unit.testbed.reports.terminal.test_validation_screen import everything, verdict

@@ -9,12 +9,12 @@ import pytest
 
 from testbed import experiment
 from testbed.errors import Notice, UsageError
+from testbed.evaluation.rows import cell_summary, figures
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.reports.terminal import text_tables
 from testbed.runner import simulation
 from testbed.summary.answer import headline
-from testbed.summary.rows import cell_summary, figures
 from tests.unit.testbed.summary.answer.test_headline import with_remarks
 
 pytestmark = pytest.mark.long

@@ -17,7 +17,7 @@ from testbed.progress import Progress
 from testbed.records import run_directory, upgrade
 from testbed.records.tables import RunTables
 from testbed.runner import emulation, simulation
-from testbed.summary.answer import network_line
+from testbed.summary.conditions import network_line
 
 pytestmark = pytest.mark.long
 

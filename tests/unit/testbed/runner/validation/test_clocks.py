@@ -10,6 +10,8 @@ from testbed import claims, experiment
 from testbed.analysis.queries import cell_conditions
 from testbed.claims.rules import real_time
 from testbed.errors import UsageError
+from testbed.evaluation.effects.groups import Group
+from testbed.evaluation.rows import cell_summary
 from testbed.experiment import experiment_file
 from testbed.progress import Progress
 from testbed.records import run_directory
@@ -19,8 +21,7 @@ from testbed.reports.plots.style import captions
 from testbed.reports.terminal import clock_lines, text_tables
 from testbed.runner import simulation
 from testbed.runner.validation import clocks, plans
-from testbed.summary.answer import differences
-from testbed.summary.rows import cell_summary
+from testbed.summary.answer import group_comparison
 
 pytestmark = pytest.mark.long
 
@@ -184,6 +185,6 @@ def test_a_stored_cell_that_fell_back_to_real_time_is_named(runs):
 @pytest.mark.parametrize(("evidence", "sides"), [("simulated", "A"), ("emulated", "AB")])
 def test_a_comparison_names_the_sides_that_skipped(runs, evidence, sides):
     other = replace(runs[0], manifest={**runs[0].manifest, "evidence": evidence})
-    groups = differences.Group("one", runs[0]), differences.Group("other", other)
-    lines = text_tables.list_comparison_notes(differences.compare(*groups, ["rounds_to_all"]))
+    groups = Group("one", runs[0]), Group("other", other)
+    lines = text_tables.list_comparison_notes(group_comparison.compare(*groups, ["rounds_to_all"]))
     assert [line[0] for line in lines if "clock = skip" in line] == [*sides]

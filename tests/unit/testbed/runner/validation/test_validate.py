@@ -14,6 +14,7 @@ from testbed import claims, experiment
 from testbed.analysis.stats.alpha_spending import DOUBLING
 from testbed.claims.rules.model_samples import ModelSampler
 from testbed.errors import PluginWarning, UsageError
+from testbed.evaluation.rows import cell_summary
 from testbed.experiment import file_reader
 from testbed.progress import Progress
 from testbed.records import run_directory
@@ -24,7 +25,6 @@ from testbed.reports.terminal.outcome import Outcome
 from testbed.runner.simulation import simulate
 from testbed.runner.validation import plans
 from testbed.runner.validation.entry import validate
-from testbed.summary.rows import cell_summary
 from testbed.verdicts.verdict import INCONCLUSIVE, NOT_RUN, SUPPORTED, VERIFIED
 from tests import synthetic
 

@@ -19,6 +19,7 @@ from testbed.analysis.queries import notes
 from testbed.analysis.queries.cell_conditions import Conditions
 from testbed.analysis.queries.protocols import membership
 from testbed.cli import main
+from testbed.evaluation.rows import cell_summary, figures
 from testbed.experiment.faults import Fault
 from testbed.experiment.faults.weather import Row
 from testbed.records import run_directory
@@ -26,7 +27,6 @@ from testbed.records.tables import CELL, RunTables
 from testbed.reports import plots
 from testbed.reports.terminal import text_tables
 from testbed.summary.answer import assembly, headline
-from testbed.summary.rows import cell_summary, figures
 from tests.handmade_rows import HandmadeRow
 from tests.tiers import further
 

@@ -6,10 +6,10 @@ from dataclasses import asdict
 import pytest
 
 import testbed
+from testbed.evaluation.rows import cell_summary
 from testbed.experiment.expect import claim_parser
 from testbed.reports.terminal import threshold_lines
-from testbed.summary.expect import bound_claims
-from testbed.summary.rows import cell_summary, wording
+from testbed.summary.verdicts import bound_claims, wording
 from testbed.verdicts.bounds import thresholds
 from tests import synthetic
 

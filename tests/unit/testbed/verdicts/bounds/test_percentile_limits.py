@@ -8,7 +8,7 @@ from testbed.analysis.stats import betting
 from testbed.errors import Notice
 from testbed.experiment.expect import claim_parser
 from testbed.experiment.expect.metric_traits import PERCENTILES
-from testbed.summary.expect.bound_claims import name_verdict
+from testbed.summary.verdicts.bound_claims import name_verdict
 from testbed.verdicts.verdict import BOUND
 
 pytestmark = pytest.mark.long

@@ -5,7 +5,7 @@ from typing import Any, NamedTuple
 import pytest
 
 import testbed
-from testbed.summary.rows import wording
+from testbed.summary.verdicts import wording
 
 pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore::testbed.errors.Notice")]
 

@@ -15,8 +15,8 @@ from testbed.errors import UsageError
 from testbed.experiment.expect import expectations
 from testbed.experiment.expect.bound import Bound
 from testbed.reports.terminal import text_tables
-from testbed.summary.expect.claim_text import describe_claim
-from testbed.summary.rows import wording
+from testbed.summary.verdicts import wording
+from testbed.summary.verdicts.claim_text import describe_claim
 from testbed.verdicts.bounds import thresholds
 from tests import synthetic
 

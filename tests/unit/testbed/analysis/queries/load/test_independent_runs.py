@@ -12,8 +12,9 @@ from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.load import independent_runs
 from testbed.claims.lecture import topology_aware
 from testbed.errors import Notice
-from testbed.summary.answer import assembly, differences
-from testbed.summary.rows import cell_summary, load_metric, row_settings
+from testbed.evaluation.effects.groups import Group
+from testbed.evaluation.rows import cell_summary, load_metric, row_settings
+from testbed.summary.answer import assembly, group_comparison
 from testbed.verdicts import selection
 from testbed.verdicts.bounds import thresholds
 from testbed.verdicts.verdict import VERIFIED
@@ -50,8 +51,8 @@ def test_table_bound_claim_and_compare_have_the_scatter_of_runs(tmp_path: Path) 
     assert arm.core_load().interval(0.95) == pytest.approx(student())
     assert (bound.low, bound.high) == pytest.approx(student(0.9))
     assert bound.verdict != "supported"  # the load is 6.4
-    groups = [differences.Group(name, result.tables) for name in "AB"]
-    assert {each.runs for each in differences.compare(*groups, [LOAD]).rows} == {(10, 10)}
+    groups = [Group(name, result.tables) for name in "AB"]
+    assert {each.runs for each in group_comparison.compare(*groups, [LOAD]).rows} == {(10, 10)}
 
 
 @pytest.mark.thorough

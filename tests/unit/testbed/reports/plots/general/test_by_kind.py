@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 import testbed
+from testbed.evaluation.rows import cell_summary
 from testbed.reports.plots.standard import overview
 from testbed.reports.terminal import effects_table
 from testbed.summary.answer import assembly, headline
-from testbed.summary.rows import cell_summary
 
 
 @pytest.mark.long

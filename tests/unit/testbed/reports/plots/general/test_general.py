@@ -21,6 +21,8 @@ import testbed
 from testbed.analysis.theory.final_size import infect_and_die_residue
 from testbed.cli import main
 from testbed.errors import UsageError
+from testbed.evaluation.rows import intervals
+from testbed.evaluation.rows.cell_summary import summarize_values
 from testbed.experiment.faults import Fault
 from testbed.reports.plots import general, plotted_values
 from testbed.reports.plots.general import (
@@ -36,8 +38,6 @@ from testbed.reports.plots.general.cells import make_comparable
 from testbed.reports.plots.general.censoring import LowerBound
 from testbed.reports.plots.lecture import fan_out
 from testbed.reports.plots.style import theme
-from testbed.summary.rows import intervals
-from testbed.summary.rows.cell_summary import summarize_values
 from tests.tiers import first_seeds
 from tests.unit.testbed.reports.plots import legibility
 

@@ -5,12 +5,12 @@ from dataclasses import replace
 import pytest
 
 from testbed.errors import UsageError
+from testbed.evaluation.rows import cell_summary
 from testbed.reports.plots import plotted_values
 from testbed.reports.plots.general import point_names
 from testbed.reports.plots.standard import choice, overview
 from testbed.reports.plots.style import theme
 from testbed.reports.plots.view import View
-from testbed.summary.rows import cell_summary
 from tests.unit.testbed.reports.plots import legibility
 from tests.unit.testbed.reports.plots.small_runs import Runs
 

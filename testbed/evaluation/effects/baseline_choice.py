@@ -1,0 +1,100 @@
+"""Chooses the one baseline against which the table of an answer states its factors.
+
+It is a protocol. If only one ran, it is the first value of a setting without an order, or the first
+point of a random search. A user's comparison names its baseline, and is paired by the same rule.
+"""
+
+from collections.abc import Callable, Sequence
+
+from testbed.analysis.queries.cell_choice import has_protocol
+from testbed.evaluation.effects.axes import RIVALS, Grid, TableCell, group_by
+from testbed.evaluation.rows import row_settings
+
+
+def find_pairs(
+    grid: Grid, cells: Sequence[TableCell], lacks: Callable[[TableCell], int]
+) -> list[list[TableCell]]:
+    """Returns [baseline, cell] for each cell that has a baseline under the same conditions. Among
+    protocols, the baseline is that of a claim, or else the one with the most cells, and then with
+    the fewest untestable measures, which `lacks` counts."""
+    unordered = (
+        axis
+        for axis in grid.axes
+        if axis not in grid.numeric
+        or any(len(own) > 1 for own in group_by(grid.series(axis, cells), lambda line: line[0]))
+    )
+    axis = RIVALS if len({cell.row["protocol"] for cell in cells}) > 1 else next(unordered, "")
+    if not axis or not cells:
+        return []
+    shared = grid.shared_by(axis)
+    variants = group_by(cells, lambda c: c.values(n for n in (axis, *grid.axes) if n not in shared))
+    if axis == RIVALS:
+        variants.sort(
+            key=lambda own: (not _is_claimed_baseline(own[0]), -len(own), sum(map(lacks, own)))
+        )
+    elif axis in grid.numeric:
+        variants.sort(key=lambda own: own[0].settings.get(axis, 0))
+    bases = {cell.values(shared): cell for cell in reversed(variants[0])}
+    pairs = ([bases.get(cell.values(shared), cell), cell] for cell in cells)
+    return [
+        [base, cell]
+        for base, cell in pairs
+        if base is not cell
+        if base.row["protocol"] == cell.row["protocol"]
+        or find_baselines(grid, cell, [RIVALS], [base])
+    ]
+
+
+def find_baselines(
+    grid: Grid, cell: TableCell, named: Sequence[str], candidates: Sequence[TableCell]
+) -> list[TableCell]:
+    """Returns the candidates that ran under the same conditions as `cell`, except for the `named`
+    settings. Another protocol may have other options, unless the candidates vary them too."""
+    if RIVALS not in named:
+        candidates = [each for each in candidates if each.row["protocol"] == cell.row["protocol"]]
+    options = {*cell.row.get("options", ()), *row_settings.COMMON_OPTIONS}
+    keys = {key.rpartition(".")[2] if key.startswith("protocol.") else key for key in named}
+    # A size, network, fault or label implies other settings, and the table may name it differently.
+    compound = keys - {RIVALS, "loss_ratio", *options}
+    loss = set() if "label" in keys else {"loss_ratio"}
+    conditions = {*grid.axes, *loss}
+    if not compound:
+        conditions |= cell.settings.keys() - {"label", *row_settings.OF_RUN}
+    conditions = {c for c in conditions if c.removeprefix("protocol.") not in keys - compound}
+    fixed = {*row_settings.list_differing([each.settings for each in candidates]), *loss}
+    fixed = {name for name in fixed if name.replace(" ", ".") not in keys}
+    partners = []
+    for other in candidates:
+        if not keys & {"label", "payload_bytes"} and _has_unequal_payloads(cell, other):
+            continue
+        unequal = conditions & {*row_settings.list_differing([cell.settings, other.settings])}
+        further = {
+            name
+            for name in unequal
+            if RIVALS not in named or name.removeprefix("protocol.") not in options
+        }
+        if not unequal & fixed and len(further) <= len(compound):
+            partners.append(other)
+    return partners
+
+
+def _has_unequal_payloads(*cells: TableCell) -> bool:
+    """Returns whether a script sent payloads of different sizes. An experiment file may give each
+    protocol its own size on purpose, and the table then states that as a protocol's setting."""
+    rows = (cell.row for cell in cells if cell.row.get("live"))
+    return len({row.get("settings", {}).get("payload_bytes") for row in rows}) > 1
+
+
+def _is_claimed_baseline(cell: TableCell) -> bool:
+    baselines = (each["claim"]["baseline"] for each in cell.row.get("comparisons", ()))
+    return any(has_protocol(text, cell.row["protocol"]) for text in baselines)
+
+
+def find_settings(pairs: Sequence[Sequence[TableCell]]) -> row_settings.Settings:
+    """Returns the settings that tell the baseline from the cells that are compared with it."""
+    return {
+        name: value
+        for name, value in (pairs[0][0].settings.items() if pairs else ())
+        if all(base.settings.get(name) == value for base, _ in pairs)
+        and any(cell.settings.get(name, value) != value for _, cell in pairs)
+    }

@@ -1,0 +1,184 @@
+"""The metrics that a user has chosen as the columns of a table, with `--metric` or `metrics`.
+
+The manifest has the choice, and each row of a summary repeats it. So the terminal, the page, the
+overview and the CSV file show the same metrics.
+"""
+
+import math
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from testbed.analysis import metrics
+from testbed.analysis.metrics.registry import display, restate, traits
+from testbed.analysis.queries import spread, streams
+from testbed.errors import UsageError
+from testbed.evaluation.effects import cheapest_cell, row_results
+from testbed.evaluation.effects.compared_measures import COST, COVERAGE, LOAD, MISSED, TIME, Measure
+from testbed.evaluation.rows import cell_row, cell_summary, equal_terms, figures, percentile_entries
+from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.rows.figures import Figure, Figures
+from testbed.experiment.expect.bound import WITH_HOSTS
+from testbed.experiment.expect.metric_traits import PERCENTILES
+from testbed.records.tables import RunTables
+from testbed.spelling import join_words, spell_setting
+
+OTHER = "other"
+"""The kind of a measure that is no time, load or cost, such as a share or a number of hops."""
+
+_ALPHA = 0.05
+"""The probability of a false difference in any chosen metric or further row of `compare`."""
+_SHARE_OF_REST = 0.9
+"""The usual measures leave a tenth of the error rate to `compare`, and so do further metrics."""
+
+
+@dataclass(frozen=True)
+class ChosenMeasure(Measure):
+    """A measure made of any metric that the user chose. Zero is a value like any other, and more
+    may be better."""
+
+    @property
+    def head(self) -> str:
+        return self.figure.head
+
+    def obstacle(self, row: Row) -> str:
+        value = self.value(row)
+        if math.isnan(value):
+            return "not measured"
+        if traits(self.figure.metric).is_infinite_if_missed:
+            if not (value or figures.has_receiver(row)):
+                return "not measured"
+            if math.isinf(value) and self.figure.metric in PERCENTILES:
+                return percentile_entries.describe_infinite(self.figure.metric)
+            return MISSED if math.isinf(value) else ""
+        return "did not happen in some runs" if math.isinf(value) else ""
+
+    def applies(self, row: Row) -> bool:
+        """Returns whether the row's mean may be tested. A cell that missed hosts would seem fast or
+        cheap for that reason."""
+        if self.obstacle(row) or self.is_lower_bound(row):
+            return False
+        if self.kind == OTHER or traits(self.figure.metric).is_infinite_if_missed:
+            return True
+        if self.kind == TIME:
+            return not row_results.has_failed(row, self.shown)
+        return Measure(LOAD, self.figure, self.noun, self.shown).applies(row)
+
+
+def with_chosen_metrics(tables: RunTables, names: Sequence[str]) -> RunTables:
+    """Returns the tables with `names` as the chosen metrics of their manifest."""
+    if [*names] == tables.manifest.get("metrics", []):
+        return tables
+    return restate(tables, metrics=[*names])
+
+
+def request_metrics(tables: RunTables, names: Sequence[str]) -> RunTables:
+    """Returns tables that have those of the metrics which are computed only on request, such as
+    `msgs_per_op`. If there are none, returns `tables` itself, which keeps its cached results."""
+    known = [name for name in names if name in metrics.names()]
+    chosen = with_chosen_metrics(tables, known)
+    needs = [metrics.load(name).NEEDS for name in known]
+    return chosen if any(not is_met(tables) and is_met(chosen) for is_met in needs) else tables
+
+
+def check_same_quantity(results: Sequence[RunTables], names: Sequence[str]) -> None:
+    """Raises `UsageError` if one of the metrics stands for different quantities in the results."""
+    for name in [each for each in names if each in WITH_HOSTS]:
+        rows = [row for tables in results for row in cell_summary.summarize_cells(tables)]
+        shares = equal_terms.list_host_shares(name, rows)
+        if len(shares) > 1:
+            raise UsageError(
+                f"{name}: these results measure the time to reach {join_words(shares)} of the "
+                "hosts, because their claims differ; choose a metric with a fixed percentage, such "
+                "as rounds_to_half or seconds_to_p95"
+            )
+
+
+def clear_chosen_metrics(rows: Sequence[Row]) -> list[Row]:
+    return [cell_row.merge(row, {"chosen_metrics": []}) for row in rows]
+
+
+def list_chosen_metrics(rows: Sequence[Row]) -> list[str]:
+    """Returns the chosen metrics, in their order."""
+    return [*dict.fromkeys(name for row in rows for name in row.get("chosen_metrics", ()))]
+
+
+def list_available_metrics(rows: Sequence[Row]) -> list[str]:
+    """Returns the chosen metrics that some row has. Without any, a table has its usual columns."""
+    return [name for name in list_chosen_metrics(rows) if any(name in row for row in rows)]
+
+
+def list_claimed(rows: Sequence[Row]) -> list[str]:
+    """Returns the metrics with a claimed law or comparison that some row has."""
+    claims = (
+        (row, each) for row in rows for each in (*row.get("laws", ()), *row.get("comparisons", ()))
+    )
+    return [*dict.fromkeys(each["metric"] for row, each in claims if each["metric"] in row)]
+
+
+def choose_columns(rows: Sequence[Row], shown: Figures, usual: list[Measure]) -> list[Measure]:
+    """Returns the columns of a table: the chosen metrics and the coverage, or else the `usual`
+    ones. The metrics of claimed laws join them.
+
+    A usual measure keeps its significance level; the other metrics share what is left of the 5%.
+    """
+    known = {each.figure.metric: each for each in usual if each.kind != COVERAGE}
+    chosen, claimed = list_available_metrics(rows), list_claimed(rows)
+    if not chosen and known.keys() >= {*claimed}:
+        return usual
+    chosen = [*dict.fromkeys([*(chosen or known), *claimed])]
+    further = [name for name in chosen if name not in known]
+    rest = _SHARE_OF_REST * (_ALPHA - sum(known[name].alpha for name in chosen if name in known))
+    for name in further:
+        known[name] = replace(make_measure(name, rows, shown), alpha=rest / len(further))
+    is_stated = shown.topic and shown.topic.best == 1 and shown.topic.metric in chosen
+    coverage = [each for each in usual if each.kind == COVERAGE and not is_stated]
+    return [*(known[name] for name in chosen), *coverage]
+
+
+def make_measure(name: str, rows: Sequence[Row], shown: Figures) -> Measure:
+    if metrics.load(name).OF == "batch":
+        kind = LOAD
+    elif traits(name).kind == "time":
+        kind = TIME
+    else:
+        kind = COST if traits(name).kind in ("cost", "rate") or display(name).cost else OTHER
+    of_bounds = {each.metric: each for each in cheapest_cell.list_bound_figures(rows)}
+    return ChosenMeasure(kind, add_unit(of_bounds.get(name) or figures.figure(name)), name, shown)
+
+
+def add_unit(figure: Figure) -> Figure:
+    """Returns the figure with its unit added for sentences and for the column head. The head gets
+    only the part that it lacks: `most sends (messages)`, `control per message (datagrams)`."""
+    unit = metrics.load(figure.metric).UNIT.removesuffix(" and run")
+    unit = unit.replace("period", "round").replace("node", "host")
+    if traits(figure.metric).is_share:
+        return replace(figure, head=f"{figure.head} (0..1)")
+    noun, _, divisor = unit.partition(" per ")
+    lacking = unit if divisor and not re.search(" per | a ", figure.head) else noun
+    is_stated = lacking.split()[-1] in figure.head.split() or figure.factor != 1
+    is_stated |= "/s" in figure.head
+    head = figure.head if is_stated else f"{figure.head} ({lacking})"
+    in_sentence = unit.replace(noun, re.sub(r"(?<!ie)s$", "{s}", noun), 1)
+    return replace(figure, head=head, unit=figure.unit or in_sentence)
+
+
+def name_required_runs(name: str, rows: Sequence[Row]) -> str:
+    """Names the kind of run that has a metric; "" if it needs none, or if a row is of that kind."""
+    needs = metrics.load(name).NEEDS if name in metrics.names() else None
+    kinds = {row.get("settings", {}).get("kind") for row in rows}
+    if needs is streams.has_streams and "stream" not in kinds:
+        return f"streams: {spell_setting('kind', 'stream')}"
+    if needs is spread.has_single_multicast and "dissemination" not in kinds:
+        return "runs with a single multicast, as in the experiment latency"
+    return ""
+
+
+def describe_lacking_metrics(
+    lacking: Sequence[str], rows: Sequence[Row], subject: str = "these runs"
+) -> str:
+    """Returns a note on metrics that need the same kind of run."""
+    noun = "metrics" if len(lacking) > 1 else "metric"
+    required = name_required_runs(lacking[0], rows)
+    hint = f" (measured only in {required})" if required else ""
+    return f"{subject} lack the {noun} {join_words(lacking)}{hint}"

@@ -1,0 +1,206 @@
+"""Decides whether cells may be compared in a metric.
+
+The table, `compare`, the CSV file, the cheapest cell, the plots and users' claims all ask
+`find_mismatches`, so a new rule reaches all of them.
+"""
+
+import math
+from collections.abc import Iterator, Sequence
+from enum import StrEnum
+from itertools import combinations
+
+from testbed.analysis.metrics.registry import traits
+from testbed.evaluation.effects import shifted_times
+from testbed.evaluation.rows import cell_row, equal_terms, figures, load_metric
+from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.rows.cell_summary import forwards_on_receipt
+from testbed.evaluation.rows.figures import Figures, healthy
+from testbed.experiment.faults.kinds import KINDS
+
+ALIKE = 0.1
+"""Two means are alike if their difference is certainly less than this share of the lower one."""
+COVERAGE_ALPHA = 0.05
+"""Missed hosts are stated in any case. This test only says whether cells differ in them."""
+_COSTS_TO_LAST = (
+    "traffic_to_last",
+    "sends_to_last_infection",
+    "busiest_node",
+    load_metric.CROSSINGS,
+)
+
+
+class Mismatch(StrEnum):
+    """A reason why means are not comparable. Its value is the text for the reader."""
+
+    TIMER = "a slow timer makes the measured load unreliable"
+    WINDOWS = "only one load is averaged until the protocol stopped"
+    PARTIAL_COST = "one cost is a total and the other is partial"
+    ROUND_LENGTHS = "the figures depend on round lengths, which differ"
+    RUN_LENGTHS = "the costs come from saturated runs of different lengths"
+    POLLING = "the times include polling delay"
+    IGNORED_RATES = "virtual time ignores the links' rates"
+    FAULTS = "faults came too late or had unequal effects"
+    CHOSEN_ROUND = (
+        "only one side depends on a round length that the testbed chose; set round_s, or period_s "
+        "for a program"
+    )
+    HOST_SHARES = "the times are to reach different percentages of the hosts"
+    ABANDONED = "a mean omits runs that were still spreading"
+    COVERAGE = "the lower cost comes from runs that reached fewer hosts"
+
+
+def find_mismatches(
+    metric: str, rows: Sequence[Row], shown: Figures | None = None, alpha: float = 0.05
+) -> Iterator[Mismatch]:
+    """Yields each reason against comparing the rows in this metric by a test at level `alpha`.
+    `shown` are the figures of the table that the rows are in, if any."""
+    if any(is_biased(metric, row) for row in rows):
+        yield Mismatch.TIMER
+    if any(row.get("abandoned_runs") for row in rows):
+        yield Mismatch.ABANDONED
+    if equal_terms.mixes_windows(metric, rows):
+        yield Mismatch.WINDOWS
+    if equal_terms.mixes_costs(metric, rows):
+        yield Mismatch.PARTIAL_COST
+    tests = (equal_terms.rounds_distort, load_metric.mixes_rounds, _counts_unequal_rounds)
+    if any(test(metric, rows) for test in tests):
+        yield Mismatch.ROUND_LENGTHS
+    elif equal_terms.depends_on_chosen_round(metric, rows):
+        yield Mismatch.CHOSEN_ROUND
+    if len(equal_terms.list_host_shares(metric, rows)) > 1:
+        yield Mismatch.HOST_SHARES
+    if equal_terms.mixes_lengths(metric, rows):
+        yield Mismatch.RUN_LENGTHS
+    if shifted_times.depends_on_polling(figures.figure(metric), rows, ALIKE, alpha / 2):
+        yield Mismatch.POLLING
+    if shifted_times.depends_on_rates(figures.figure(metric), rows, alpha / 2):
+        yield Mismatch.IGNORED_RATES
+    if faults_distort(rows, shown or figures.of(rows)):
+        yield Mismatch.FAULTS
+    short = metric in _COSTS_TO_LAST and len(rows) == 2 and find_lower_coverage(rows)
+    if short and short is min(rows, key=lambda row: figures.figure(metric).mean(row).value):
+        yield Mismatch.COVERAGE
+
+
+def _counts_unequal_rounds(metric: str, rows: Sequence[Row]) -> bool:
+    """Returns whether protocols that do not wait for rounds are timed in rounds of different
+    lengths. The same time is then fewer of the longer rounds."""
+    is_in_rounds = traits(metric).kind == "time" and not equal_terms.is_in_seconds(metric)
+    return is_in_rounds and len({r.get("round_s") for r in rows if forwards_on_receipt(r)}) > 1
+
+
+def rewards_giving_up(metric: str) -> bool:
+    """Returns whether a metric covers only the hosts that were reached, or ends at the last one."""
+    is_time = traits(metric).kind == "time" and not traits(metric).is_infinite_if_missed
+    return is_time or metric in (*_COSTS_TO_LAST, "last_hop", "most_hops")
+
+
+def choose_coverage(rows: Sequence[Row]) -> Figures:
+    """Returns the figures whose `share` is the fraction of hosts that received a multicast or, for
+    a failure detector, a failure report. They have no topic if the rows measure neither."""
+    is_detector = figures.has_detection_only(rows)
+    topics = [figures.MEMBERS] if is_detector else [figures.STREAM, figures.SINGLE]
+    return Figures(next((t for t in topics if all(t.metric in r for r in rows)), None), None, None)
+
+
+def find_lower_coverage(pair: Sequence[Row]) -> Row | None:
+    """Returns the one of two rows that reached significantly fewer hosts; None if neither did."""
+    shown = choose_coverage(pair)
+    if not shown.topic:
+        return None
+    low, high = sorted(map(figures.figure(shown.topic.metric).mean, pair), key=lambda m: m.value)
+    differs = low.is_below(high, COVERAGE_ALPHA / 2)
+    differs |= shown.topic is figures.SINGLE and compare_complete_runs(*pair) <= COVERAGE_ALPHA
+    return min(pair, key=shown.share) if differs else None
+
+
+def compare_complete_runs(one: Row, other: Row) -> float:
+    """Returns the two-sided p-value of Fisher's exact test on the runs that reached all hosts; 1 if
+    the test does not apply."""
+    if (
+        one["nodes"] != other["nodes"]
+        or "runs_reaching_all" not in one
+        or figures.removed(one)
+        or figures.removed(other)
+        # The test needs independent runs.
+        or any("draws" in cell_row.get_entry(row, "residue") for row in (one, other))
+    ):
+        return 1.0
+    worse, better = sorted((one, other), key=lambda row: -figures.figure("residue").mean(row).value)
+    runs, others = healthy(better), healthy(worse)
+    complete = better["runs_reaching_all"] + worse["runs_reaching_all"]
+    ways = sum(
+        math.comb(runs, own) * math.comb(others, complete - own)
+        for own in range(better["runs_reaching_all"], min(runs, complete) + 1)
+    )
+    return 2 * ways / math.comb(runs + others, complete)
+
+
+def is_biased(metric: str, row: Row) -> bool:
+    """Returns whether saturated runs counted the packets of a slow timer too often or too
+    seldom."""
+    return "slow_timer" in row and traits(metric).kind in ("cost", "rate", "peak")
+
+
+def faults_struck_equally(rivals: Sequence[Row], shown: Figures) -> bool:
+    """Returns whether rows with the same faults lost equally many hosts, and had equally many late
+    faults. Otherwise one would win by luck. Always true for runs about failure detection."""
+    tasks = {
+        (row.get("faults"), (figures.removed(row), average_late_faults(row, shown)))
+        for row in rivals
+    }
+    return len(tasks) == len(dict(tasks)) or shown.topic is figures.MEMBERS
+
+
+def faults_distort(rows: Sequence[Row], shown: Figures) -> bool:
+    """Returns whether faults came too late or struck unequally, so that a reader would mistake
+    their effect for that of a setting."""
+    # A random search has thousands of rows, but the faults strike most of them alike.
+    unlike = {
+        (
+            row["nodes"],
+            row.get("faults"),
+            figures.removed(row),
+            average_late_faults(row, shown),
+        ): row
+        for row in rows
+    }
+    return any(_faults_distort_pair(*pair, shown) for pair in combinations(unlike.values(), 2))
+
+
+def _faults_distort_pair(one: Row, other: Row, shown: Figures) -> bool:
+    late = average_late_faults(one, shown), average_late_faults(other, shown)
+    if one.get("faults") != other.get("faults"):
+        return max(late) >= 0.5 or _misses_varied_fault(one, other, shown)
+    removed = abs(figures.removed(one) - figures.removed(other))
+    struck_unequally = one["nodes"] == other["nodes"] and removed > ALIKE * one["nodes"]
+    return abs(late[0] - late[1]) >= 0.5 or struck_unequally
+
+
+def _misses_varied_fault(one: Row, other: Row, shown: Figures) -> bool:
+    """Returns whether a fault in which two rows differ came too late for half of the runs of
+    either."""
+    own, others = (row.get("fault_settings", {}) for row in (one, other))
+    varied = {name.split()[0] for name in own.keys() & others if own[name] != others[name]}
+    return any(
+        kind in varied and 2 * runs >= healthy(row)
+        for row in (one, other)
+        for (_, kind), runs in count_runs_with_late_faults(row, shown).items()
+    )
+
+
+def count_runs_with_late_faults(row: Row, shown: Figures) -> dict[tuple[str, str], int]:
+    """Counts the runs of a row in which a fault came too late, by (reason, kind of fault). For
+    failure detection and bit flips, a fault after the last delivery is not late."""
+    return {
+        (when, kind): runs
+        for when, counts in row.get("late_faults", {}).items()
+        for kind, runs in counts.items()
+        if when != "after_delivery" or shown.topic not in (figures.MEMBERS, figures.FLIPS)
+    }
+
+
+def average_late_faults(row: Row, shown: Figures) -> float:
+    """Returns the mean number of faults that came too late for a run."""
+    late = count_runs_with_late_faults(row, shown).items()
+    return sum(runs for (_, kind), runs in late if not KINDS[kind].lifts) / healthy(row)

@@ -1,0 +1,349 @@
+"""The measures by which cells are compared, and the one test that says whether two differ.
+
+`compare` uses the same test for these measures, so it agrees with the effects of a run.
+"""
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from testbed.analysis.metrics.registry import display
+from testbed.evaluation.effects.comparability import (
+    ALIKE,
+    COVERAGE_ALPHA,
+    Mismatch,
+    compare_complete_runs,
+    find_mismatches,
+    is_biased,
+)
+from testbed.evaluation.rows import equal_terms, figures, load_metric
+from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.rows.figures import Figure, Figures, Mean, healthy
+from testbed.experiment.expect.metric_traits import CORE_TOTALS
+
+TIME, LOAD, COST, MISTAKES, COVERAGE = "time", "load", "cost", "mistakes", "coverage"
+CLEAR, SAME, CHANCE, UNTESTED = "clear", "same", "chance", "untested"
+"""The results of a test. Single runs are `UNTESTED`, and so are a few runs without scatter."""
+
+FIRST_ALPHA, OTHER_ALPHA = 0.025, 0.02
+"""The probability of a false difference in the first measure, and in all others together.
+`compare` has the rest of 5% for its further rows."""
+_HALF_ALPHA = 0.0025
+"""The time to half takes nothing from the other measures, so it changes none of their tests."""
+
+MISSED = "hosts missed"
+"""The `obstacle` of a time that some run did not reach."""
+
+ALL_HOSTS = "hosts"
+"""The noun for the hosts that a multicast must reach, if faults have removed none."""
+
+_PAUSE_NOTICE = "seconds_to_pause_notice"
+_TIME_NOUNS = {
+    "residue": "the time to reach all {hosts}",
+    "delivery_ratio": "the time to the last receiver",
+    "outdated": "the time to agreement",
+    "noticed": "the time to detect a failure",
+}
+"""By the metric of a `Topic`."""
+_SHARES = {
+    "residue": "{hosts} reached",
+    "delivery_ratio": "multicasts delivered",
+    "outdated": "replicas with the right data",
+    "noticed": "failure reports made",
+    "misled": "hosts without wrong data",
+}
+"""What the coverage is a share of, by the same metric."""
+
+
+@dataclass(frozen=True)
+class Measure:
+    """A figure of which less is better, or the coverage."""
+
+    kind: str
+    figure: Figure
+    noun: str
+    shown: Figures
+    place: load_metric.Place = load_metric.CORE
+    """Where a load is counted."""
+    alpha: float = FIRST_ALPHA
+    hosts: str = ALL_HOSTS
+    """The hosts that a time to reach all is about."""
+
+    def value(self, row: Row) -> float:
+        """Returns the row's mean; for the coverage, in percent."""
+        return 100 * self.shown.share(row) if self.kind == COVERAGE else self.figure.mean(row).value
+
+    @property
+    def head(self) -> str:
+        """The heading of its column, with the unit. It is also the `unit` of an effect in JSON."""
+        if self.kind == COVERAGE:
+            return self.figure.head
+        if self.kind == TIME:
+            return self.figure.head + ("" if self.hosts == ALL_HOSTS else f" {self.hosts}")
+        if self.kind != LOAD:
+            return self.figure.plural
+        if self.place == load_metric.BETWEEN_GROUPS:
+            return f"{self.figure.plural} {self.place.name}"
+        return f"{self.place.name} {self.figure.plural}"
+
+    def describe(self, row: Row) -> str:
+        """Returns the mean of a row for a sentence, and until when it was counted if it is no
+        total."""
+        return f"{self.describe_amount(row)} {self.figure.counted([row])}".rstrip()
+
+    def describe_amount(self, row: Row) -> str:
+        """Returns a row's mean with its unit, and for a load where it was counted:
+        `17 packets per round through the core`."""
+        amount = self.figure.say(self.amounts([row], unit=False))
+        if self.kind != LOAD:
+            return amount
+        if self.place == load_metric.BETWEEN_GROUPS:
+            return f"{amount} {self.place.name}"
+        return f"{amount} through {self.place.with_article}"
+
+    def obstacle(self, row: Row) -> str:
+        """Returns why a row has no mean to show, such as "hosts missed"; "" if it has one, even one
+        that is unfit for a test."""
+        if self.applies(row):
+            return ""
+        topic, value = self.shown.topic, self.value(row)
+        has_misses = topic is not None and topic.best is not None and self.shown.share(row) < 1
+        if self.kind != TIME:
+            return "" if math.isfinite(value) and (value or has_misses) else "not measured"
+        if topic is figures.MEMBERS or self.figure.metric == _PAUSE_NOTICE:
+            return "reports missing"
+        is_of_reached_hosts = topic is figures.STREAM or self.figure.metric.endswith("_to_half")
+        if is_of_reached_hosts and math.isfinite(value):
+            return ""
+        if topic is figures.REPLICAS and has_misses:
+            return "data outdated"
+        return MISSED if has_misses else "not measured"
+
+    def is_lower_bound(self, row: Row) -> bool:
+        metric = self.figure.metric
+        return equal_terms.is_lower_bound(metric, row) or equal_terms.omits_backlog(metric, row)
+
+    def is_biased(self, row: Row) -> bool:
+        return is_biased(self.figure.metric, row)
+
+    def applies(self, row: Row) -> bool:
+        """Returns whether the figure of a row may be tested. A run that missed hosts has no time to
+        reach them all, and one that missed many would be cheap for that reason."""
+        metric, topic = self.figure.metric, self.shown.topic
+        if not math.isfinite(self.value(row)):
+            return False
+        if self.kind == COVERAGE:
+            return True
+        if metric == _PAUSE_NOTICE:
+            return figures.figure("pause_noticed").mean(row).value == 1
+        if metric.endswith("_to_half"):  # it is 0 if the source is half of the hosts that count
+            return self.value(row) > 0 or self.shown.is_whole(row)
+        if self.kind == TIME:
+            return self.shown.is_whole(row)
+        if topic is None or topic.best is None or topic is figures.MEMBERS:
+            return True
+        is_cut = self.is_lower_bound(row)
+        is_complete = self.shown.share(row) >= 1 - ALIKE and not figures.stopped(row)
+        return is_complete and not is_cut and (self.kind == LOAD or self.value(row) > 0)
+
+    def find_mismatches(self, rows: Sequence[Row]) -> list[Mismatch]:
+        return [*find_mismatches(self.figure.metric, rows, self.shown, self.alpha)]
+
+    def is_fair(self, rows: Sequence[Row]) -> bool:
+        """Returns whether the rows are comparable in this measure."""
+        return not self.find_mismatches(rows)
+
+    def mixes_counts(self, rows: Sequence[Row]) -> bool:
+        """Returns whether only some of the rows were counted until their protocol stopped."""
+        return not equal_terms.is_fair_load(self.figure.metric, rows)
+
+    def tested_figure(self, rows: Sequence[Row]) -> Figure:
+        """Returns the figure on which the test of these rows is run. On hosts, a router has one
+        count for all runs that go on together. The senders' traces then show how much the runs
+        scatter."""
+        is_pooled = any(self.figure.mean(row).runs < healthy(row) for row in rows)
+        if self.figure.metric == figures.LOAD and is_pooled and load_metric.has_crossings(rows):
+            return figures.figure(load_metric.CROSSINGS)
+        return self.figure
+
+    def test(self, one: Row, other: Row, tests: int = 1) -> str:
+        """Compares two rows by Welch's test, and returns `CLEAR`, `SAME`, `CHANCE` or `UNTESTED`.
+        The significance level is divided by the number of `tests`."""
+        figure = self.tested_figure([one, other])
+        result = compare_means(figure.mean(one), figure.mean(other), self.alpha / tests)
+        if self.kind != COVERAGE or result == CLEAR or self.value(one) == self.value(other):
+            return result
+        # Welch's test overlooks a difference if a few runs missed many hosts.
+        if (
+            self.shown.topic is figures.SINGLE
+            and compare_complete_runs(one, other) <= self.alpha / tests
+        ):
+            return CLEAR
+        return UNTESTED if result == UNTESTED else CHANCE  # no share of missed hosts is negligible
+
+    def is_large(self, one: Row, other: Row) -> bool:
+        """Returns whether the higher mean of two rows exceeds the lower by more than 10%; for the
+        coverage, whether they differ at all."""
+        low, high = sorted(map(self.value, (one, other)))
+        return high > (low if self.kind == COVERAGE else (1 + ALIKE) * low)
+
+    def amounts(
+        self, rows: Sequence[Row], joint: str = "", *, unit: bool = True, apart: bool = True
+    ) -> str:
+        """Formats the means of rows, joined by `joint`, such as " to ". `unit` appends their unit.
+        With `apart`, means that would look equal get more digits."""
+        if self.kind == COVERAGE:
+            return joint.join(f"{figures.part_of(self.value(row), 100)}%" for row in rows)
+        known = [at for at, row in enumerate(rows) if not self.obstacle(row)]
+        values = [self.value(rows[at]) for at in known]
+        numbers = figures.numbers(values) if apart else map(figures.number, values)
+        texts = ["n/a"] * len(rows)
+        has_total = equal_terms.mixes_costs(self.figure.metric, rows)
+        for at, number in zip(known, numbers, strict=True):
+            is_partial = has_total and equal_terms.describe_count_end(self.figure.metric, rows[at])
+            texts[at] = f">{number}" if is_partial or self.is_lower_bound(rows[at]) else number
+        if unit:
+            end, own = known[-1] + 1, [rows[at] for at in known]
+            counted = "" if self.mixes_counts(own) else self.figure.counted(own)  # see the caveats
+            amount = joint.join(texts[:end])
+            if self.kind == MISTAKES:  # the subject of the sentence says what is counted
+                amount += f" {display(self.figure.metric).axis_unit}"
+            else:
+                amount = self.figure.say(amount)
+            texts[:end] = [f"{amount} {counted}".rstrip()]
+        return joint.join(texts)
+
+
+def choose_measures(rows: Sequence[Row], shown: Figures, *, has_misses: bool) -> list[Measure]:
+    """Returns the measures by which the rows are compared, the main one first. With `has_misses`,
+    they include the coverage, such as the share of hosts reached."""
+    if figures.has_detection_only(rows):
+        found = _choose_detector_measures(rows, shown)
+    elif shown.topic is None:
+        found = []
+    elif shown.topic.best is None:
+        found = _choose_load_measures(rows, shown)
+        is_between_groups = shown.topic.metric == load_metric.GROUPS_PER_ROUND
+        if is_between_groups or shown.topic.metric == figures.BUSIEST["link"]:
+            link = replace(figures.figure(figures.BUSIEST["link"]), unit="packet{s} per round")
+            found.insert(
+                1 if is_between_groups else 0,
+                Measure(LOAD, link, "the busiest link's load", shown, load_metric.BUSIEST_LINK),
+            )
+    else:
+        found = _choose_multicast_measures(rows, shown)
+    alpha = OTHER_ALPHA / max(2, len(found) - 1)
+    found = [replace(each, alpha=alpha if at else FIRST_ALPHA) for at, each in enumerate(found)]
+    found = [each for measure in found for each in (measure, *_choose_time_to_half(measure, rows))]
+    if has_misses and shown.topic:
+        head = _SHARES[shown.topic.metric].format(hosts=name_counted_hosts(rows))
+        share = replace(figures.figure(shown.topic.metric), head=head)
+        found.append(
+            Measure(COVERAGE, share, f"the fraction of {head}", shown, alpha=COVERAGE_ALPHA)
+        )
+    return found
+
+
+def name_counted_hosts(rows: Sequence[Row]) -> str:
+    """Returns the noun for the hosts that a multicast must reach, such as "live hosts"."""
+    if any(figures.hosts(state, row) for state in ("cut_off", "dropping") for row in rows):
+        return "remaining hosts"
+    return "live hosts" if any(map(figures.removed, rows)) else ALL_HOSTS
+
+
+def _choose_multicast_measures(rows: Sequence[Row], shown: Figures) -> list[Measure]:
+    assert shown.topic is not None
+    found, cost = [], shown.cost
+    if shown.time:
+        hosts = name_counted_hosts(rows) if shown.topic is figures.SINGLE else ALL_HOSTS
+        noun = _TIME_NOUNS[shown.topic.metric].format(hosts=hosts)
+        found.append(Measure(TIME, shown.time, noun, shown, hosts=hosts))
+    if shown.topic is figures.MEMBERS:
+        return [*found, *_choose_detector_measures(rows, shown, times=False)]
+    loads = _choose_load_measures(rows, shown)
+    found = [*loads, *found] if all(row.get("about_load") for row in rows) else [*found, *loads]
+    if cost and cost.metric in CORE_TOTALS.values():
+        # A count weighs a payload like an announcement, so similar counts can hide unequal bytes.
+        cost = (
+            figures.choose_bytes_figure(rows)
+            if shown.topic is figures.STREAM
+            else figures.figure("traffic")
+        )
+    if cost and cost.metric == "traffic_to_last" and not any(map(shown.is_whole, rows)):
+        cost = figures.figure("traffic")  # a multicast that stalls early would seem cheap
+    if cost and any(cost.metric in row for row in rows):
+        found.append(Measure(COST, cost, "the cost", shown))
+    return found
+
+
+def _choose_time_to_half(to_all: Measure, rows: Sequence[Row]) -> list[Measure]:
+    """Returns a measure of the time to reach half of the hosts, if a row has that but no time to
+    reach all."""
+    metric = to_all.figure.metric.replace("_to_all", "_to_half")
+    if to_all.shown.topic is not figures.SINGLE or metric == to_all.figure.metric:
+        return []
+    figure = replace(figures.figure(metric), unit=to_all.figure.unit)
+    noun = f"the time to reach half of the {to_all.hosts}"
+    half = replace(to_all, figure=figure, noun=noun, alpha=_HALF_ALPHA)
+    has_use = any(to_all.obstacle(row) and half.applies(row) for row in rows)
+    return [half] if has_use else []
+
+
+def _choose_detector_measures(
+    rows: Sequence[Row], shown: Figures, *, times: bool = True
+) -> list[Measure]:
+    """Returns the detection times, mistakes and cost of failure detectors. Mistakes are a count if
+    all cells have one size and duration, and otherwise a rate."""
+    nouns = {
+        "seconds_to_last_notice": (TIME, _TIME_NOUNS["noticed"]),
+        _PAUSE_NOTICE: (TIME, "the time to declare a paused host failed"),
+    }
+    mistakes = {"false_convictions": (MISTAKES, "the number of false positives")}
+    is_counted = len({(row["nodes"], row.get("duration_s")) for row in rows}) == 1
+    if not is_counted and any("false_conviction_rate" in row for row in rows):
+        mistakes = {"false_conviction_rate": (MISTAKES, "the false positive rate")}
+    nouns = (nouns if times else {}) | mistakes | {"sent_bytes_per_second": (COST, "the cost")}
+    found = [Measure(kind, figures.figure(m), noun, shown) for m, (kind, noun) in nouns.items()]
+    return [each for each in found if any(map(each.applies, rows))]
+
+
+def _choose_load_measures(rows: Sequence[Row], shown: Figures) -> list[Measure]:
+    found = []
+    for load in load_metric.choose_loads(rows):
+        if all(row.get("subnets") == 1 and load.mean(row).value == 0 for row in rows):
+            continue  # no packet has a reason to leave the only subnet
+        found.append(make_load_measure(load, shown))
+    return found
+
+
+def make_load_measure(load: load_metric.Load, shown: Figures) -> Measure:
+    has_own_name = load.place in (load_metric.CORE, load_metric.BETWEEN_GROUPS)
+    noun = f"the {load.head}" if has_own_name else f"{load.place.with_article}'s load"
+    return Measure(LOAD, load, noun, shown, load.place)
+
+
+def compare_means(one: Mean, other: Mean, alpha: float) -> str:
+    """Tests whether two means differ, and returns `CLEAR`, `SAME`, `CHANCE` or `UNTESTED`. `alpha`
+    is for both directions together."""
+    low, high = sorted((one, other), key=lambda mean: mean.value)
+    if not (low.is_testable and high.is_testable):
+        return UNTESTED
+    if low.is_below(high, alpha / 2):
+        return CLEAR
+    if not (low.scatters or high.scatters):
+        return SAME if math.isclose(low.value, high.value, rel_tol=1e-4) else UNTESTED
+    return SAME if high.less(low).high <= ALIKE * low.value else CHANCE
+
+
+def compute_ratio_interval(
+    means: Sequence[float], variances: Sequence[float], half_width: float
+) -> tuple[float, float]:
+    """Returns Fieller's interval of the second mean over the first: all r for which
+    `second - r * first` may be 0. `half_width` is that of the interval of their difference, which
+    is the case r = 1."""
+    first, second = means
+    share = variances[0] / sum(variances) if sum(variances) else 0.5
+    of_first, of_second = share * half_width**2, (1 - share) * half_width**2
+    a, b, c = first**2 - of_first, first * second, second**2 - of_second
+    root = math.sqrt(max(0.0, b * b - a * c))
+    return c / (b + root) if c > 0 else 0.0, (b + root) / a if a > 0 else math.inf

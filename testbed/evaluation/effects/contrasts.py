@@ -1,0 +1,395 @@
+"""The effects of a result: a line for each comparison of cells, with an entry for each measure.
+
+Nothing is ranked. A ratio, a law or a peak is stated only if a test has shown the difference. The
+lines of one setting share the error rate of each measure by Holm's procedure.
+"""
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+
+from testbed.analysis.stats import estimates, growth_classes, growth_tests
+from testbed.evaluation.effects import comparability, compared_measures
+from testbed.evaluation.effects.axes import MOST_VALUES, RIVALS, Grid, TableCell, group_by
+from testbed.evaluation.effects.compared_measures import (
+    CHANCE,
+    CLEAR,
+    COVERAGE,
+    SAME,
+    UNTESTED,
+    Measure,
+)
+from testbed.evaluation.rows import figures, row_settings
+from testbed.evaluation.rows.figures import Mean
+from testbed.experiment.expect.growth_laws import CONSTANT
+from testbed.verdicts.verdict import ALPHA
+
+Gaps = Mapping[tuple[str, int], Mean]
+"""Differences between two rivals that a caller has judged, by metric and size."""
+
+HIGHER, LOWER = "higher", "lower"
+_TURNS = ("dip", "peak")
+UNFAIR, NO_TEST, IN_DOUBT, FLAT = "not comparable", "no test", "in doubt", "flat"
+
+_MOST_PRINTED = 10
+"""Of more lines and headings, the headline has only the `main_lines`."""
+
+
+@dataclass(frozen=True)
+class MeasureEffect:
+    """What one measure did in one comparison."""
+
+    measure: Measure
+    cells: Sequence[TableCell] = ()
+    """The two ends, and any peak and dip between them. Empty if there is nothing to compare."""
+    result: str = UNTESTED
+    tests: int = 1
+    """The number of tests that share the measure's error rate."""
+    shape: str = ""
+    """A law, or the place of a peak or a dip. Without `cells`, the reason."""
+    part: str = ""
+    """The span of the `cells`, if they are not the ends of their line."""
+    with_ends: Sequence[TableCell] = ()
+    """With a `part`: the `cells` and the ends, so that the means agree with the heading."""
+    untestable: Sequence[TableCell] = ()
+    """Without `cells`, the cells whose means are shown, although they may not be tested."""
+
+    @property
+    def shown(self) -> Sequence[TableCell]:
+        return self.cells or self.untestable
+
+    @property
+    def values(self) -> list[float]:
+        return [self.measure.value(cell.row) for cell in self.cells]
+
+    @property
+    def is_constant(self) -> bool:
+        is_whole = bool(self.cells) and not self.part
+        return is_whole and all(math.isclose(x, self.values[0]) for x in self.values)
+
+    @property
+    def ratio(self) -> float:
+        """The last mean divided by the first one; NaN if there is none, or the first is 0."""
+        return self.values[-1] / self.values[0] if self.cells and self.values[0] else math.nan
+
+    @property
+    def verdict(self) -> str:
+        """The result in a word: `higher`, `lower`, `alike`, `open`, `peak`, `dip`, or `none`
+        without a test."""
+        if self.result != CLEAR:
+            return {SAME: "alike", CHANCE: "open", UNTESTED: "none"}[self.result]
+        rises = self.values[1] > self.values[0]
+        return (_TURNS if len(self.cells) > 2 else (LOWER, HIGHER))[rises]
+
+    @property
+    def interval(self) -> tuple[float, float]:
+        """Fieller's interval of the `ratio`, at the level of the test; NaN without a test or a
+        ratio, for the coverage, and if a mean has no interval."""
+        if self.result == UNTESTED or math.isnan(self.ratio) or self.measure.kind == COVERAGE:
+            return math.nan, math.nan
+        ends = [self.measure.figure.mean(self.cells[at].row).estimate for at in (0, -1)]
+        if not all(math.isfinite(each.se) for each in ends):  # one count for all runs
+            return math.nan, math.nan
+        low, high = estimates.combine([-1.0, 1.0], ends).interval(self.level)
+        means, variances = [self.values[0], self.values[-1]], [each.se**2 for each in ends]
+        return compared_measures.compute_ratio_interval(means, variances, (high - low) / 2)
+
+    @property
+    def level(self) -> float:
+        return 1 - self.measure.alpha / self.tests
+
+    @property
+    def is_significant_alone(self) -> bool:
+        """Whether only the correction for multiple comparisons makes the difference insignificant,
+        so that the table's 95% intervals may seem to contradict the test."""
+        if self.result != CHANCE or not self.cells:
+            return False
+        alone = replace(self.measure, alpha=ALPHA)
+        return alone.test(self.cells[0].row, self.cells[-1].row) == CLEAR
+
+
+@dataclass(frozen=True, eq=False)
+class CellComparison:
+    """One comparison: a protocol along a setting, or against a rival."""
+
+    axis: str
+    cells: Sequence[TableCell]
+    name: str
+    span: str
+    """`from 8 to 64 hosts`, or `against push`."""
+    conditions: str
+    effects: Sequence[MeasureEffect]
+    is_held: bool
+    """Whether the other settings have their typical values."""
+
+    @property
+    def heading(self) -> str:
+        return ", ".join(filter(None, [self.span, self.conditions]))
+
+    @cached_property
+    def between_ends(self) -> CellComparison:
+        """This comparison with each effect taken between its first and last cell."""
+        ends, effects = [self.cells[0], self.cells[-1]], [*self.effects]
+        for at, effect in enumerate(effects):
+            if effect.part or effect.verdict in _TURNS:
+                whole = _find_effect(effect.measure, self.axis, ends, effect.tests, {})
+                is_level = whole.result == SAME  # the cells between the ends are not
+                effects[at] = replace(whole, result=CHANCE) if is_level else whole
+        return replace(self, effects=effects)
+
+
+@dataclass(frozen=True)
+class Table:
+    """The effects among cells that measure the same kind of thing."""
+
+    measures: Sequence[Measure]
+    lines: Sequence[CellComparison]
+    grid: Grid
+    rivals: Mapping[TableCell, CellComparison]
+    """The comparison of each cell with the baseline."""
+    baseline: row_settings.Settings
+    kind: str = ""
+    """The words for the kind of its runs, if a script has saved several kinds."""
+    failed: Sequence[TableCell] = ()
+    """The cells that missed hosts, the worst first."""
+    caveats: Sequence[str] = ()
+    """The texts below the table. It compares other cells than the headline does."""
+
+    @property
+    def rival_settings(self) -> list[str]:
+        """The names of the settings that tell rivals apart. In `compare`, that may be any
+        setting."""
+        return [*self.baseline] if self.baseline and RIVALS not in self.baseline else [RIVALS]
+
+    @cached_property
+    def main_lines(self) -> Sequence[CellComparison]:
+        """The comparisons that the headline states: all, if they are few. Otherwise each setting
+        and protocol keeps the comparisons in which the other settings have typical values, and its
+        largest significant rise or fall of a measure if these show none."""
+        if len(self.lines) + len({line.heading for line in self.lines}) <= _MOST_PRINTED:
+            return self.lines
+        chosen: set[CellComparison] = set()
+        for own in group_by(self.lines, lambda line: (line.axis, line.cells[-1].row["protocol"])):
+            held = [line for line in own if line.is_held]
+            main = held if len(held) <= MOST_VALUES else []
+            findings: dict[tuple[int, str], dict[CellComparison, float]] = {}
+            for line in own:
+                for place, effect in enumerate(line.effects):
+                    if effect.result == CLEAR:
+                        findings.setdefault((place, effect.verdict), {})[line] = (
+                            _compute_effect_size(effect)
+                        )
+            chosen.update(main)
+            for sizes in findings.values():
+                if chosen.isdisjoint(sizes) or len(held) > MOST_VALUES:
+                    chosen.add(max(sizes, key=sizes.__getitem__))
+            chosen.update(own[-1:] if chosen.isdisjoint(own) else ())
+        return [line for line in self.lines if line in chosen]
+
+
+def _compute_effect_size(effect: MeasureEffect) -> float:
+    low, *_, high = sorted(effect.values)
+    return high / low if low else math.inf
+
+
+def compare_cells(
+    grid: Grid,
+    measures: Sequence[Measure],
+    axis: str,
+    compared: Sequence[Sequence[TableCell]],
+    gaps: Gaps,
+    kind: str = "",
+) -> list[CellComparison]:
+    """Returns a tested comparison for each list of cells in `compared`: a series along `axis`, or a
+    pair of rivals. `gaps` are differences that the caller has already judged. `kind` names the kind
+    of run, and is appended to the conditions."""
+    columns = [find_effects(measure, axis, compared, gaps) for measure in measures]
+    # A load means nothing without the size, so that is named even if all rows have it.
+    with_size = (
+        len({c.row["nodes"] for c in grid.cells}) > 1 or measures[0].kind == compared_measures.LOAD
+    )
+    lines = [
+        CellComparison(
+            axis,
+            cells,
+            *grid.describe(axis, cells),
+            f"{grid.conditions(cells, with_size=with_size)} {kind}".strip(),
+            effects,
+            grid.is_held(cells),
+        )
+        for cells, *effects in zip(compared, *columns, strict=True)
+    ]
+    lines = _drop_implied_comparisons(lines)
+    return [line for alike in group_by(lines, lambda line: line.heading) for line in alike]
+
+
+def find_effects(
+    measure: Measure, axis: str, compared: Sequence[Sequence[TableCell]], gaps: Gaps
+) -> list[MeasureEffect]:
+    """Tests one measure in each list of cells, with Holm's correction."""
+    tests, before = len(compared), -1
+    while tests != before:  # a test that has found a difference passes its share on
+        column = [_find_effect(measure, axis, cells, tests, gaps) for cells in compared]
+        undecided = sum(effect.result in (CHANCE, SAME) for effect in column)
+        tests, before = min(tests, max(1, undecided)), tests
+    return column
+
+
+def _drop_implied_comparisons(lines: Sequence[CellComparison]) -> list[CellComparison]:
+    """Drops comparisons between two values of an unordered setting that are both compared with its
+    first value. One stays if it shows a difference in a measure where both comparisons with the
+    first value show none."""
+    ends = {line.cells[-1] for line in lines}
+    from_first = {line.cells[-1]: line for line in lines if line.cells[0] not in ends}
+
+    def find_clear_measures(*lines: CellComparison) -> set[Measure]:
+        return {each.measure for line in lines for each in line.effects if each.result == CLEAR}
+
+    return [
+        line
+        for line in lines
+        if line.axis == RIVALS
+        or not from_first.keys() >= {*line.cells}
+        or find_clear_measures(line) - find_clear_measures(*map(from_first.__getitem__, line.cells))
+    ]
+
+
+def _find_effect(
+    measure: Measure, axis: str, line: Sequence[TableCell], tests: int, gaps: Gaps
+) -> MeasureEffect:
+    cells = [cell for cell in line if measure.applies(cell.row)]
+    rows = [cell.row for cell in cells]
+    if len(cells) < 2 or not measure.is_fair(rows):
+        return _make_untested_effect(measure, line)
+    result = measure.test(rows[0], rows[-1], tests)
+    if axis == RIVALS and (gap := gaps.get((measure.figure.metric, rows[0]["nodes"]))):
+        result = CLEAR if gap.low * gap.high > 0 else CHANCE
+    if axis == RIVALS and not comparability.faults_struck_equally(rows, measure.shown):
+        result = UNTESTED
+    effect = MeasureEffect(measure, [cells[0], cells[-1]], result, tests)
+    if len(cells) > 2:
+        effect = _find_series_shape(effect, axis, cells)
+    if (effect.cells[0], effect.cells[-1]) != (line[0], line[-1]):
+        first, last = (effect.cells[at].label(axis) for at in (0, -1))
+        shown = [*dict.fromkeys([line[0], *effect.cells, line[-1]])]
+        part = f"from {first} to {last}" + (" hosts" if axis == "nodes" else "")
+        effect = replace(effect, part=part, with_ends=shown)
+    return effect
+
+
+def _make_untested_effect(measure: Measure, line: Sequence[TableCell]) -> MeasureEffect:
+    """Returns an effect that only shows the means of the ends and of any extreme between them, with
+    the reason why there is no test."""
+    known = [cell for cell in line if not measure.obstacle(cell.row)]
+    if not known:
+        return MeasureEffect(measure, shape=max(measure.obstacle(cell.row) for cell in line))
+    ends = (line[0], line[-1])
+    extremes = (pick(known, key=lambda cell: measure.value(cell.row)) for pick in (min, max))
+    turns = [
+        cell
+        for cell in extremes
+        if all(measure.is_large(cell.row, end.row) for end in ends if end in known)
+    ]
+    shown = [cell for cell in line if cell in (*ends, *turns)]
+    is_biased = any(measure.is_biased(cell.row) for cell in line)
+    reason = max(measure.obstacle(c.row) for c in shown) or (IN_DOUBT if is_biased else NO_TEST)
+    is_fair = measure.is_fair([cell.row for cell in known if not measure.is_biased(cell.row)])
+    return MeasureEffect(measure, shape=reason if is_fair else UNFAIR, untestable=shown)
+
+
+def _find_series_shape(ends: MeasureEffect, axis: str, cells: Sequence[TableCell]) -> MeasureEffect:
+    """Returns the effect of a whole series, which may be a peak, a law, or a change in only a
+    part."""
+    tests = ends.tests * (len(cells) - 2)
+    turn, may_turn = _find_turn(ends, axis, cells, tests)
+    return (
+        turn
+        or _find_partial_change(ends, cells, 2 * tests)
+        or _find_growth_law(ends, axis, cells, may_turn=may_turn)
+        or _find_deviating_middle(ends, cells)
+        or ends
+    )
+
+
+def _compare_if_large(measure: Measure, one: TableCell, other: TableCell, tests: int) -> str:
+    """Returns the result of the test of two cells; `SAME` if their means are close."""
+    is_large = measure.is_large(one.row, other.row)
+    return measure.test(one.row, other.row, tests) if is_large else SAME
+
+
+def _find_turn(
+    ends: MeasureEffect, axis: str, cells: Sequence[TableCell], tests: int
+) -> tuple[MeasureEffect | None, bool]:
+    """Returns the effect with a significant or untestable peak or dip, or None if the series has
+    none; and whether the test for a peak or dip was undecided."""
+    measure, (first, *middle, last) = ends.measure, cells
+
+    def get_mean(cell: TableCell) -> float:
+        return measure.value(cell.row)
+
+    turns: dict[TableCell, str] = {}
+    untested: list[TableCell] = []
+    may_turn = False
+    for word, pick in (("peak", max), ("dip", min)):
+        extreme, nearer_end = pick(cells, key=get_mean), pick(first, last, key=get_mean)
+        if (result := _compare_if_large(measure, extreme, nearer_end, tests)) == CLEAR:
+            turns[extreme] = f"{word} at {extreme.label(axis)}"
+        elif result == UNTESTED:
+            untested.append(extreme)
+        may_turn |= result == CHANCE
+    if turning := [cell for cell in middle if cell in turns]:
+        shape = " and ".join(turns[cell] for cell in turning)
+        return replace(ends, cells=[first, *turning, last], result=CLEAR, shape=shape), may_turn
+    if untested:
+        return replace(ends, cells=[first, untested[0], last], result=UNTESTED), may_turn
+    return None, may_turn
+
+
+def _find_partial_change(
+    ends: MeasureEffect, cells: Sequence[TableCell], tests: int
+) -> MeasureEffect | None:
+    """Returns a clear change between an end and a middle cell, if the two ends show none."""
+    first, *middle, last = cells
+    if ends.result in (CHANCE, SAME):  # the runs of one end may scatter too much to show a change
+        parts = [*([first, cell] for cell in middle[::-1]), *([cell, last] for cell in middle)]
+        for one, other in parts:
+            if _compare_if_large(ends.measure, one, other, tests) == CLEAR:
+                return replace(ends, cells=[one, other], result=CLEAR, tests=tests)
+    return None
+
+
+def _find_growth_law(
+    ends: MeasureEffect, axis: str, cells: Sequence[TableCell], *, may_turn: bool
+) -> MeasureEffect | None:
+    """Returns the effect with its law of growth, or as flat, if a series of sizes shows either."""
+    measure = ends.measure
+    claims = [each for cell in cells for each in cell.row.get("laws", ())]
+    claims = [each for each in claims if each["metric"] == measure.figure.metric]
+    is_doubted = any(each["blocks"] or each["doubts"] or each["unfired_timer"] for each in claims)
+    may_have_law = not is_doubted if claims else ends.result != UNTESTED
+    if not may_have_law or axis != "nodes" or measure.kind == COVERAGE:
+        return None
+    means = {cell.row["nodes"]: measure.figure.mean(cell.row).estimate for cell in cells}
+    law = growth_tests.choose_law_for_table(
+        means, is_claimed=bool(claims), is_saturated=figures.is_saturated([cells[0].row])
+    )
+    if (ends.result == CLEAR or claims) and law and law != CONSTANT:
+        growth = growth_classes.Growth(means)
+        relation = "at most" if growth.is_only_bounded_by_log else "like"
+        return replace(ends, result=CLEAR, shape=f"{relation} {growth.law}")
+    # All sizes together can show a constant, although the two ends alone scatter too much.
+    is_close = not (may_turn or measure.is_large(cells[0].row, cells[-1].row))
+    return replace(ends, shape=FLAT) if law == CONSTANT and is_close else None
+
+
+def _find_deviating_middle(ends: MeasureEffect, cells: Sequence[TableCell]) -> MeasureEffect | None:
+    """Returns the effect with the middle cell added that is farthest from the first; None unless
+    the two ends are alike and some middle cell is not shown to be."""
+    measure, (first, *middle, last) = ends.measure, cells
+    unlike = [cell for cell in middle if measure.test(first.row, cell.row) != SAME]
+    if not (unlike and (ends.result == SAME or ends.is_constant)):
+        return None
+    farthest = max(unlike, key=lambda cell: abs(measure.value(cell.row) - measure.value(first.row)))
+    result = CHANCE if ends.result == SAME else ends.result
+    return replace(ends, cells=[first, farthest, last], result=result)

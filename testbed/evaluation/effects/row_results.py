@@ -1,0 +1,61 @@
+"""Chooses the figures that describe some rows, and finds the rows that lack them or missed
+hosts."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from testbed.evaluation.rows import cell_row, figures, load_metric
+from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.rows.figures import Figures, healthy
+
+
+def choose_figures(rows: Sequence[Row]) -> Figures:
+    """Returns the figures that a headline states. If the topic is flipped bits or failure reports,
+    no row has usable figures on it, and some row missed hosts, then missed hosts are the topic."""
+    shown, rows = figures.of(rows), [*filter(figures.has_result, rows)]
+    if shown.topic is None:  # a cell without a receiver has no share of deliveries
+        shown = figures.of(rows := [*filter(figures.has_receiver, rows)] or rows)
+    if shown.topic and not shown.time:  # a cell in which nothing arrived has no time
+        timed = [row for row in rows if any(name in row for name in shown.topic.times)]
+        shown = replace(
+            shown, time=figures.of(timed).time if figures.of(timed).topic is shown.topic else None
+        )
+    is_stream = all(map(cell_row.is_stream, rows))
+    # In a stream about membership, a host that is away is not meant to get the multicasts.
+    topics = (figures.FLIPS,) if is_stream else (figures.FLIPS, figures.MEMBERS)
+    if shown.topic not in topics or figures.has_detection_only(rows):
+        return shown
+    if any(has_figures(row, shown) for row in rows):
+        return shown
+    delivery = Figures(figures.STREAM if is_stream else figures.SINGLE, None, None)
+    has_misses = any(has_figures(row, delivery) and has_failed(row, delivery) for row in rows)
+    return delivery if has_misses else shown
+
+
+def has_figures(row: Row, shown: Figures) -> bool:
+    """Returns whether a row has a result that a sentence can state without the table. It has none
+    if, for example, faults left no receiver."""
+    if cell_row.is_detector(row) or shown.topic is None:
+        return cell_row.is_detector(row)
+    is_of_minority = 2 * figures.figure(shown.topic.metric).mean(row).runs <= healthy(row)
+    if shown.topic is figures.MEMBERS:  # a detector is right to ignore short outages
+        # Of a single multicast with hosts that were only cut off, the missed hosts say more.
+        away = figures.removed(row) if cell_row.is_stream(row) else figures.hosts("dead", row)
+        is_due = away and row.get("runs_with_reports_due")
+        return shown.is_whole(row) or bool(is_due and not is_of_minority)
+    if shown.topic.best is None:  # a protocol without load had nothing to send, or no path
+        return shown.share(row) > 0 or any(
+            each.mean(row).value > 0 for each in load_metric.choose_loads([row])
+        )
+    if shown.topic is not figures.SINGLE:
+        if is_of_minority:
+            return False
+        if shown.is_whole(row) and figures.stopped(row):
+            return False  # replicas have the last update, but lack earlier ones
+    return figures.has_receiver(row)
+
+
+def has_failed(row: Row, shown: Figures) -> bool:
+    """Returns whether a run fell short in the topic of `shown`: it missed a host or a failure
+    report, or left outdated or wrong data. Always false for a load."""
+    return bool(shown.topic and shown.topic.best is not None and not shown.is_whole(row))

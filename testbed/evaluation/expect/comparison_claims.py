@@ -1,0 +1,410 @@
+"""Judges the comparisons that a user claims, such as `traffic <= 0.7 * push`.
+
+Each protocol gets a verdict, from the summary rows. So a sweep, a script's runs and a stored result
+are tested alike. `stats/ratio_tests.py` has the rule. It needs a fixed sample, so runs that were
+added for other claims are left out.
+"""
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any
+
+from testbed.analysis.metrics.registry import traits
+from testbed.analysis.queries import cell_choice
+from testbed.analysis.stats import ratio_tests
+from testbed.analysis.stats.estimates import Estimate, Interval, Proportion, combine
+from testbed.analysis.stats.ratio_tests import PairTest, Side
+from testbed.evaluation.effects import baseline_choice, chosen_metrics, compared_measures, contrasts
+from testbed.evaluation.effects.axes import RIVALS, Grid, TableCell, group_by
+from testbed.evaluation.effects.comparability import ALIKE, choose_coverage
+from testbed.evaluation.expect import remedy_text, series_obstacles, unequal_sides
+from testbed.evaluation.expect.remedy_text import Advise
+from testbed.evaluation.expect.series_obstacles import Evidence
+from testbed.evaluation.rows import cell_row, figures, row_settings, run_kinds
+from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.rows.cell_summary import LEVEL
+from testbed.experiment.expect.bound import Bound, list_limits
+from testbed.records import planned_runs
+from testbed.spelling import MAX_NAMED, join_words
+from testbed.verdicts import more_runs_advice
+from testbed.verdicts.bounds.flaws import IGNORED_RATES, Bias, Flaw
+from testbed.verdicts.bounds.remedies import Change
+from testbed.verdicts.verdict import ALPHA, BOUND, Finding, Verdict, decide
+
+_UNDECIDED = PairTest(1.0, 1.0)
+_MAX_FACTOR = 8
+"""The advice is for at most so many times the runs. A further step can follow."""
+_MAX_RUNS = 1000
+"""If a narrow interval needs more runs than these, the ratio is at the limit."""
+_NOT_SIGNIFICANT = "that is not significant at the level that the table's many comparisons require"
+_NO_VARIANCE = "so few runs may agree by chance"
+
+
+@dataclass(frozen=True)
+class _Ratio:
+    """The mean of a cell over that of its baseline."""
+
+    own: Side
+    baseline: Side
+
+    @property
+    def value(self) -> float:
+        own, baseline = self.own.up.value, self.baseline.up.value
+        return own / baseline if baseline > 0 else math.inf if own > 0 else math.nan
+
+    def interval(self, level: float) -> Interval:
+        """Returns Fieller's interval of the ratio, as in `compare`. Each end takes the errors in
+        its own direction."""
+        if not math.isfinite(self.value):
+            return Interval(math.nan, math.nan)
+        low, _ = _compute_ratio_interval(self.baseline.up, self.own.down, level)
+        _, high = _compute_ratio_interval(self.baseline.down, self.own.up, level)
+        return Interval(low, high)
+
+
+@dataclass(frozen=True)
+class _Pair:
+    """A cell that a claim is about, held against its baseline."""
+
+    cells: Sequence[Evidence]
+    """The cell, and its baseline if it has one."""
+    where: str
+    """Tells the pair from the others of its protocol, as in "with 64 hosts"."""
+    obstacle: Flaw | None = None
+    ratio: _Ratio | None = None
+    test: PairTest = _UNDECIDED
+    notes: Sequence[str] = ()
+
+
+def judge_comparisons(
+    rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = remedy_text.describe_remedy
+) -> list[Verdict]:
+    """Returns a verdict for each claimed comparison and each protocol that it is about."""
+    verdicts, rows = [], [*map(_omit_added_runs, rows)]
+    for name in dict.fromkeys(each["bound"] for row in rows for each in row.get("comparisons", ())):
+        kinds = run_kinds.select_kinds_with_metric(rows, _find_entry(rows, name)["metric"])
+        for kind, own in kinds.items():
+            pairs = [*_make_pairs(Grid(own, swept), name)]
+            judged = [
+                _judge_protocol(alike, len(pairs), kind if len(kinds) > 1 else "")
+                for alike in group_by(pairs, lambda pair: pair.cells[0].row["protocol"])
+            ]
+            # More repeats go to all protocols, so one command serves all that lack runs.
+            repeats = max(
+                (each.settings.get("repeats", 0) for _, each in judged if each), default=0
+            )
+            recorded = max(row.get("recorded_runs", 0) for row in own)
+            for verdict, change in judged:
+                is_more_runs = change and change.settings.keys() == {"repeats"} and not change.claim
+                change = Change("Add runs", {"repeats": repeats}) if is_more_runs else change
+                change = change and remedy_text.exceed_recorded_runs(change, recorded)
+                verdicts.append(replace(verdict, remedy=advise(change, own) if change else ""))
+    return verdicts
+
+
+def _omit_added_runs(row: Row) -> Row:
+    """Returns the row of a cell's planned runs, with the number of all runs if some were added."""
+    if "planned" not in row:
+        return row
+    return cell_row.merge(row, row["planned"], {"recorded_runs": row["runs"]})
+
+
+def _find_entry(rows: Sequence[Row], name: str) -> Mapping[str, Any]:
+    """Returns the first entry of a comparison in these rows; an empty one if they have none."""
+    entries = (each for row in rows for each in row.get("comparisons", ()))
+    return next((each for each in entries if each["bound"] == name), {})
+
+
+def _make_pairs(grid: Grid, name: str) -> Iterator[_Pair]:
+    entries = {cell: entry for cell in grid.cells if (entry := _find_entry([cell.row], name))}
+    baselines = [cell for cell, entry in entries.items() if not entry["differs_in"]]
+    own_cells = [cell for cell in entries if cell not in baselines]
+    names = dict(zip(grid.cells, _name_cells(grid.cells, ["protocol", *grid.axes]), strict=True))
+    partners = {
+        cell: baseline_choice.find_baselines(grid, cell, entries[cell]["differs_in"], baselines)
+        for cell in own_cells
+    }
+    claimed = [[other, cell] for cell in own_cells for other in partners[cell]]
+    clear = _select_clear_pairs(grid, entries[own_cells[0]]["metric"], claimed) if claimed else []
+    for alike in group_by(own_cells, lambda cell: cell.row["protocol"]):
+        # A suggested claim on fewer hosts must suit all cells of the verdict.
+        least = {"min_coverage": min(entries[c].get("min_coverage", 0) for c in alike + baselines)}
+        for cell, where in zip(alike, _name_cells(alike, grid.axes), strict=True):
+            own = Evidence(cell.row, {**entries[cell], **least}, names[cell])
+            choice = cell_choice.parse_choice(Bound(**own.entry["claim"]).baseline)
+            named = math.prod(len({*choice[key]}) for key in own.entry["differs_in"])
+            if len(partners[cell]) < named:
+                which = "not every" if partners[cell] else "no"
+                reason = f"{which} baseline has the same conditions as the runs {names[cell]}"
+                yield _Pair([own], where, Flaw(reason))
+            for other in partners[cell]:
+                against = f" against the runs {names[other]}" if partners[cell][1:] else ""
+                cells = [own, Evidence(other.row, entries[other], names[other])]
+                yield _test_pair(
+                    _Pair(cells, (where + against).strip()), is_clear=[other, cell] in clear
+                )
+
+
+def _name_cells(cells: Sequence[TableCell], axes: Sequence[str]) -> Iterator[str]:
+    """Yields a phrase for each cell, with its values on the axes where cells differ."""
+    differing = row_settings.list_differing([cell.settings for cell in cells])
+    for cell in cells:
+        shown = [axis for axis in axes if axis in differing and axis in cell.settings]
+        words = [
+            row_settings.format_setting(axis, cell.settings[axis])
+            for axis in shown
+            if axis != "protocol"
+        ]
+        protocol = f"of {cell.row['protocol']} " if "protocol" in shown else ""
+        yield (protocol + (f"with {', '.join(words)}" if words else "")).strip()
+
+
+def _find_obstacle(cells: Sequence[Evidence], bound: Bound) -> Flaw | None:
+    """Returns why a pair cannot be tested. A doubt about either mean is an obstacle, because an
+    error in one works against an error in the other."""
+    obstacle = next(series_obstacles.find_obstacles(cells), None)
+    obstacle = obstacle or next(series_obstacles.find_too_few_runs(cells), None)
+    if not obstacle and (doubts := series_obstacles.list_doubts(cells)):
+        obstacle = Flaw("; ".join(doubts), remedy=series_obstacles.join_remedies(cells))
+    if obstacle:
+        return Flaw(
+            obstacle.reason, remedy=unequal_sides.complete_change(obstacle.remedy, cells, bound)
+        )
+    return obstacle
+
+
+def _test_pair(pair: _Pair, *, is_clear: bool) -> _Pair:
+    """Returns the pair with its test, or with the obstacle to a test. `is_clear` says whether the
+    table finds a significant difference between the two means."""
+    cells, bound = pair.cells, Bound(**pair.cells[0].entry["claim"])
+    rows = [cell.row for cell in cells]
+    if obstacle := _find_obstacle(cells, bound):
+        return replace(pair, obstacle=obstacle)
+    ratio = _Ratio(*(_measure_side(bound.metric, row) for row in rows))
+    if math.isnan(ratio.value):
+        reason = f"both are 0 in all runs {pair.where}".strip()
+        return replace(pair, obstacle=Flaw(f'{reason}; claim "{bound.metric} = 0" instead'))
+    [(_, factor)], upper = list_limits(bound), bound.most is not None
+    compare = partial(ratio_tests.compute_p_values, factor=factor, upper=upper, strict=bound.strict)
+    # A verdict must hold whichever side the ignored rates would delay.
+    own, baseline = (_measure_side(bound.metric, row, is_delayed=True) for row in rows)
+    test = PairTest(*map(max, compare(own, ratio.baseline), compare(ratio.own, baseline)))
+    if min(compare(ratio.own, ratio.baseline)) <= ALPHA / 2 < min(test):
+        return replace(pair, obstacle=IGNORED_RATES)
+    # A limit at or beyond 1 is passed only by means that differ, and the table must agree on that.
+    if not is_clear:
+        is_above = ratio.value > 1
+        if (factor >= 1) if is_above else (factor <= 1 and not math.isclose(ratio.value, 1)):
+            test = test._replace(**{"p_refute" if is_above == upper else "p_support": 1.0})
+    notes = [*unequal_sides.describe_stopping_rules(rows, bound.metric)]
+    if biased_side := unequal_sides.find_biased_side(cells, bound):
+        biased_row, flaw = biased_side
+        loses = ratio.value > factor if biased_row is rows[0] else ratio.value < factor
+        # If the test is inconclusive, a fair measurement helps more than further runs.
+        if not (flaw.bias is Bias.TOO_LOW and loses) or (min(test) > ALPHA / 2 and flaw.remedy):
+            return replace(pair, obstacle=flaw)
+        notes.append(flaw.reason)
+    return replace(pair, ratio=ratio, test=test, notes=[*dict.fromkeys(notes)])
+
+
+def _compute_ratio_interval(baseline: Estimate, own: Estimate, level: float) -> tuple[float, float]:
+    gap = combine([-1.0, 1.0], [baseline, own])
+    half_width = gap.interval(level).high - gap.value
+    return compared_measures.compute_ratio_interval(
+        [baseline.value, own.value], [baseline.se**2, own.se**2], half_width
+    )
+
+
+def _measure_side(metric: str, row: Row, *, is_delayed: bool = False) -> Side:
+    """Returns one side of a comparison, plus the delay that virtual time omits if it `is_delayed`.
+    Near 0 or 1, the variance of a fraction says little, so its interval is at least the binomial
+    one of runs that all have that value."""
+    shown = figures.figure(metric)
+    mean = replace(shown, factor=1.0).mean(row)
+    if is_delayed:
+        mean = mean.plus(row.get("omitted_delay", {}).get(metric, 0))
+    if traits(metric).is_share and mean.is_testable:
+        low, high = (mean.low, mean.high) if mean.low <= mean.high else (mean.value, mean.value)
+        unseen = Proportion(0, mean.samples).interval(LEVEL).high
+        if low == 0:
+            mean = replace(mean, low=low, high=max(high, unseen), binomial_trials=mean.samples)
+        elif high == 1:
+            mean = replace(mean, low=min(low, 1 - unseen), high=high, binomial_trials=mean.samples)
+    return make_side(mean.times(shown.factor))
+
+
+def make_side(mean: figures.Mean) -> Side:
+    """Converts a mean of the table to one side of a ratio test, with its downward and upward
+    errors. The two are unequal for a binomial interval."""
+    student = mean.estimate
+    if not mean.binomial_trials:
+        return Side(student, student, mean.samples)
+    widths = Estimate(0.0, 1.0, student.df).interval(LEVEL).high
+    down, up = (replace(student, se=abs(x - mean.value) / widths) for x in (mean.low, mean.high))
+    return Side(down, up, mean.samples)
+
+
+def _select_clear_pairs(
+    grid: Grid, metric: str, pairs: list[list[TableCell]]
+) -> list[list[TableCell]]:
+    """Returns the pairs whose means differ significantly by the table's own test, with its
+    correction for multiple comparisons."""
+    cells = [cell for cell in grid.cells if figures.has_result(cell.row)]
+    pairs = [pair for pair in pairs if all(c in cells and metric in c.row for c in pair)]
+    if not pairs:
+        return []
+    rows = [cell.row for cell in cells]
+    shown = figures.of(rows)
+    usual = compared_measures.choose_measures(rows, shown, has_misses=False)
+    columns = chosen_metrics.choose_columns(rows, shown, usual)
+    measure = next(each for each in columns if each.figure.metric == metric)
+    in_table = baseline_choice.find_pairs(grid, cells, lambda _: 0)
+    family = in_table if all(pair in in_table for pair in pairs) else pairs
+    tests = max(each.tests for each in contrasts.find_effects(measure, RIVALS, family, {}))
+    return [
+        [a, b] for a, b in pairs if measure.test(a.row, b.row, tests) == compared_measures.CLEAR
+    ]
+
+
+def _judge_protocol(pairs: Sequence[_Pair], among: int, kind: str) -> tuple[Verdict, Change | None]:
+    """Returns the verdict on one protocol's comparisons with the baseline, and the change that
+    would decide it. `among` counts the pairs of all protocols; `kind` names the kind of run."""
+    cells = [*{id(cell.row): cell for pair in pairs for cell in pair.cells}.values()]
+    first, bound = pairs[0].cells[0], Bound(**cells[0].entry["claim"])
+    [(_, factor)] = list_limits(bound)
+    test = ratio_tests.join_tests([pair.test for pair in pairs], among)
+    held, refuting, failing = _split_pairs(pairs, among)
+    blocked = [pair for pair in failing if pair.obstacle]
+    sign = 1 if bound.most is not None else -1
+    worst = blocked[0] if blocked else _find_worst_pair(failing or pairs, sign)
+    obstacle = worst.obstacle
+    name = " ".join(filter(None, [first.row["protocol"], kind]))
+    sizes = sorted({pair.cells[0].row["nodes"] for pair in pairs})
+    notes = [*worst.notes, *_describe_coverages([worst] if failing else pairs, bound.metric)]
+    runs = sum(cell.row["runs"] for cell in cells)
+    if added := sum(cell.row.get("recorded_runs", cell.row["runs"]) for cell in cells) - runs:
+        notes.append(planned_runs.describe_omission(added))
+    finding = Finding(
+        claim=BOUND,
+        part=first.entry["bound"],
+        statement=f"{bound}, on average",
+        source="the experiment",
+        expected="supported",
+        conditions={"protocol": first.row["protocol"], "sizes": sizes},
+        predicted=factor,
+        measured=None if obstacle else worst.ratio,
+        unit="times the baseline",
+        margin=Interval(-math.inf, factor) if sign > 0 else Interval(factor, math.inf),
+        p_support=test.p_support,
+        p_refute=test.p_refute,
+        blocks=(obstacle.reason,) if obstacle else (),
+        notes=tuple(notes),
+        runs=runs,
+        voided=sum(cell.row["voided"] for cell in cells),
+        evidence=first.entry["evidence"],
+        clock=first.entry["clock"],
+        details=tuple(series_obstacles.describe_cell(cell, name) for cell in cells),
+    )
+    [verdict] = decide([finding], {})
+    reasons = [f"it holds {_name_pairs(held)}"] if held and failing else []
+    if obstacle:
+        return replace(verdict, reasons=(obstacle.reason, *reasons)), obstacle.remedy
+    assert worst.ratio is not None
+    # The interval has the level of the test that could decide.
+    level = LEVEL if bound.keeps(worst.ratio.value) else 1 - (1 - LEVEL) / among
+    low, high = worst.ratio.interval(level)
+    change = None if refuting else _choose_more_runs(failing, factor)
+    if failing and not (refuting or change):
+        reasons.insert(0, "that is at the limit, so claim a looser factor")
+    elif change and bound.keeps(low) == bound.keeps(high):
+        reasons.insert(0, _NOT_SIGNIFICANT if low < high else _NO_VARIANCE)
+    if failing or len(pairs) == 1:
+        shown = _describe_ratio(worst.ratio.value, Interval(low, high), factor, worst.where)
+    else:
+        shown = _describe_range(pairs, factor, sizes)
+    verdict = replace(verdict, low=low, high=high, level=level, shown=shown, more_runs=0)
+    return replace(verdict, reasons=tuple(reasons), refutation=shown if refuting else ""), change
+
+
+def _split_pairs(
+    pairs: Sequence[_Pair], among: int
+) -> tuple[list[_Pair], list[_Pair], list[_Pair]]:
+    """Returns three lists: the supporting, the refuting and the failing pairs. Failing are the
+    refuting pairs or, if there are none, all pairs that do not support the claim."""
+    held = [pair for pair in pairs if ratio_tests.join_tests([pair.test], among).p_support <= ALPHA]
+    refuting = [
+        pair for pair in pairs if ratio_tests.join_tests([pair.test], among).p_refute <= ALPHA
+    ]
+    return held, refuting, refuting or [pair for pair in pairs if pair not in held]
+
+
+def _find_worst_pair(pairs: Sequence[_Pair], sign: int) -> _Pair:
+    """Returns the pair with the highest ratio, or with the lowest if `sign` is -1. A pair without a
+    ratio counts as 0."""
+    return max(pairs, key=lambda pair: sign * pair.ratio.value if pair.ratio else 0)
+
+
+def _describe_coverages(pairs: Sequence[_Pair], metric: str) -> list[str]:
+    """Returns a note on the pair whose two coverages differ the most; none if all are equal."""
+    gaps = {}
+    for pair in pairs:
+        rows = [cell.row for cell in pair.cells if figures.has_result(cell.row)]
+        shown = choose_coverage(rows)
+        if shown.topic and rows[1:] and not traits(metric).is_share:
+            own, other = (100 * shown.share(row) for row in rows)
+            noun = "failure reports made" if shown.topic is figures.MEMBERS else "coverage"
+            text = f"{figures.part_of(own, 100)}% against {figures.part_of(other, 100)}%"
+            gaps[abs(own - other)] = f"{noun} {text} {pair.where}".strip()
+    return [gaps[max(gaps)]] if any(gaps) else []
+
+
+def _describe_ratio(ratio: float, interval: Interval, limit: float, where: str) -> str:
+    value, *ends = _format_ratios([ratio, *interval], limit)
+    text = f"×{value} [{', '.join(ends)}]" if math.isfinite(interval.low) else "the baseline has 0"
+    return f"{text} {where}".strip()
+
+
+def _choose_more_runs(pairs: Sequence[_Pair], factor: float) -> Change | None:
+    """Returns a change of `repeats` that is likely to decide these open pairs; None if a ratio is
+    so close to the claimed `factor` that no sensible number of runs would."""
+    repeats = 0
+    for pair in pairs:
+        assert pair.ratio is not None
+        gaps = ratio_tests.estimate_gaps(pair.ratio.own, pair.ratio.baseline, factor)
+        gap = max(gaps, key=lambda gap: gap.se)
+        half_width = gap.interval(LEVEL).high - gap.value
+        needed = (half_width / gap.value) ** 2 if gap.value else math.inf if half_width else 1
+        needed = more_runs_advice.RESERVE * max(needed, 1)
+        runs = max(cell.row["runs"] for cell in pair.cells)
+        is_narrow = half_width < ALIKE * factor * pair.ratio.baseline.up.value
+        if is_narrow and needed > _MAX_FACTOR and needed * runs > _MAX_RUNS:
+            return None
+        wanted = more_runs_advice.scale_settings({"repeats": runs}, min(needed, _MAX_FACTOR))
+        repeats = max(repeats, wanted["repeats"])
+    return Change("Add runs", {"repeats": repeats}) if repeats else None
+
+
+def _name_pairs(pairs: Sequence[_Pair]) -> str:
+    if len(pairs) > MAX_NAMED:
+        return f"in {len(pairs)} other cells"
+    return join_words(pair.where for pair in pairs)
+
+
+def _describe_range(pairs: Sequence[_Pair], factor: float, sizes: Sequence[int]) -> str:
+    ratios = sorted(pair.ratio.value for pair in pairs if pair.ratio)
+    ends = dict.fromkeys(f"×{each}" for each in _format_ratios([ratios[0], ratios[-1]], factor))
+    span = f"over {sizes[0]:,} to {sizes[-1]:,} hosts"
+    return f"{' to '.join(ends)}, {span if len(sizes) == len(pairs) else f'in {len(pairs)} cells'}"
+
+
+def _format_ratios(ratios: Sequence[float], limit: float) -> list[str]:
+    """Formats each ratio with two digits, or with three if different ratios would look equal or
+    seem to be at the limit."""
+    numbers = [*ratios, limit]
+    for digits in 2, 3:
+        texts = [f"{x:#.{digits}g}".rstrip(".") if 0 < x < 10 else f"{x:,.0f}" for x in numbers]
+        if len({*texts}) == len({*numbers}):
+            break
+    return texts[:-1]

@@ -1,0 +1,244 @@
+"""Judges the laws of growth that a user claims, such as `rounds_to_all = O(log N)`.
+
+Each series of sizes in the table gets a verdict, from the very means that the table shows. So a
+sweep, a script's runs and a stored result are tested alike. `stats/growth_tests.py` has the rule.
+"""
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+import numpy as np
+
+from testbed.analysis.metrics.registry import traits
+from testbed.analysis.stats import growth_tests
+from testbed.analysis.stats.growth_classes import Growth
+from testbed.evaluation.effects.axes import Grid, TableCell, group_by
+from testbed.evaluation.expect import remedy_text, series_obstacles
+from testbed.evaluation.expect.remedy_text import Advise
+from testbed.evaluation.expect.series_obstacles import Evidence
+from testbed.evaluation.rows import figures, row_settings, run_kinds
+from testbed.evaluation.rows.cell_row import Row
+from testbed.experiment.expect import growth_laws
+from testbed.verdicts import curves, more_runs_advice
+from testbed.verdicts.bounds.flaws import Flaw
+from testbed.verdicts.bounds.remedies import Change
+from testbed.verdicts.verdict import BOUND, INCONCLUSIVE, Curve, Finding, Verdict, decide
+
+
+def judge_laws(
+    rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = remedy_text.describe_remedy
+) -> list[Verdict]:
+    """Returns a verdict for each claimed law and each series of sizes among the summary rows."""
+    verdicts = []
+    metrics = {law["bound"]: law["metric"] for row in rows for law in row.get("laws", ())}
+    for law, metric in metrics.items():
+        kinds = run_kinds.select_kinds_with_metric(
+            [row for row in rows if _find_entry(row, law)], metric
+        )
+        for kind, own in kinds.items():
+            for settings, series in split_series(Grid(own, swept)):
+                name = " ".join(_name_series(settings, kind if len(kinds) > 1 else ""))
+                cells = [
+                    Evidence(r, _find_entry(r, law), f"with {r['nodes']:,} hosts") for r in series
+                ]
+                verdicts.append(_judge_series(cells, name, settings, advise))
+    return verdicts
+
+
+def _find_entry(row: Row, law: str) -> Mapping[str, Any]:
+    return next((each for each in row.get("laws", ()) if each["bound"] == law), {})
+
+
+def split_series(grid: Grid) -> Iterator[tuple[dict[str, Any], list[Row]]]:
+    """Splits the cells into series that differ only in size. Yields the settings that identify each
+    series, and its rows sorted by size."""
+    axes = ["protocol", *_list_series_axes(grid)]
+    for cells in group_by(grid.cells, partial(TableCell.values, names=axes)):
+        settings = {axis: cells[0].settings[axis] for axis in axes if axis in cells[0].settings}
+        yield settings, sorted((cell.row for cell in cells), key=lambda row: row["nodes"])
+
+
+def _list_series_axes(grid: Grid) -> list[str]:
+    """Returns the settings that tell series of sizes apart. If several parameters of the topology
+    each set the size, a series follows the one with the most values, and each value of the others
+    has a series of its own."""
+    settings = [cell.settings for cell in grid.cells]
+    names = {name for cell in grid.cells for name in cell.row.get("parameters", ())}
+    parameters = [name for name in grid.varied if name.removeprefix("topology.") in names]
+
+    def varies_size(fixed: Sequence[str]) -> bool:
+        keys = (cell.values(["protocol", "topology", *fixed]) for cell in grid.cells)
+        return row_settings.varies_within(settings, "nodes", keys)
+
+    sizing = [name for name in parameters if varies_size([p for p in parameters if p != name])]
+    axes = [axis for axis in grid.axes if axis != "nodes"]
+    if len(sizing) < 2 or varies_size(parameters):
+        return axes
+    longest = max(sizing, key=lambda name: len({own.get(name) for own in settings}))
+    return [name for name in dict.fromkeys([*axes, *sizing]) if name != longest]
+
+
+def _name_series(settings: Mapping[str, Any], kind: str) -> Iterator[str]:
+    yield settings["protocol"]
+    if words := [row_settings.format_setting(name, value) for name, value in settings.items()][1:]:
+        yield f"({', '.join(words)})"
+    if kind:
+        yield kind
+
+
+def _judge_series(
+    cells: Sequence[Evidence], name: str, settings: Mapping[str, Any], advise: Advise
+) -> Verdict:
+    rows, entries = [cell.row for cell in cells], [cell.entry for cell in cells]
+    bound, metric, law = (entries[0][key] for key in ("bound", "metric", "law"))
+    figure = figures.figure(metric)
+    means = {row["nodes"]: replace(figure, factor=1.0).mean(row).estimate for row in rows}
+    growth, obstacle = Growth(means), next(_find_obstacles(cells), None)
+    doubts = series_obstacles.list_doubts(cells)
+    tested = [cell for cell in cells if cell.row["nodes"] in growth_laws.choose_tested_sizes(means)]
+    decision, factor, uncertain = growth_tests.Decision(growth_tests.OPEN), 0.0, list[int]()
+    if not obstacle:
+        decision, factor, uncertain = _test_means(means, law, tested)
+    has_misses = traits(metric).kind == "time" and any(figures.hosts("missed", r) for r in rows)
+    runs = sum(row["runs"] for row in rows)
+    finding = Finding(
+        claim=BOUND,
+        part=bound,
+        statement=f"{bound}, over {growth.size_range}",
+        source="the experiment",
+        expected="supported",
+        conditions={**settings, "sizes": [*means]},
+        measured=growth.exponent if growth.has_enough_sizes and not obstacle else None,
+        unit="exponent of N",
+        p_support=decision.p if decision.word == growth_tests.HOLDS else 1.0,
+        p_refute=decision.p if decision.word == growth_tests.REFUTED else 1.0,
+        blocks=(obstacle.reason,) if obstacle else (),
+        doubts=tuple(doubts),
+        refutation=_describe_refutation(means, decision, doubts),
+        notes=("missed hosts are excluded",) if has_misses and not obstacle else (),
+        runs=runs,
+        voided=sum(row["voided"] for row in rows),
+        evidence=entries[0]["evidence"],
+        clock=entries[0]["clock"],
+        shown=_format_end_means(figure, rows),
+        curves=() if obstacle else _make_law_curves(means, law, metric, name),
+        details=tuple(_describe_cell(cell, name, tested, uncertain) for cell in cells),
+        needed_runs=0 if doubts else math.ceil(factor * runs),
+    )
+    [verdict] = decide([finding], {})
+    if verdict.verdict != INCONCLUSIVE:
+        return verdict
+    if obstacle:
+        reasons, change = [obstacle.reason], obstacle.remedy
+    elif doubts:
+        reasons, change = doubts, series_obstacles.join_remedies(cells)
+    elif factor:
+        reasons = [decision.reason, f"about {verdict.needed_runs:,} runs in all may decide"]
+        fewest = min(row["runs"] for row in rows if row["nodes"] in uncertain)
+        repeats = more_runs_advice.RESERVE * factor * fewest
+        change = Change("Add runs", {"repeats": math.ceil(repeats)})
+        if growth_laws.complete_sizes(means, law) != [*means]:
+            settings = {**_add_sizes(rows, law).settings, **change.settings}
+            change = Change("Add sizes and runs", settings)
+    else:
+        reasons, change = [decision.reason], _add_sizes(rows, law)
+    return replace(verdict, reasons=tuple(reasons), remedy=advise(change, rows) if change else "")
+
+
+def _test_means(
+    means: growth_tests.Means, law: str, tested: Sequence[Evidence]
+) -> tuple[growth_tests.Decision, float, list[int]]:
+    """Returns the decision on a law, the factor by which the runs must grow to decide it, and the
+    sizes that need them. The factor is 0 if the law is decided, or more runs would not help."""
+    least = growth_tests.count_min_runs(is_saturated=figures.is_saturated([tested[0].row]))
+    figure = figures.figure(tested[0].entry["metric"])
+    fewest = min(tested, key=lambda cell: figure.mean(cell.row).samples)
+    if (samples := figure.mean(fewest.row).samples) < least:
+        reason = f"too few independent runs {fewest.where}"
+        decision = growth_tests.Decision(growth_tests.OPEN, reason=reason)
+        return decision, least / max(1, samples), [cell.row["nodes"] for cell in tested]
+    decision = growth_tests.judge(means, law)
+    if decision.word != growth_tests.OPEN or decision.hosts:
+        return decision, 0, []
+    factor = growth_tests.estimate_run_factor(means, law)
+    return decision, factor, growth_tests.list_uncertain_sizes(means, law) if factor else []
+
+
+def _describe_cell(
+    cell: Evidence, series: str, tested: Sequence[Evidence], uncertain: Sequence[int]
+) -> dict[str, Any]:
+    return series_obstacles.describe_cell(cell, series) | {
+        "is_tested": cell in tested,
+        "needs_runs": cell.row["nodes"] in uncertain,
+        "excluded_growth": growth_tests.describe_excluded_growth(cell.entry["law"]),
+    }
+
+
+def _describe_refutation(
+    means: growth_tests.Means, decision: growth_tests.Decision, doubts: Sequence[str]
+) -> str:
+    """Names the slowest law that holds in place of a refuted one, or says that none is shown to.
+    If the next slower law is open, it is named too, because it may be the true one."""
+    slowest = growth_tests.find_slowest(means) if decision.word == growth_tests.REFUTED else ""
+    if doubts or not slowest:
+        return "no other growth rate was confirmed"
+    slower = growth_laws.LAWS[max(growth_laws.LAWS.index(slowest) - 1, 0)]
+    if growth_tests.judge(means, slower).word == growth_tests.OPEN:
+        return f"{slowest} holds, and {slower} is open"
+    return f"{slowest} holds"
+
+
+def _format_end_means(figure: figures.Figure, rows: Sequence[Row]) -> str:
+    """Formats the means of the first and the last row; "" unless both are finite. They get their
+    unit if it is not the metric's own, such as ms for `seconds_to_all`."""
+    ends = [figure.mean(row).value for row in (rows[0], rows[-1])]
+    if not math.isfinite(sum(ends)):
+        return ""
+    text = " to ".join(map(_format_mean, ends))
+    return text if figure.factor == 1 else figure.say(text)
+
+
+def _format_mean(value: float) -> str:
+    return f"{value:.1f}" if 1 <= value < 9.95 else figures.number(value)
+
+
+def _find_obstacles(cells: Sequence[Evidence]) -> Iterator[Flaw]:
+    """Yields the reasons why a series of sizes cannot decide a growth law. Use only the first: each
+    check relies on the checks before it."""
+    yield from series_obstacles.find_obstacles(cells)
+    sizes = [cell.row["nodes"] for cell in cells]
+    if len({*sizes}) < len(sizes):
+        yield Flaw("several cells have the same size and settings")
+    if lack := growth_laws.explain_too_few_sizes(sizes):
+        rows, law = [cell.row for cell in cells], cells[0].entry["law"]
+        yield Flaw(lack, remedy=_add_sizes(rows, law))
+    for obstacle in series_obstacles.find_too_few_runs(cells):
+        if obstacle.remedy and "concurrent" in obstacle.remedy.settings:  # more runs would not help
+            yield obstacle
+
+
+def _add_sizes(rows: Sequence[Row], law: str) -> Change:
+    """Returns the change that adds the sizes which a law needs, or else a larger one."""
+    sizes, smallest = [row["nodes"] for row in rows], rows[0]
+    enough = growth_laws.complete_sizes(
+        sizes, law, smallest["subnets"], smallest.get("fan_out") or 0
+    )
+    added = [nodes for nodes in enough if nodes not in sizes] or [4 * max(sizes)]
+    return Change("Add sizes" if added[1:] else "Add a size", {"nodes": added})
+
+
+def _make_law_curves(
+    means: growth_tests.Means, law: str, metric: str, name: str
+) -> tuple[Curve, ...]:
+    if not (line := growth_tests.fit_line(means, law)):
+        return ()
+    between = dict.fromkeys(map(round, np.geomspace(min(means), max(means), 16)))
+    label = f"{law} fitted to the smaller sizes"
+    return (
+        curves.make_curve(
+            figures.name_metric(metric), {**between, **means}, label, line, name=name
+        ),
+    )

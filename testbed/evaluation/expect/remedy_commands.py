@@ -1,0 +1,151 @@
+"""Writes the command that would decide an open claim, for a stored result."""
+
+import os
+import shlex
+import warnings
+from collections.abc import Collection, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from testbed import spelling
+from testbed.evaluation.expect.remedy_text import (
+    describe_remedy,
+    has_size_in_parameters,
+    merge_sizes,
+)
+from testbed.evaluation.rows.cell_row import Row
+from testbed.experiment.expect import claim_parser
+from testbed.experiment.expect.bound import read_bounds
+from testbed.experiment.sources import FOLDER, PLACEHOLDER, has_digest
+from testbed.records import origin
+from testbed.verdicts.bounds.remedies import Change
+
+_OF_SATURATED_RUNS = ("kind", "sources", "rounds", "warmup_rounds")
+
+
+def write_command(
+    run_dir: Path, manifest: Mapping[str, Any], change: Change, rows: Sequence[Row]
+) -> str:
+    """Returns the command that applies a change to a stored result, so that an open claim can be
+    decided. It extends the stored runs if it can. If no command can be made, the change is
+    described in words."""
+    if "arguments" not in manifest or origin.describe_version_change(manifest):
+        return describe_remedy(change, rows)
+    if "nodes" in change.settings and has_size_in_parameters(rows):
+        return describe_remedy(change, rows)
+    verb = "run" if manifest["evidence"] == "emulated" else "simulate"
+    folder = shorten_path(run_dir.parent.parent)
+    results = {} if folder == "results" else {"results": folder}
+    steps = manifest["arguments"]
+    name = change.experiment or _resolve_placeholder(steps[0]["name"], run_dir, manifest)
+    only_adds = change.settings and change.settings.keys() <= {"nodes", "repeats"}
+    if (only_adds or change.adds_cells) and not change.claim and origin.can_extend(manifest):
+        arguments = {"extend": shorten_path(run_dir), **change.settings, **results}
+        return f"{change.action}: {_write_extension(verb, name, arguments, manifest)}"
+    settings = merge_sizes(change, rows, always=len(steps) > 1) | results
+    if (options := _list_new_options(run_dir, manifest, change, settings)) is None:
+        return describe_remedy(change, rows)
+    command = f"{change.action}: {shlex.join(['testbed', verb, name, *options])}"
+    return spelling.choose_spelling(command, describe_remedy(change, rows))
+
+
+def _write_extension(
+    verb: str, name: str, arguments: dict[str, Any], manifest: Mapping[str, Any]
+) -> str:
+    """Returns the command or call that extends the stored runs."""
+    later = manifest.get("later_claims", [])  # stated after the runs, so their command lacks them
+    command = shlex.join(["testbed", verb, *spelling.format_options(arguments)])
+    command += "".join(f" --expect {shlex.quote(claim)}" for claim in later)
+    keywords = spelling.format_keywords(arguments | ({"expect": later} if later else {}))
+    return spelling.choose_spelling(command, f"testbed.{verb}({name!r}, {keywords})")
+
+
+def _list_new_options(
+    run_dir: Path, manifest: Mapping[str, Any], change: Change, settings: dict[str, Any]
+) -> list[str] | None:
+    """Returns the options of a command that starts anew; None if no command can make the change."""
+    steps = manifest["arguments"]
+    loses_file = change.experiment and PLACEHOLDER in steps[0]["name"]  # and so its settings
+    if loses_file or not _fits_one_command(steps, settings):
+        return None
+    claims = manifest.get("later_claims") or _collect_arguments(steps, "expect")
+    if change.experiment:
+        claims = [change.claim]
+    if change.replaces:
+        claims = [
+            change.claim if _states_bound(each, change.replaces, manifest) else each
+            for each in claims
+        ]
+        if change.claim not in claims:  # the open claim is in the file, and would stay open
+            return None
+    words = _repeat_options(run_dir, manifest, change, settings)
+    words += [word for claim in dict.fromkeys(claims) for word in ("--expect", claim)]
+    repeats = max(step["repeats"] or 0 for step in steps)
+    if repeats and not change.experiment:
+        settings.setdefault("repeats", repeats)
+    if change.replaces:  # the new claim was chosen to suit these runs
+        settings["seed"] = manifest["seed"]
+    if manifest.get("engine", "event") != "event":
+        settings["engine"] = manifest["engine"]
+    return [*words, *spelling.format_options(settings)]
+
+
+def _fits_one_command(steps: Sequence[Mapping[str, Any]], replaced: Collection[str]) -> bool:
+    """Returns whether the options of all steps, typed in one command, give all of a result's
+    configurations. An extension adds a value, but in one command it would replace the earlier one
+    or the default."""
+    first, *extensions = steps
+    for step in extensions:
+        if step.get("protocols") and not first.get("protocols"):
+            return False
+        for setting in {*step["settings"]} - {*first["settings"]}:
+            key = setting.partition("=")[0].removeprefix("run.").removeprefix("grid.")
+            if key not in (*replaced, "repeats", "rounds"):
+                return False
+    return True
+
+
+def _repeat_options(
+    run_dir: Path, manifest: Mapping[str, Any], change: Change, settings: Mapping[str, Any]
+) -> list[str]:
+    """Returns the options of the stored command that still apply after a change: its variant,
+    protocols, settings and metrics. The new command replaces the settings in `settings`."""
+    steps, words = manifest["arguments"], list[str]()
+    if steps[0]["variant"] != "default":
+        words.append(f"--{steps[0]['variant']}")
+    for protocol in _collect_arguments(steps, "protocols"):
+        words += ["--protocol", _resolve_placeholder(protocol, run_dir, manifest)]
+    replaced = {*settings, *(_OF_SATURATED_RUNS if change.experiment == "latency" else ())}
+    for setting in _collect_arguments(steps, "settings"):
+        if setting.partition("=")[0].removeprefix("run.") not in replaced:
+            words += ["--set", _resolve_placeholder(setting, run_dir, manifest)]
+    for metric in () if change.experiment else _collect_arguments(steps, "metrics"):
+        words += ["--metric", metric]
+    return words
+
+
+def _states_bound(text: str, name: str, manifest: Mapping[str, Any]) -> bool:
+    """Returns whether a claim that the user typed contains the bound of that name."""
+    with warnings.catch_warnings(action="ignore"):  # the command has given them
+        return name in map(str, claim_parser.parse(text, read_bounds(manifest)))
+
+
+def _collect_arguments(steps: Sequence[Mapping[str, Any]], key: str) -> list[str]:
+    """Returns the distinct values of one command-line argument over all steps of a result."""
+    return [*dict.fromkeys(value for step in steps for value in step.get(key, ()))]
+
+
+def shorten_path(path: Path) -> str:
+    """Returns a path below the working directory as a relative one."""
+    return os.path.relpath(path) if path.is_relative_to(Path.cwd()) else str(path)
+
+
+def _resolve_placeholder(text: str, run_dir: Path, manifest: Mapping[str, Any]) -> str:
+    """Replaces the placeholder in a stored argument by the path of the user's file. If that file
+    has changed or is gone, uses the copy in the run directory."""
+    before, found, name = text.partition(f"{PLACEHOLDER}/")
+    originals = manifest["originals"]
+    original = Path(originals.get(name) or Path(originals.get(".", "."), name))
+    if not (found and has_digest(original, manifest["sources"].get(name))):
+        return text.replace(PLACEHOLDER, shorten_path(run_dir / FOLDER))
+    return before + os.path.join(".", shorten_path(original))

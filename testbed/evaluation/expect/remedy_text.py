@@ -1,0 +1,101 @@
+"""Words what would decide an open claim. `evaluation/expect/remedy_commands.py` makes commands."""
+
+import shlex
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from testbed import spelling
+from testbed.evaluation.effects.axes import group_by
+from testbed.evaluation.rows.cell_row import Row
+from testbed.verdicts import more_runs_advice
+from testbed.verdicts.bounds.remedies import Change
+from testbed.verdicts.verdict import INCONCLUSIVE, Verdict
+
+_METHODS = {"core_load": "measure_load", "latency": "measure_spread"}
+"""The method by which a script measures the same as each experiment."""
+
+
+Advise = Callable[[Change, Sequence[Row]], str]
+"""Words a change to the cells with these rows as a remedy."""
+
+
+def describe_remedy(change: Change, rows: Sequence[Row]) -> str:
+    """Returns, as advice, a change that may decide an open claim. It is for results whose command
+    line is not known, such as the results of a sweep or a script."""
+    sizes, is_live = change.settings.get("nodes"), rows[0].get("live")
+    if sizes and (is_live or has_size_in_parameters(rows)):
+        remedy = f"{change.action}: also run with {spelling.join_words(map(str, sizes))} hosts"
+        repeats = change.settings.get("repeats")
+        return f"{remedy}, and repeat each size {repeats} times" if repeats else remedy
+    if is_live and change.settings.keys() == {"repeats"}:
+        return f"{change.action}: measure {change.settings['repeats']} runs per configuration"
+    if change.experiment:
+        other = f"the experiment {change.experiment}"
+        other += f" with {spelling.format_keywords(change.settings)}" if change.settings else ""
+        claim = f', and claim "{change.claim}"' if change.claim else ""
+        return f"{change.action}: use {_METHODS[change.experiment] if is_live else other}{claim}"
+    steps = [f'claim "{change.claim}" instead'] if change.claim else []
+    if settings := merge_sizes(change, rows):
+        steps.append(f"run it again with {format_settings(settings)}")
+    return f"{change.action}: {', and '.join(steps)}"
+
+
+def exceed_recorded_runs(change: Change, recorded: int) -> Change:
+    """Returns a change whose `repeats` adds to cells that have `recorded` runs. A verdict on the
+    planned runs may ask for fewer, and then an extension would do nothing."""
+    if change.settings.keys() != {"repeats"} or change.settings["repeats"] > recorded:
+        return change
+    more = more_runs_advice.scale_settings({"repeats": recorded}, more_runs_advice.RESERVE)
+    return change._replace(settings=more)
+
+
+def format_settings(settings: Mapping[str, Any]) -> str:
+    """Formats settings as options of a command, or as keywords if the user called from Python."""
+    options = shlex.join(spelling.format_options(settings))
+    return spelling.choose_spelling(options, spelling.format_keywords(settings))
+
+
+def has_size_in_parameters(rows: Sequence[Row]) -> bool:
+    return any(rows[0][key] != rows[-1][key] for key in ("parameters", "topology"))
+
+
+def merge_sizes(change: Change, rows: Sequence[Row], *, always: bool = False) -> dict[str, Any]:
+    """Returns the settings of a change, with the rows' sizes added to its `nodes`. If it has no
+    `nodes`, they are added only with `always`."""
+    settings = {**change.settings}
+    if always or "nodes" in settings:
+        settings["nodes"] = sorted({*(row["nodes"] for row in rows), *settings.get("nodes", ())})
+    return settings
+
+
+def add_bound_remedies(
+    verdicts: Sequence[Verdict], rows: Sequence[Row], advise: Advise
+) -> list[Verdict]:
+    """Returns the verdicts on bounds. Each open one has the remedy for all cells of its bound."""
+    remedies = {
+        alike[0].part: describe_bound_remedy(
+            [each for row in alike for each in row.details], rows, advise
+        )
+        for alike in group_by(verdicts, lambda verdict: verdict.part)
+    }
+    return [
+        replace(each, remedy=remedies[each.part]) if each.verdict == INCONCLUSIVE else each
+        for each in verdicts
+    ]
+
+
+def describe_bound_remedy(
+    cells: Sequence[Mapping[str, Any]], rows: Sequence[Row], advise: Advise
+) -> str:
+    """Returns one remedy for the changes that would decide a bound in its cells; "" if there are
+    none. A change of the claim is given alone. Otherwise the settings are joined, and "more runs"
+    names the remedy only if nothing else blocks a verdict."""
+    changes = [Change(**each["change"]) for each in cells if each.get("change")]
+    if not changes:
+        return ""
+    first = min(changes, key=lambda each: (not each.claim, each.settings.keys() <= {"repeats"}))
+    joined = dict(sorted(item for each in changes for item in each.settings.items()))
+    change = first if first.claim else first._replace(settings=joined)
+    recorded = max(each.get("recorded_runs", 0) for each in cells if each.get("change"))
+    return advise(exceed_recorded_runs(change, recorded), rows)

@@ -1,0 +1,203 @@
+"""Finds the reasons why the means of some cells cannot decide a law or a comparison."""
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+from testbed.analysis.metrics.registry import display, traits
+from testbed.analysis.queries.outcomes import ARRIVAL_TIMES
+from testbed.analysis.stats.growth_tests import MIN_RUNS
+from testbed.evaluation.effects import chosen_metrics, compared_measures
+from testbed.evaluation.effects.comparability import ALIKE, Mismatch, find_mismatches
+from testbed.evaluation.rows import figures, percentile_entries
+from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.rows.equal_terms import is_in_seconds, omits_delay
+from testbed.experiment.expect.bound import Bound, format_expect_argument
+from testbed.experiment.expect.metric_traits import PERCENTILES
+from testbed.verdicts.bounds.flaws import IGNORED_RATES, Flaw
+from testbed.verdicts.bounds.reliability import BEFORE_FAULT, explain_unfired_timer
+from testbed.verdicts.bounds.remedies import Change
+
+_DETAILS = (
+    "metric",
+    "law",
+    "hosts",
+    "during_spread",
+    "claim",
+    "window",
+    "load_period",
+    "counted_hosts",
+    "partitioned_hosts",
+    "time_limit_rounds",
+    "round_s",
+)
+_ROUND_COVERAGES = (0.999, 0.99, 0.95, 0.9, 0.8, 0.7, 0.6, 0.5)
+_OF_ONE_SIDE = (Mismatch.WINDOWS, Mismatch.PARTIAL_COST, Mismatch.COVERAGE, Mismatch.IGNORED_RATES)
+"""In a comparison, `unequal_sides` or the test of the ratio handles these."""
+
+
+class Evidence(NamedTuple):
+    """One cell's part in a claim."""
+
+    row: Row
+    entry: Mapping[str, Any]
+    """The claim's entry in the row, from `cell_evidence`."""
+    where: str
+    """Tells the cell from the others, as in "with 64 hosts"."""
+
+
+def find_obstacles(cells: Sequence[Evidence]) -> Iterator[Flaw]:
+    """Yields the reasons against any verdict on these cells. Only the first one is valid, because
+    each check relies on the checks before it."""
+    rows, bound = [cell.row for cell in cells], Bound(**cells[0].entry["claim"])
+    for cell in cells:
+        yield from (
+            Flaw(each, remedy=join_remedies([cell, *cells])) for each in cell.entry["blocks"]
+        )
+    if not any(bound.metric in row for row in rows):
+        yield Flaw(f"these runs have no {bound.metric}; `testbed list metrics` describes it")
+    measure = chosen_metrics.make_measure(bound.metric, rows, figures.of(rows))
+    # If a cell is stuck, the longer horizon that another cell suggests may not help.
+    for cell in sorted(cells, key=lambda cell: not cell.entry["is_stuck"]):
+        yield from _check_early_end(cell, bound, measure, rows)
+        yield from _check_missed_hosts(cell, bound, measure, cells)
+        yield from _check_value(cell, bound.metric, measure)
+    yield from _check_timers(cells, bound)
+    yield from _check_comparability(rows, bound)
+
+
+def find_too_few_runs(cells: Sequence[Evidence]) -> Iterator[Flaw]:
+    """Yields an obstacle for each cell whose mean has no useful interval."""
+    for row, entry, where in cells:
+        mean = figures.figure(entry["metric"]).mean(row)
+        for reason in percentile_entries.explain_missing_intervals(entry["metric"], [row]):
+            repeats = PERCENTILES[entry["metric"]].min_runs * row["runs"] // mean.samples
+            more = Change("Add runs", {"repeats": max(repeats, 2 * row["runs"])})
+            yield Flaw(reason, remedy=more)
+        if mean.samples < MIN_RUNS or not math.isfinite(mean.estimate.se):
+            more = Change("Add runs", {"repeats": 10 * row["runs"] // max(1, mean.samples)})
+            if row["runs"] >= MIN_RUNS and not figures.is_saturated([row]):
+                more = Change("Run them sequentially", {"concurrent": 1})
+            yield Flaw(f"too few independent runs {where}", remedy=more)
+
+
+def list_doubts(cells: Sequence[Evidence]) -> list[str]:
+    """Returns the doubts that keep these cells from supporting a claim."""
+    doubts = [doubt for cell in cells for doubt in cell.entry["doubts"]]
+    if any(cell.row.get("runs_before_fault") for cell in cells):
+        doubts.append(BEFORE_FAULT)
+    return [*dict.fromkeys(doubts)]
+
+
+def describe_cell(cell: Evidence, series: str) -> dict[str, Any]:
+    """Returns a cell as a row of its verdict's `details`."""
+    about = {"cell": cell.row["cell"], "nodes": cell.row["nodes"], "series": series}
+    return about | {key: cell.entry.get(key) for key in _DETAILS}
+
+
+def join_remedies(cells: Sequence[Evidence]) -> Change | None:
+    """Returns the first change that a cell suggests, or else one that combines the remedies of all
+    cells; None if there is none. A script has no such settings."""
+    for change in filter(None, (cell.entry["change"] for cell in cells)):
+        return Change(**change)
+    largest = dict(sorted(remedy for cell in cells for remedy in cell.entry["remedies"].items()))
+    is_live = cells[0].row.get("live")
+    return Change("Measure it again", largest) if largest and not is_live else None
+
+
+def _compares_misses(bound: Bound) -> bool:
+    """Returns whether a claim compares fractions or counts of hosts. Missed hosts make a cell seem
+    fast or cheap, but do not block such a claim."""
+    is_share = traits(bound.metric).is_share and not display(bound.metric).cost
+    return bool(bound.baseline) and (is_share or bound.metric in ("hosts_reached", "hosts_missed"))
+
+
+def _check_early_end(
+    cell: Evidence, bound: Bound, measure: compared_measures.Measure, rows: Sequence[Row]
+) -> Iterator[Flaw]:
+    row, entry, where = cell
+    is_stopped = figures.stopped(row) and not (row.get("stalled_rounds") or _compares_misses(bound))
+    if is_stopped and entry["is_stuck"]:
+        # A faulty protocol looks the same as a slow one, so no command is suggested.
+        yield Flaw(
+            f"runs {where} missed hosts, and reached no new host in their last rounds; "
+            "a longer horizon_rounds may help"
+        )
+    if omits_delay(bound.metric, row):
+        yield IGNORED_RATES
+    is_cut = measure.is_lower_bound(row) or (
+        row.get("runs_cut_short") and measure.mixes_counts(rows)
+    )
+    if is_stopped or is_cut:
+        longest = max(each.get("last_stopped_after_rounds") or 0 for each in rows)
+        longer = Change("Let them run longer", {"horizon_rounds": max(100, 4 * longest)})
+        yield Flaw(f"runs {where} were cut short", remedy=longer)
+
+
+def _check_missed_hosts(
+    cell: Evidence, bound: Bound, measure: compared_measures.Measure, cells: Sequence[Evidence]
+) -> Iterator[Flaw]:
+    row, where, shown = cell.row, cell.where, measure.shown
+    is_to_reach = traits(bound.metric).is_infinite_if_missed
+    has_coverage = shown.topic is not None and shown.topic.best is not None
+    has_low_coverage = has_coverage and shown.share(row) < 1 - ALIKE
+    if has_low_coverage and not (_compares_misses(bound) or is_to_reach):
+        if shown.topic is not figures.MEMBERS:
+            reason = (
+                f"runs {where} missed more than 10% of the hosts; let the hosts gossip for longer"
+            )
+            yield Flaw(reason, remedy=suggest_fewer_hosts(cells, bound))
+        elif measure.kind == compared_measures.TIME:
+            yield Flaw(f"runs {where} lack more than 10% of the failure reports")
+    if math.isinf(measure.value(row)) and is_to_reach:
+        change = suggest_fewer_hosts(cells, bound)
+        more = "" if change else ", and at the end of some runs most hosts lacked the multicast"
+        yield Flaw(f"a run {where} missed a host{more}", remedy=change)
+
+
+def _check_value(cell: Evidence, metric: str, measure: compared_measures.Measure) -> Iterator[Flaw]:
+    row, where = cell.row, cell.where
+    if metric not in row:
+        yield Flaw(f"runs {where} have no {metric}")
+    # A finite time is that of the hosts that were reached.
+    if measure.obstacle(row) or not (
+        measure.kind == compared_measures.TIME or measure.applies(row)
+    ):
+        yield Flaw(f"{where}: {measure.obstacle(row) or 'hosts missed'}")
+
+
+def suggest_fewer_hosts(cells: Sequence[Evidence], bound: Bound) -> Change | None:
+    """Returns the change from a delivery time to the time to reach the highest round percentage of
+    hosts that every run reached. None for other metrics, and if that is less than half."""
+    reached = min(cell.entry.get("min_coverage", 0) for cell in cells)
+    hosts = next((each for each in _ROUND_COVERAGES if each <= round(reached, 9)), None)
+    if not (
+        hosts and (traits(bound.metric).is_infinite_if_missed or bound.metric in ARRIVAL_TIMES)
+    ):
+        return None
+    unit = "seconds" if is_in_seconds(bound.metric) else "rounds"
+    weaker = replace(bound, metric=f"{unit}_to_reach", hosts=hosts)
+    if weaker.metric not in cells[0].row:  # the models of rounds record no single arrivals
+        weaker = replace(bound, metric=f"{unit}_to_half", hosts=None)
+    claim = format_expect_argument(weaker)
+    return Change("Test a weaker claim", {}, claim=claim, replaces=str(bound))
+
+
+def _check_timers(cells: Sequence[Evidence], bound: Bound) -> Iterator[Flaw]:
+    rounds = max(cell.entry["timer_rounds"] for cell in cells)
+    during_spread = cells[0].entry["during_spread"]
+    for timer in filter(None, (cell.entry["unfired_timer"] for cell in cells)):
+        yield explain_unfired_timer(bound, timer, rounds, during_spread=during_spread)
+
+
+def _check_comparability(rows: Sequence[Row], bound: Bound) -> Iterator[Flaw]:
+    """Yields the reasons why the means of the rows are not comparable."""
+    longest_s = max(row["round_s"] or 0 for row in rows)
+    changes = {
+        Mismatch.ROUND_LENGTHS: Change("Use the same round length", {"round_s": longest_s}),
+        Mismatch.IGNORED_RATES: IGNORED_RATES.remedy,
+    }
+    for mismatch in find_mismatches(bound.metric, rows):
+        if not (bound.baseline and mismatch in _OF_ONE_SIDE):
+            yield Flaw(str(mismatch), remedy=changes.get(mismatch))

@@ -1,0 +1,132 @@
+"""Finds the side of a comparison whose mean is too low, and the change that corrects it.
+
+A protocol that never stops is counted only until the run ends, and one that gives up early skips
+the slowest hosts. Such a side can lose a comparison, but cannot win it.
+"""
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from testbed.analysis.metrics.registry import traits
+from testbed.evaluation.effects import comparability
+from testbed.evaluation.expect import series_obstacles
+from testbed.evaluation.expect.series_obstacles import Evidence
+from testbed.evaluation.rows import equal_terms, figures, load_metric, row_settings
+from testbed.evaluation.rows.cell_row import Row, has_partial_costs, is_program, is_stream
+from testbed.experiment.expect.bound import Bound
+from testbed.verdicts.bounds.censoring import SENDS_TO_ALL
+from testbed.verdicts.bounds.flaws import Bias, Flaw
+from testbed.verdicts.bounds.remedies import Change, change_metric, find_total_for_rate
+
+_WEAKER = "Test a weaker claim, up to the last delivery"
+
+
+def find_biased_side(cells: Sequence[Evidence], bound: Bound) -> tuple[Row, Flaw] | None:
+    """Returns the row of the cell or baseline whose mean is biased, and its flaw; None if both were
+    measured on equal terms. A mean that is `TOO_LOW` can still lose the comparison."""
+    rows, metric = [cell.row for cell in cells], bound.metric
+    endless = [cell for cell in cells if has_partial_costs(cell.row)]
+    if equal_terms.depends_on_stopping(metric) and len(endless) == 1:
+        row, kind = endless[0].row, traits(metric).kind
+        change = _suggest_equal_count(row, rows, bound)
+        is_variant = rows[0]["protocol"] == rows[1]["protocol"]
+        name = f"{row['protocol']} {endless[0].where}" if is_variant else row["protocol"]
+        # The baseline's real total is more useful than a lower limit, if one command gives it.
+        has_total = row is rows[1] and bool(_find_rule_for_pair(rows))
+        can_lose = kind == "peak" or (kind == "cost" and not has_total)
+        bias = Bias.TOO_LOW if can_lose else Bias.UNKNOWN
+        return row, Flaw(_explain_endless(name, metric), bias, change)
+    if short := comparability.rewards_giving_up(metric) and comparability.find_lower_coverage(rows):
+        change = series_obstacles.suggest_fewer_hosts(cells, bound)
+        if metric in ("traffic_to_last", SENDS_TO_ALL):
+            change = change_metric("Test a different claim, on the totals", bound, "traffic")
+            change = change._replace(settings=_find_rule_for_pair(rows))
+        side = "it" if short is rows[0] else "the baseline"
+        reason = f"{side} reached fewer hosts, which lowers this metric"
+        return short, Flaw(reason, Bias.TOO_LOW, change)
+    return None
+
+
+def _explain_endless(name: str, metric: str) -> str:
+    """Says why a protocol that never stops is not comparable with one that does."""
+    if traits(metric).kind == "rate":
+        return f"{name} never stops, so the two loads are averaged over different periods"
+    return f"{name} never stops, so only part of its traffic is counted"
+
+
+def find_stopping_rule(protocol: str, options: Mapping[str, Any]) -> dict[str, str]:
+    """Returns the setting that makes an endless protocol stop; empty if none is known. Push-pull,
+    which has the option `exchange`, keeps polling after it has stopped pushing."""
+    can_stop = row_settings.get_retention(options) == "forever" and "exchange" not in options
+    return {f"protocol.{protocol}.retention": "rounds"} if can_stop else {}
+
+
+def _find_rule_for_pair(rows: Sequence[Row]) -> dict[str, str]:
+    """Returns a stopping rule if exactly one of two protocols needs one."""
+    endless = [*filter(has_partial_costs, rows)]
+    if len(endless) != 1 or rows[0]["protocol"] == rows[1]["protocol"]:
+        return {}
+    return find_stopping_rule(endless[0]["protocol"], endless[0].get("settings", {}))
+
+
+def complete_change(
+    change: Change | None, cells: Sequence[Evidence], bound: Bound
+) -> Change | None:
+    """Adds a stopping rule or a weaker claim to the change that removes another obstacle, if the
+    comparison would otherwise stay open and need a second command."""
+    rows = [cell.row for cell in cells]
+    if (
+        not change
+        and bound.metric == SENDS_TO_ALL
+        and any(figures.hosts("missed", r) for r in rows)
+    ):
+        if biased_side := find_biased_side(cells, bound):
+            _, flaw = biased_side
+            return flaw.remedy
+        return change_metric(_WEAKER, bound, "traffic_to_last")
+    if not change or change.experiment:
+        return change
+    if equal_terms.depends_on_stopping(bound.metric):
+        return change._replace(settings={**change.settings, **_find_rule_for_pair(rows)})
+    means = (figures.figure(bound.metric).mean(r).value for r in rows if not figures.stopped(r))
+    weaker = math.inf in means and series_obstacles.suggest_fewer_hosts(cells, bound)
+    if weaker and not change.claim:
+        action = f"{change.action}, with a weaker claim"
+        return weaker._replace(action=action, settings=change.settings)
+    return change
+
+
+def _suggest_equal_count(endless: Row, rows: Sequence[Row], bound: Bound) -> Change | None:
+    """Returns a change after which both sides are counted to the same event, at the same place."""
+    (own, baseline), metric = rows, bound.metric
+    has_rule = row_settings.get_retention(baseline.get("settings", {})) not in ("", "forever")
+    if endless is own and has_rule and own["protocol"] != baseline["protocol"]:
+        settings = {f"protocol.{baseline['protocol']}.retention": "forever"}
+        return Change("Count both only until the last delivery", settings)
+    if rule := _find_rule_for_pair(rows):
+        return Change(f"Give {endless['protocol']} a stopping rule", rule)
+    if metric == figures.LOAD and load_metric.has_crossings(rows):
+        return change_metric(_WEAKER, bound, load_metric.CROSSINGS)
+    if metric == "traffic" and not comparability.find_lower_coverage(rows):
+        return change_metric(_WEAKER, bound, "traffic_to_last")
+    total = find_total_for_rate(metric)
+    if traits(metric).kind == "rate" and all(total in row for row in rows):
+        return change_metric("Test a different claim, on the packets per multicast", bound, total)
+    if traits(metric).kind in ("cost", "peak") and endless.get("ends_at_last_delivery"):
+        rounds = max(figures.figure("run_rounds").mean(row).value for row in rows)
+        return Change(
+            f"Count {endless['protocol']} for longer", {"linger_rounds": math.ceil(rounds)}
+        )
+    return None
+
+
+def describe_stopping_rules(rows: Sequence[Row], metric: str) -> Iterator[str]:
+    """Yields a note on what ended the count of each side, if the metric depends on that."""
+    for row in rows if equal_terms.depends_on_stopping(metric) else ():
+        if (rule := row_settings.get_retention(row.get("settings", {}))) and not has_partial_costs(
+            row
+        ):
+            yield f"{row['protocol']} stops by the rule retention={rule}"
+        elif is_program(row) and not is_stream(row) and traits(metric).kind == "rate":
+            yield f"{row['protocol']} is measured until its runs end, including idle traffic"

@@ -1,0 +1,154 @@
+"""Evaluates all claims that a user has stated: growth rates, comparisons and numeric bounds.
+
+Every command and script gets its verdicts from `judge_all`, or from `judge_sweep` for a sweep.
+"""
+
+import json
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+from testbed.analysis.queries import cell_choice
+from testbed.analysis.queries.cell_choice import Configuration, list_configurations
+from testbed.analysis.queries.cell_conditions import read_conditions
+from testbed.evaluation.expect import comparison_claims, growth_claims, remedy_text
+from testbed.evaluation.expect.remedy_text import Advise
+from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.rows.cell_summary import summarize_cells
+from testbed.experiment.expect.bound import (
+    Bound,
+    has_numeric_limit,
+    read_bounds,
+    set_limit,
+    to_fields,
+)
+from testbed.records.tables import RunTables
+from testbed.verdicts.bounds import thresholds
+from testbed.verdicts.bounds.remedies import Change
+from testbed.verdicts.verdict import BOUND, Finding, Verdict, decide
+
+
+class JudgedTrial(NamedTuple):
+    """What the verdicts need from one run directory, so that a sweep need not keep its tables."""
+
+    claims: Sequence[Bound]
+    on_numbers: Sequence[Verdict]
+    evidence: str
+    configurations: Collection[Configuration] = ()
+    """The configurations that a claim names, and that have runs in this trial."""
+
+
+def is_law_or_comparison(verdict: Verdict) -> bool:
+    """Returns whether a verdict is on a user's growth rate or comparison, and so spans cells."""
+    about = verdict.details[0] if verdict.claim == BOUND and verdict.details else {}
+    return "claim" in about and not has_numeric_limit(Bound(**about["claim"]))
+
+
+def select_numeric_bounds(verdicts: Iterable[Verdict]) -> list[Verdict]:
+    """Returns the verdicts on a user's numeric bounds, each of which is about one cell."""
+    return [each for each in verdicts if each.claim == BOUND and not is_law_or_comparison(each)]
+
+
+def judge_means(
+    rows: Sequence[Row], swept: Sequence[str] = (), advise: Advise = remedy_text.describe_remedy
+) -> list[Verdict]:
+    """Returns the verdicts on laws and comparisons, which span several summary rows."""
+    return [
+        *growth_claims.judge_laws(rows, swept, advise),
+        *comparison_claims.judge_comparisons(rows, swept, advise),
+    ]
+
+
+def judge_all(
+    tables: RunTables, rows: Sequence[Row], advise: Advise = remedy_text.describe_remedy
+) -> list[Verdict]:
+    """Returns the verdicts on all claims of a run directory, whose summary the `rows` are. A claim
+    on cells that are not there stays open."""
+    return judge_sweep([judge_trial(tables, {})], rows, (), advise)
+
+
+def judge_trial(tables: RunTables, point: Mapping[str, Any]) -> JudgedTrial:
+    """Evaluates the numeric bounds of one trial. Its swept settings, `point`, are added to the
+    conditions of each verdict unless these already include them."""
+    verdicts, claims = [], read_bounds(tables.manifest)
+    for verdict in thresholds.judge(tables, summarize_cells(tables)) if claims else ():
+        own = verdict.conditions
+        known = {*own, *own["options"], *own["parameters"]}
+        swept = {key: x for key, x in point.items() if key.rpartition(".")[2] not in known}
+        verdicts.append(replace(verdict, conditions={**own, **swept}))
+    ran = set()
+    for configuration in {each for bound in claims for each in list_configurations(bound)}:
+        for index in tables.runs["cell"].unique():
+            if cell_choice.has_configuration(read_conditions(tables)[index], configuration):
+                ran.add(configuration)
+    return JudgedTrial(claims, verdicts, tables.evidence, ran)
+
+
+def judge_sweep(
+    trials: Iterable[JudgedTrial],
+    rows: Sequence[Row],
+    swept: Sequence[str],
+    advise: Advise = remedy_text.describe_remedy,
+) -> list[Verdict]:
+    """Returns the verdicts on growth rates and comparisons across the `rows` of all trials, and
+    then the verdicts on the numeric bounds of each trial."""
+    trials = [*trials]
+    on_numbers = [each for trial in trials for each in trial.on_numbers]
+    verdicts = judge_means(rows, swept, advise) + remedy_text.add_bound_remedies(
+        on_numbers, rows, advise
+    )
+    judged = [
+        set_limit(Bound(**each["claim"])) for verdict in verdicts for each in verdict.details[:1]
+    ]
+    claims = dict.fromkeys(each for trial in trials for each in trial.claims)
+    ran = {each for trial in trials for each in trial.configurations}
+    for bound in claims:
+        evidence = trials[0].evidence
+        if bound not in judged:
+            reason = "this claim applies to none of the result's cells"
+            verdicts.append(_make_open_verdict(bound, bound.cells or "all", reason, rows, evidence))
+            continue
+        for missing in (each for each in list_configurations(bound) if each not in ran):
+            name = cell_choice.format_configuration(missing)
+            reason = "this configuration has no runs"
+            verdict = _make_open_verdict(bound, name, reason, rows, evidence)
+            verdicts.append(replace(verdict, remedy=_advise_addition(missing, rows, advise)))
+    return verdicts
+
+
+def _advise_addition(missing: Configuration, rows: Sequence[Row], advise: Advise) -> str:
+    """Returns the remedy for a configuration without runs. An extension applies a value to all
+    protocols, so it need not name one. A protocol that never ran has no known source."""
+    settings = dict(missing)
+    protocol = settings.pop(cell_choice.PROTOCOL, "")
+    own = [
+        row for row in rows if not protocol or cell_choice.has_protocol(protocol, row["protocol"])
+    ]
+    if not (own and settings) or rows[0].get("live"):
+        return f"Add the missing runs: run {cell_choice.format_configuration(missing)}"
+    values: dict[str, Any] = {**settings}
+    for key, text in settings.items():
+        with suppress(ValueError):  # numbers are shown without quotes
+            values[key] = json.loads(text)
+    if "nodes" in values:
+        values["nodes"] = [values["nodes"]]
+    return advise(Change("Add the missing runs", values, adds_cells=True), own)
+
+
+def _make_open_verdict(
+    bound: Bound, series: str, reason: str, rows: Sequence[Row], evidence: str
+) -> Verdict:
+    finding = Finding(
+        claim=BOUND,
+        part=str(bound),
+        statement=str(bound),
+        source="the experiment",
+        expected="supported",
+        conditions={"sizes": []},
+        blocks=(reason,),
+        runs=sum(row["runs"] for row in rows),
+        evidence=evidence,
+        details=({"series": series, "metric": bound.metric, "claim": to_fields(bound)},),
+    )
+    return decide([finding], {})[0]

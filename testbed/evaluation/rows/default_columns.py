@@ -1,0 +1,49 @@
+"""Chooses the metrics that a plain table of means, or `compare`, shows by default."""
+
+from collections.abc import Sequence
+
+from testbed.analysis.metrics.registry import shown_in
+from testbed.evaluation.rows import cell_row, figures, load_metric
+from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.rows.cell_summary import is_shown_in_ms
+from testbed.evaluation.rows.figures import Figure
+
+
+def _choose_table_kind(rows: Sequence[Row]) -> str:
+    """Returns the kind of table for these rows, such as "rounds" or "stream". A metric gets a
+    column if its `shown_in` names that kind."""
+    has_streams = any(map(cell_row.is_stream, rows))
+    results = [row for row in rows if figures.has_result(row)]
+    if figures.has_detection_only(rows):
+        return "detectors"
+    if has_streams and any("noticed" in row for row in rows):
+        return "members"
+    if any("maelstrom_valid" in row for row in rows):
+        return "maelstrom"
+    if figures.has_programs(rows):
+        return "program_stream" if has_streams else "programs"
+    if results and all(is_shown_in_ms(row) and "outdated" not in row for row in results):
+        return "stream_at_once" if has_streams else "at_once"
+    return "stream" if has_streams else "rounds"
+
+
+def choose_default_columns(rows: Sequence[Row]) -> list[Figure]:
+    """Returns the metrics that get a column for these rows, each with its format."""
+    shown = list(shown_in(_choose_table_kind(rows)))
+    if figures.is_saturated(rows):  # the traffic only says how long the runs were
+        shown = [name for name in shown if name != "traffic"]
+        if any(row.get("topology") != "two_subnets" for row in rows):
+            shown += figures.BUSIEST.values()
+    if any("outdated" in row for row in rows):  # it says more than `different_states`
+        shown = [name for name in shown if name != "different_states"]
+    if all("rounds_to_agreement" in row for row in rows):  # it takes the place of these
+        shown = [name for name in shown if name not in ("rounds_to_half", "rounds_to_all")]
+    if any(figures.figure("false_convictions").mean(row).value > 0 for row in rows):
+        shown.append(figures.FALSE_RATE)
+    if figures.FALSE_RATE in shown and "false_convictions" not in shown:
+        shown.insert(shown.index(figures.FALSE_RATE), "false_convictions")
+    if any(figures.figure("pause_convictions").mean(row).value > 0 for row in rows):
+        shown.append("pause_convictions")
+    if (load := load_metric.choose_core_load(rows)) and load.metric == load_metric.CROSSINGS:
+        shown = [load.metric if name == figures.LOAD else name for name in shown]
+    return figures.columns(rows, shown)

@@ -1,0 +1,236 @@
+"""Whether the costs and the seconds of some rows can be compared, and the words that say so."""
+
+from collections.abc import Iterable, Sequence
+from itertools import compress
+
+from testbed.analysis import metrics
+from testbed.analysis.metrics.registry import display, traits
+from testbed.analysis.queries.load import added_load
+from testbed.analysis.queries.load.cost_period import UNTIL_END, format_count_end
+from testbed.evaluation.rows import cell_row, cell_summary
+from testbed.evaluation.rows.cell_row import Row
+from testbed.experiment.expect.bound import DEFAULT_HOSTS, WITH_HOSTS
+from testbed.experiment.settings import AUTO_ROUND_S
+from testbed.spelling import MAX_NAMED, join_or_count
+
+_NAMED = 2
+"""More names would not fit on an axis."""
+_BACKLOG_SHARE = 0.1
+"""Costs within this share of each other are called alike."""
+_OF_DETECTORS = tuple(
+    f"seconds_to_{event}"
+    for event in ("conviction", "first_notice", "last_notice", "goodbye", "return")
+)
+"""A program's probes have a period of their own, so these have no counterpart in its rounds."""
+
+
+def describe_count_end(metric: str, row: Row) -> str:
+    """Returns a phrase that says until when a partial cost was counted; "" for a total, and for any
+    other metric."""
+    return format_count_end(find_count_end(metric, row))
+
+
+def find_count_end(metric: str, row: Row) -> str:
+    """Returns the row's `cost_until` if the metric is one of its costs; otherwise ""."""
+    return row.get("cost_until", "") if display(metric).cost and metric in row else ""
+
+
+def is_lower_bound(metric: str, row: Row) -> bool:
+    """Returns whether the horizon cut a cost short in some run or left a percentile unknown, or
+    whether a time `omits_delay`."""
+    if cell_row.get_entry(row, metric).get("is_lower_bound"):
+        return True
+    if metric == "traffic_to_last":
+        return bool(row.get("stopped_runs"))
+    is_cut_short = describe_count_end(metric, row) and row.get("runs_cut_short")
+    return bool(is_cut_short and cell_row.get_entry(row, metric)["mean"])
+
+
+def omits_delay(metric: str, row: Row) -> bool:
+    """Returns whether a time is only a lower bound, because virtual time ignores the links'
+    rates."""
+    omitted = row.get("omitted_delay", {}).get(metric, 0)
+    return omitted > 0 and omitted > cell_summary.MAX_OMITTED * _get_mean(row, metric)
+
+
+def omits_backlog(metric: str, row: Row) -> bool:
+    """Returns whether a count of bytes is unfit for ranking, because too many bytes still waited
+    for a link at the end."""
+    carried, multicasts = (_get_mean(row, name) for name in ("sent_bytes", "multicasts_sent"))
+    is_large = compute_backlog_per_host(row) > _BACKLOG_SHARE * carried * multicasts > 0
+    return is_large and metric in ("sent_bytes", "received_bytes")
+
+
+def compute_backlog_per_host(row: Row) -> float:
+    """Returns the bytes that waited for the link of a live host at the end."""
+    return _get_mean(row, "backlog_bytes") / max(1, row["nodes"] - _get_mean(row, "hosts_dead"))
+
+
+def _get_mean(row: Row, metric: str) -> float:
+    return cell_row.get_entry(row, metric).get("mean") or 0
+
+
+def depends_on_stopping(metric: str) -> bool:
+    """Returns whether a metric includes what a protocol sends after the last delivery."""
+    return display(metric).cost or traits(metric).kind in ("rate", "peak")
+
+
+def mixes_costs(metric: str, rows: Iterable[Row]) -> bool:
+    """Returns whether some rows have a total, and others a partial cost."""
+    return len({bool(describe_count_end(metric, row)) for row in rows if metric in row}) > 1
+
+
+def mixes_windows(metric: str, rows: Iterable[Row]) -> bool:
+    """Returns whether a rate or a peak is measured up to the protocol's end in only some rows. The
+    rounds after the last delivery are busier or quieter than those before it."""
+    if traits(metric).kind not in ("rate", "peak"):
+        return False
+    spreading = (row for row in rows if row.get("sources") != "all" or cell_row.is_stream(row))
+    return len({cell_row.has_partial_costs(row) for row in spreading if metric in row}) > 1
+
+
+def mixes_lengths(metric: str, rows: Iterable[Row]) -> bool:
+    """Returns whether a cost or a peak is of saturated runs of different lengths. Both grow with
+    the rounds that were measured."""
+    if traits(metric).kind == "peak":
+        return len({(*row["measured_rounds"],) for row in rows if "measured_rounds" in row}) > 1
+    if not display(metric).cost:
+        return False
+    saturated = (
+        row for row in rows if "measured_rounds" in row and describe_count_end(metric, row)
+    )
+    # On hosts, a run ends a little after its last round.
+    lengths = {
+        (*row["measured_rounds"], round(cell_row.get_entry(row, "run_rounds")["mean"] or 0))
+        for row in saturated
+    }
+    return len(lengths) > 1
+
+
+def list_host_shares(metric: str, rows: Iterable[Row]) -> list[str]:
+    """Returns the different percentages of hosts that a metric such as `rounds_to_reach` stands for
+    in the rows. Each result takes its percentage from its claims."""
+    if metric not in WITH_HOSTS:
+        return []
+    shares = {r.get("reach_shares", {}).get(metric, DEFAULT_HOSTS) for r in rows if metric in r}
+    return [f"{100 * share:.10g}%" for share in sorted(shares)]
+
+
+def is_fair_load(metric: str, rows: Sequence[Row]) -> bool:
+    """Returns whether a load is comparable across the rows: it was counted until the protocol
+    stopped in all of them, or in none."""
+    return not (mixes_windows(metric, rows) or mixes_costs(metric, rows))
+
+
+def describe_partial_costs(metric: str, rows: Iterable[Row]) -> str:
+    """Returns one phrase that says until when all partial costs of the rows were counted; "" if
+    there is none."""
+    words = {describe_count_end(metric, row) for row in rows} - {""}
+    return UNTIL_END if len(words) > 1 else "".join(words)
+
+
+def qualify_costs(metric: str, rows: Sequence[Row]) -> str:
+    """Returns a phrase that says until when costs were counted, such as
+    `until the runs ended`; "" for totals. If only some are totals:
+    `(pull only until the runs ended)`."""
+    words = describe_partial_costs(metric, rows)
+    if not mixes_costs(metric, rows):
+        return words
+    names = _name_partial_rows(metric, rows)
+    return f"({join_or_count(names) if 0 < len(names) <= _NAMED else 'some'} only {words})"
+
+
+def make_partial_cost_footnote(metric: str, rows: Sequence[Row]) -> str:
+    """Returns a footnote that names the protocols with partial costs, if they are too many for an
+    axis label; otherwise ""."""
+    names = _name_partial_rows(metric, rows) if mixes_costs(metric, rows) else []
+    text = f"Counted only {describe_partial_costs(metric, rows)}: {', '.join(names)}."
+    return text if len(names) > _NAMED else ""
+
+
+def _name_partial_rows(metric: str, rows: Sequence[Row]) -> list[str]:
+    """Names the protocols, or else variants, whose costs were counted only in part; empty if such a
+    name also has a row with a total."""
+    rows = [row for row in rows if metric in row]
+    is_partial = [bool(describe_count_end(metric, row)) for row in rows]
+    for names in ([row["protocol"] for row in rows], cell_summary.names(rows)):
+        if len(set(zip(names, is_partial, strict=True))) == len(set(names)):
+            return [*dict.fromkeys(compress(names, is_partial))]
+    return []
+
+
+def is_unmeasurable(metric: str, row: Row) -> bool:
+    return metric == added_load.METRIC and bool(row.get("load_not_measurable"))
+
+
+def is_in_bytes(metric: str) -> bool:
+    """Returns whether a metric counts bytes or bits, and so may depend on the size of a payload."""
+    return metrics.load(metric).UNIT.startswith(("bytes", "Mbit"))
+
+
+def is_in_seconds(metric: str) -> bool:
+    """Returns whether a metric is a time in seconds, or a rate per second."""
+    return "second" in metrics.load(metric).UNIT
+
+
+def has_round(row: Row) -> bool:
+    return "round_s" in row and row.get("has_period", True)
+
+
+def select_rows_with_unequal_rounds(rows: Iterable[Row]) -> list[Row]:
+    """Returns the rows whose times depend on the length of a round, if these lengths differ;
+    otherwise none."""
+    paced = [row for row in rows if has_round(row) and not cell_summary.forwards_on_receipt(row)]
+    return paced if len({f"{row['round_s']:.3g}" for row in paced}) > 1 else []
+
+
+def rounds_distort(metric: str, rows: Iterable[Row]) -> bool:
+    """Returns whether a metric in seconds is distorted by round lengths that differ without the
+    user's asking: rounds set to "auto", or a protocol's round beside a program's period."""
+    paced = select_rows_with_unequal_rounds(rows) if is_in_seconds(metric) else []
+    is_program = {cell_row.is_program(row) for row in paced}
+    detects = metric in _OF_DETECTORS or any(map(cell_row.is_detector, paced))
+    is_auto = (not cell_row.is_program(row) and not row.get("given_round_s") for row in paced)
+    return any(is_auto) or (len(is_program) > 1 and not detects)
+
+
+def depends_on_chosen_round(metric: str, rows: Iterable[Row]) -> bool:
+    """Returns whether a metric in seconds follows a round that the testbed chose in some rows, but
+    no round in others. Their ratio would then measure the machine."""
+    if not is_in_seconds(metric):
+        return False
+    chosen, unpaced = [], []
+    for row in rows:
+        if not has_round(row) or cell_summary.forwards_on_receipt(row):
+            unpaced.append(row)
+        elif not (cell_row.is_program(row) or row.get("given_round_s")):
+            chosen.append(row["round_s"])
+    # The simulator always has the documented round, but no programs.
+    is_arbitrary = any(map(cell_row.is_program, unpaced)) or {*chosen} != {AUTO_ROUND_S}
+    return bool(chosen and unpaced and is_arbitrary)
+
+
+def describe_round_lengths(rounds: Iterable[tuple[str, float]], subject: str = "a round") -> str:
+    """Returns `a round lasts 0.2 s`, or a warning if the lengths differ. `rounds` has protocols
+    with their rounds in seconds."""
+    protocols: dict[float, dict[str, None]] = {}
+    for protocol, round_s in rounds:
+        protocols.setdefault(float(f"{round_s:.3g}"), {})[protocol] = None
+    if len(protocols) < 2:
+        return "".join(f"{subject} lasts {round_s:g} s" for round_s in protocols)
+    names = [name for each in protocols.values() for name in each]
+    lengths = f"{min(protocols):g} to {max(protocols):g} s"
+    if len(names) == len(set(names)) <= MAX_NAMED:
+        lengths = ", ".join(f"{s:g} s for {join_or_count([*own])}" for s, own in protocols.items())
+    return f"round lengths differ ({lengths}), which affects times in seconds"
+
+
+def describe_rounds_of_rows(rows: Iterable[Row]) -> str:
+    """Describes the round lengths of some rows. If a program among them has no rounds, it names the
+    protocols that do."""
+    rows = [*rows]
+    rounds = [(row["protocol"], row["round_s"]) for row in rows if has_round(row)]
+    if rounds and not all(row.get("has_period", True) for row in rows):
+        names = join_or_count([*dict(rounds)], "protocols")
+        return describe_round_lengths(rounds, f"a round of {names}")
+    return describe_round_lengths(rounds)

@@ -1,0 +1,506 @@
+"""The figures that describe some cells: how much arrived, how long it took, and what it cost.
+
+Headline, table and comparison all take their figures from `of`. A `Figure` has the unit of its
+metric, and a `Topic` the words for its population, so they cannot disagree in either.
+"""
+
+import math
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+from operator import le
+
+import numpy as np
+
+from testbed.analysis.metrics.registry import display
+from testbed.analysis.queries.load.cost_period import LAST_DELIVERY, format_count_end
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate
+from testbed.evaluation.rows import cell_row, equal_terms
+from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.rows.cell_summary import LEVEL, has_large_messages, is_shown_in_ms
+
+
+@dataclass(frozen=True)
+class Mean:
+    """A mean over runs, with its 95% interval. A single run has none, nor do equal runs."""
+
+    value: float
+    low: float
+    high: float
+    runs: int
+    student_half_width: float | None = None
+    """Half the width of Student's interval, if `low` and `high` are not its ends."""
+    binomial_trials: int = 0
+    """The number of trials, if the interval is a binomial one."""
+    draws: int = 0
+    """The number of draws of random faults, if runs shared them."""
+
+    @property
+    def samples(self) -> int:
+        """The number of independent values."""
+        return self.draws or self.runs
+
+    @property
+    def _half_width(self) -> float:
+        if self.student_half_width is None:
+            return (self.high - self.low) / 2
+        return self.student_half_width
+
+    @property
+    def is_testable(self) -> bool:
+        """Whether the variance of the runs is known, even if it is 0."""
+        return not math.isnan(self._half_width)
+
+    @property
+    def is_asymmetric(self) -> bool:
+        """Whether one margin to both sides would misstate the interval: it is a binomial one, was
+        cut at the end of the range, or is half as long again on one side."""
+        if self.student_half_width is None:
+            return False
+        short, long = sorted([self.value - self.low, self.high - self.value])
+        return bool(self.binomial_trials) or short < 0.999 * self._half_width or long > 1.5 * short
+
+    @property
+    def is_rough(self) -> bool:
+        """Whether the runs are too few for a useful interval: Student's reaches below 0."""
+        return self.value < self._half_width and not self.binomial_trials
+
+    @property
+    def estimate(self) -> Estimate:
+        df = max(self.samples - 1, 1)
+        widths = Estimate(0.0, 1.0, df).interval(LEVEL).high
+        return Estimate(self.value, self._half_width / widths, df)
+
+    @property
+    def scatters(self) -> bool:
+        return 2 * self._half_width > 1e-8 * abs(self.value)
+
+    def is_below(self, other: Mean, alpha: float) -> bool:
+        """Returns whether this mean is below another by Welch's one-sided test. A single run is
+        below no other."""
+        if not (self.is_testable and other.is_testable) or self.value >= other.value * (1 - 1e-4):
+            return False
+        if not (self.scatters or other.scatters):
+            # Whole rounds often agree by chance. This is the p of the exact permutation test.
+            return 1 / math.comb(self.samples + other.samples, self.samples) <= alpha
+        return estimates.combine([1.0, -1.0], [other.estimate, self.estimate]).p_above(0) <= alpha
+
+    def plus(self, amount: float) -> Mean:
+        return replace(
+            self, value=self.value + amount, low=self.low + amount, high=self.high + amount
+        )
+
+    def times(self, factor: float) -> Mean:
+        """Returns this mean and its interval multiplied by a factor."""
+        scaled = factor * self.value, factor * self.low, factor * self.high
+        half_width = self.student_half_width and factor * self.student_half_width
+        return Mean(*scaled, self.runs, half_width, self.binomial_trials, self.draws)
+
+    def less(self, other: Mean) -> Mean:
+        """Returns this mean minus an independent one, with Welch's interval."""
+        gap = estimates.combine([1.0, -1.0], [self.estimate, other.estimate])
+        fewer = min(self, other, key=lambda mean: mean.samples)
+        return Mean(gap.value, *gap.interval(LEVEL), fewer.runs, draws=fewer.draws)
+
+
+@dataclass(frozen=True)
+class Figure:
+    """A metric as a reader sees it."""
+
+    metric: str
+    head: str
+    """The head of its column."""
+    unit: str = ""
+    """What follows the number in a sentence; `{s}` ends a plural."""
+    factor: float = 1.0
+    """Converts from the unit of the metric."""
+
+    def mean(self, row: Row) -> Mean:
+        """Returns the row's mean in the displayed unit. It is infinite if a run's value is, and NaN
+        if the row lacks the metric."""
+        summary = cell_row.get_entry(row, self.metric) or {"mean": math.nan}
+        value = math.inf if summary["mean"] is None else summary["mean"]
+        ends = summary.get("low"), summary.get("high")
+        low, high = (math.nan if end is None else end for end in ends)
+        runs, trials = summary.get("n", healthy(row)), summary.get("binomial_trials", 0)
+        half_width, draws = summary.get("student_half_width"), summary.get("draws", 0)
+        mean = Mean(value, low, high, runs, half_width, trials, draws)
+        return mean.times(self.factor)
+
+    @property
+    def plural(self) -> str:
+        """The unit without a number."""
+        return self.unit.format(s="s")
+
+    def counted(self, rows: Sequence[Row]) -> str:
+        """Returns the phrase that says until when a partial cost was counted in these rows;
+        otherwise ""."""
+        if count_end := self._find_defined_count_end(rows):
+            return format_count_end(count_end)
+        return equal_terms.qualify_costs(self.metric, rows)
+
+    def find_count_end(self, row: Row) -> str:
+        """Returns the value of `cost_until` for this figure in a row; "" for a total."""
+        return self._find_defined_count_end([row]) or equal_terms.find_count_end(self.metric, row)
+
+    def _find_defined_count_end(self, rows: Sequence[Row]) -> str:
+        """Returns `cost_until` for a metric whose definition ends the count; otherwise ""."""
+        if self.metric == _TO_LAST and any(hosts("missed", row) > 0 for row in rows):
+            return "until the last delivery"
+        if self.metric in (_TO_LAST, "core_crossings_per_round"):
+            return LAST_DELIVERY
+        return ""
+
+    def say(self, numbers: str) -> str:
+        """Returns the formatted `numbers` followed by the unit."""
+        unit = self.unit.format(s="" if numbers == "1" else "s")
+        return f"{numbers} {unit}".rstrip()
+
+
+FALSE_RATE, BANDWIDTH = "false_conviction_rate", "sent_bytes_per_second"
+_TO_LAST = "traffic_to_last"
+_IN_MS = {"rounds_to_all": "seconds_to_all", "t_last": "seconds_to_last"}
+"""What stands for a time in rounds if protocols forward at once."""
+
+
+_METRIC_NAMES = {"t_last": "rounds to last"}
+"""Metrics whose own name says too little."""
+
+
+def name_metric(name: str) -> str:
+    """Returns a metric in words, for the head of a column."""
+    return _METRIC_NAMES.get(name, name.replace("_", " "))
+
+
+def figure(metric: str) -> Figure:
+    """Returns the heading, unit and scale with which a metric is shown, also a user's own."""
+    shown = display(metric)
+    return Figure(metric, shown.head or name_metric(metric), shown.shown_as, shown.factor)
+
+
+_REACHED, _MISSED, _DEAD, _ = HOSTS = tuple(
+    figure(f"hosts_{state}") for state in ("reached", "missed", "dead", "cut_off")
+)
+"""They add up to the number of hosts."""
+BUSIEST = {kind: f"busiest_{kind}_packets_per_round" for kind in ("router", "link")}
+LOAD = "core_packets_per_round"
+
+
+@dataclass(frozen=True)
+class Topic:
+    """What a kind of run is about, in metrics and words."""
+
+    metric: str
+    """What was achieved. Only this kind of run has it, or the kinds before it."""
+    best: float | None
+    """The value of `metric` if nothing went wrong: 0 or 1. None for a load."""
+    whole: str
+    """What a protocol did if nothing went wrong, with a place for the hosts."""
+    part: str
+    """What it did otherwise, with a place for the amount."""
+    times: tuple[str, ...] = ()
+    costs: tuple[str, ...] = ()
+    """Of these, and of `times`, the first one counts that all rows have."""
+    took: str = "in"
+    """The words before the time of a single run."""
+    _place: str = ""
+    """Where a load was counted: "between groups"."""
+
+
+_RIGHT = "left the right data on {}"
+MEMBERS = Topic(
+    "noticed",
+    1,
+    "reported each failure to every host that was up",
+    "had made {} of the possible failure reports when the runs ended",
+    ("seconds_to_last_notice",),
+    ("false_convictions",),
+    took="in a mean of",
+)
+FLIPS = Topic("misled", 0, "gave wrong data to no host", "gave wrong data to {} of the hosts")
+REPLICAS = Topic(
+    "outdated",
+    0,
+    _RIGHT,
+    _RIGHT.format("{} of the replicas"),
+    ("rounds_to_agreement", "rounds_to_all"),
+    ("core_packets_per_multicast", "traffic"),
+)
+STREAM = Topic(
+    "delivery_ratio",
+    1,
+    "delivered each multicast to {}",
+    "delivered {} of the multicasts to the average receiver",
+    ("t_last", "seconds_to_last"),
+    ("msgs_per_op", "core_packets_per_multicast", "sent_bytes"),
+    took="in a mean of",
+)
+SINGLE = Topic(
+    "residue",
+    0,
+    "reached {}",
+    "reached {}",
+    ("rounds_to_all", "seconds_to_all"),
+    ("traffic", "added_core_packets"),
+)
+
+
+@dataclass(frozen=True)
+class Figures:
+    """The figures of some cells. One is None if not all cells have it."""
+
+    topic: Topic | None
+    time: Figure | None
+    cost: Figure | None
+
+    def share(self, row: Row) -> float:
+        """Returns the row's share of success, 0..1, such as that of the hosts reached; for a load,
+        the load."""
+        assert self.topic is not None
+        value = figure(self.topic.metric).mean(row).value
+        return 1 - value if self.topic.best == 0 else value
+
+    def is_whole(self, row: Row) -> bool:
+        """Returns whether nothing went wrong in any run. Always false for a load, or without a
+        topic."""
+        return self.topic is not None and self.topic.best is not None and self.share(row) == 1
+
+    def best(self, rows: Sequence[Row]) -> list[Row]:
+        """Returns the Pareto front: the rows that no other row beats in success, time and cost. A
+        total and a partial cost never beat each other."""
+        if self.topic is None:
+            return list(rows)
+        if (cost := self.cost) and equal_terms.mixes_costs(cost.metric, rows):
+            totals = [row for row in rows if not equal_terms.describe_count_end(cost.metric, row)]
+            best = self.best(totals) + self.best([row for row in rows if row not in totals])
+            return [row for row in rows if row in best]
+        sign = 1 if self.topic.best is None else -1
+        measures = [each for each in (self.time, self.cost) if each]
+        points = [(sign * self.share(r), *(m.mean(r).value for m in measures)) for r in rows]
+        return [
+            row
+            for row, own_point in zip(rows, points, strict=True)
+            if not any(other != own_point and all(map(le, other, own_point)) for other in points)
+        ]
+
+
+def of(rows: Sequence[Row]) -> Figures:
+    """Returns the metrics that sum up the rows: their success, time and cost. Rows without a result
+    are ignored."""
+    rows = [row for row in rows if has_result(row)]
+    if is_saturated(rows):
+        return Figures(_choose_load_topic(rows), None, None)
+    topics = (MEMBERS, FLIPS, REPLICAS, STREAM, SINGLE)
+    topic = next((each for each in topics if rows and _find_shared([each.metric], rows)), None)
+    if topic is None:
+        return Figures(None, None, None)
+    return Figures(topic, _choose_time(topic, rows), _choose_cost(topic, rows))
+
+
+def _find_shared(metrics: Sequence[str], rows: Sequence[Row]) -> Figure | None:
+    """Returns the figure of the first metric that all rows have."""
+    return next((figure(name) for name in metrics if all(name in row for row in rows)), None)
+
+
+def _choose_time(topic: Topic, rows: Sequence[Row]) -> Figure | None:
+    by_rounds = equal_terms.rounds_distort("seconds_to_all", rows)
+    by_seconds = has_programs(rows) and not by_rounds
+    times = [name for name in topic.times if by_seconds and name.startswith("seconds")]
+    time = _find_shared([*times, *topic.times], rows)
+    # If all rounds are "auto", their lengths only follow the load of the machine.
+    given = {row["nodes"] for row in rows if row.get("given_round_s")}
+    periods = {
+        (r["nodes"], r.get("given_round_s") or r["round_s"]) for r in rows if r["nodes"] in given
+    }
+    rounds_differ = len(periods) > len(dict(periods)) and not by_rounds
+    if time and rounds_differ and time.metric == "rounds_to_agreement":
+        return None
+    if time and time.metric in _IN_MS and (rounds_differ or all(map(is_shown_in_ms, rows))):
+        return time if by_rounds else _find_shared([_IN_MS[time.metric], time.metric], rows)
+    return time
+
+
+def _choose_cost(topic: Topic, rows: Sequence[Row]) -> Figure | None:
+    cost = _find_shared(topic.costs, rows)
+    counted = cost and cost.metric in ("traffic", "core_packets_per_multicast")
+    # A count would weigh all messages alike. Beside a time in ms, the table has bytes anyway.
+    large = counted and any(map(has_large_messages, rows))
+    if large or (topic is SINGLE and all(map(is_shown_in_ms, rows))):
+        cost = _find_shared(["sent_bytes"], rows) or cost
+    if cost and cost.metric == "sent_bytes":
+        cost = choose_bytes_figure(rows)
+    ends = {
+        LAST_DELIVERY if r.get("ends_at_last_delivery") else r.get("cost_until", "") for r in rows
+    }
+    if cost and cost.metric == "traffic" and ends == {"", LAST_DELIVERY}:
+        cost = _find_shared([_TO_LAST], rows) or cost
+    return cost
+
+
+def choose_bytes_figure(rows: Sequence[Row]) -> Figure:
+    cost, is_stream = figure("sent_bytes"), any(map(cell_row.is_stream, rows))
+    return replace(cost, unit="kB per host per multicast") if is_stream else cost
+
+
+def _choose_load_topic(rows: Sequence[Row]) -> Topic | None:
+    """Returns a topic for the first load that all rows have: of the core, between groups, or of the
+    busiest link or router."""
+    single = all(row.get("core_routers", 1) == 1 for row in rows)
+    places = {
+        LOAD: "through the core router" if single else "through the core routers together",
+        "between_groups_packets_per_round": "between groups",
+        BUSIEST["link"]: "over the busiest link",
+        BUSIEST["router"]: f"through the busiest {device(rows)}",
+    }
+    for metric, place in places.items():
+        if all(metric in row for row in rows):
+            return Topic(metric, None, "", f"sent {{}} packet{{s}} per round {place}", _place=place)
+    return None
+
+
+def columns(rows: Sequence[Row], shown: Sequence[str]) -> list[Figure]:
+    """Returns the columns of a table: counts of hosts if not all were reached, the metrics in
+    `shown`, and the metrics of the headline. A column that no row has is left out."""
+    stated = of(rows)
+    by_metric = {name: figure(name) for name in shown}
+    if LOAD in by_metric and any("added_core_packets" in row and LOAD not in row for row in rows):
+        del by_metric[LOAD]  # runs that are shorter than a round have no rate per round
+        by_metric["added_core_packets"] = figure("added_core_packets")
+    for each in (stated.topic and figure(stated.topic.metric), stated.time, stated.cost):
+        if each:
+            by_metric[each.metric] = each
+    if BUSIEST["router"] in by_metric:
+        name = BUSIEST["router"]
+        by_metric[name] = replace(by_metric[name], head=f"at busiest {device(rows)}")
+    lost = [each for each in HOSTS[1:] if any(each.mean(row).value > 0 for row in rows)]
+    lost = [replace(f, head=f"hosts {dead(rows)}") if f is _DEAD else f for f in lost]
+    # Of a stream, the share that arrived says more than the hosts that have all of it.
+    single = not any(map(cell_row.is_stream, rows))
+    counts = [_REACHED, *lost] if lost and (single or lost != [_MISSED]) else []
+    counts = [] if has_detection_only(rows) else counts
+    return [
+        each
+        for each in (*counts, *by_metric.values())
+        if any(each.metric in row or equal_terms.is_unmeasurable(each.metric, row) for row in rows)
+    ]
+
+
+def hosts(state: str, row: Row) -> float:
+    """Returns the mean number of hosts in a state, such as "dead", "cut_off" or "missed"."""
+    if f"hosts_{state}" in row:
+        return figure(f"hosts_{state}").mean(row).value
+    return float(row["nodes"] * figure("residue").mean(row).value) if state == "missed" else 0.0
+
+
+def removed(row: Row) -> float:
+    """Returns the mean number of hosts that were dead or cut off."""
+    return hosts("dead", row) + hosts("cut_off", row)
+
+
+def has_receiver(row: Row) -> bool:
+    """Returns whether faults left more than one host on average, or one that was missed."""
+    return bool(removed(row) < max(1, row["nodes"] - 1) or hosts("missed", row) > 0)
+
+
+def vary(states: Iterable[str], rows: Sequence[Row]) -> bool:
+    """Returns whether, in any row, the runs differ in their number of hosts in one of these states,
+    such as "dead" or "cut_off"."""
+    return any(
+        cell_row.get_entry(row, f"hosts_{state}").get("sd") for state in states for row in rows
+    )
+
+
+def dead(rows: Sequence[Row], *, dropping: str = "dropping") -> str:
+    """Returns the word for the hosts that count as dead, such as "dead", "paused" or "dead or
+    dropping". `dropping` is the word for hosts that drop packets."""
+    alive = {"paused": "paused", "dropping": dropping}
+    killed = any(hosts("dead", r) - sum(hosts(state, r) for state in alive) > 1e-9 for r in rows)
+    states = [word for state, word in alive.items() if any(hosts(state, row) for row in rows)]
+    return " or ".join(["dead", *states] if killed or not states else states)
+
+
+def stopped(row: Row, among: Sequence[Row] = ()) -> int:
+    """Counts the runs of a row that were stopped at their horizon. Returns 0 if the row and its
+    table (`among`) are about failure detection, where a dead host is meant to miss multicasts."""
+    of_members = all(MEMBERS.metric in each and cell_row.is_stream(each) for each in (row, *among))
+    of_members |= MEMBERS.metric in row and has_detection_only(among)
+    return 0 if of_members else int(row.get("stopped_runs", 0))
+
+
+def horizon(row: Row, factor: float = 1.0) -> str:
+    """Formats the rounds after which a row's shortest stopped run ended, times `factor`. It rounds
+    down to a tenth, so that "more than" that stays true."""
+    tenths = math.floor(10 * factor * (row["stopped_after_rounds"] or 0) + 1e-6)
+    return f"{tenths / 10:.1f}".removesuffix(".0")
+
+
+def healthy(row: Row) -> int:
+    """Counts the runs of a row that are not void."""
+    return int(row["runs"] - row["voided"])
+
+
+def has_result(row: Row) -> bool:
+    """Returns whether the row has a valid run that sent a multicast, or needed none."""
+    return bool(healthy(row) > row.get("runs_without_multicast", 0))
+
+
+def has_detection_only(rows: Sequence[Row]) -> bool:
+    """Returns whether any row measures only failure detection."""
+    return any(map(cell_row.is_detector, rows))
+
+
+def has_programs(rows: Sequence[Row]) -> bool:
+    return any(map(cell_row.is_program, rows))
+
+
+def is_saturated(rows: Sequence[Row]) -> bool:
+    """Returns whether all nodes spread one multicast from the start, so that only the load is
+    measured."""
+    return (
+        bool(rows)
+        and not has_detection_only(rows)
+        and all(row.get("sources") == "all" and not cell_row.is_stream(row) for row in rows)
+        # A stream whose hosts are all dead has no `delivery_ratio` either.
+        and all(row.get("settings", {}).get("kind") != "stream" for row in rows)
+    )
+
+
+def device(rows: Sequence[Row]) -> str:
+    """Returns "switch" if the busiest router of every row is a switch, and otherwise "router"."""
+    return "switch" if all(row.get("busiest_is_switch") for row in rows) else "router"
+
+
+def number(value: float, digits: int = 2) -> str:
+    """Formats a number with `digits` significant digits and no exponent. All digits before the
+    point are kept."""
+    if abs(value) >= 10 ** (digits - 1):
+        return f"{value:,.0f}"
+    return np.format_float_positional(value + 0.0, digits, fractional=False, trim="-")
+
+
+def numbers(values: Sequence[float]) -> list[str]:
+    """Formats numbers with two significant digits, or with up to four if different values would
+    look equal."""
+    different = len({number(value, 4) for value in values})
+    tried = ([number(value, digits) for value in values] for digits in (2, 3, 4))
+    return next(texts for texts in tried if len(set(texts)) == different)
+
+
+def span(
+    values: Sequence[float], whole: float = 0, unit: str = "", *, in_order: bool = False
+) -> str:
+    """Formats values as a range, `2 to 5`, or two values `in_order` as `5 and 2`. With `whole`,
+    they get enough digits not to look like 0 or like that total."""
+    is_pair = in_order and len(values) == 2
+    ends = values if is_pair else [min(values), max(values)]
+    texts = [part_of(end, whole) for end in ends] if whole else numbers(ends)
+    return (" and " if is_pair else " to ").join(text + unit for text in dict.fromkeys(texts))
+
+
+def part_of(value: float, whole: float) -> str:
+    """Formats a part of a whole with one decimal, or with more if it would look like 0 or like the
+    whole."""
+    places = 1
+    while round(value, places) in (0, whole) and 0 < value < whole and places < 9:
+        places += 1
+    return f"{value:,.{places}f}".rstrip("0").rstrip(".")

@@ -1,0 +1,179 @@
+"""Which figure is the load of some rows, and what it is called.
+
+Only what routers counted has that name. The senders' traces stand in for the counts only if the
+counts confirm them in every cell.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from testbed.analysis.metrics.registry import traits
+from testbed.analysis.queries.load import added_load, between_groups
+from testbed.analysis.queries.load.cost_period import SPREADING, UNTIL_LAST
+from testbed.evaluation.rows import cell_row, equal_terms, figures
+from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.rows.cell_summary import is_shown_in_ms
+from testbed.evaluation.rows.figures import Figure
+
+CROSSINGS = "core_crossings_per_round"
+"""From the senders' traces. It ends at the last delivery, also for a protocol that stops later."""
+
+GROUPS_PER_ROUND = "between_groups_packets_per_round"
+GROUPS_PER_MULTICAST = between_groups.PER_MULTICAST
+
+_PER_ROUND, _PER_MULTICAST = "packet{s} per round", "packet{s} per multicast"
+_OF_CORE = {
+    figures.LOAD: _PER_ROUND,
+    "core_packets_per_multicast": _PER_MULTICAST,
+    added_load.METRIC: _PER_MULTICAST,
+}
+_OF_GROUPS = {GROUPS_PER_ROUND: _PER_ROUND, GROUPS_PER_MULTICAST: _PER_MULTICAST}
+_OF_BUSIEST = {
+    figures.BUSIEST["router"]: _PER_ROUND,
+    "busiest_router_packets_per_multicast": _PER_MULTICAST,
+}
+"""The metrics of a load with their units, in order of preference."""
+
+
+@dataclass(frozen=True)
+class Place:
+    """Where a load is counted."""
+
+    name: str
+    is_proper_name: bool = False
+    """Whether the name is that of a router, and so takes no article."""
+
+    @property
+    def with_article(self) -> str:
+        return self.name if self.is_proper_name else f"the {self.name}"
+
+
+CORE, BUSIEST_LINK = Place("core"), Place("busiest link")
+BETWEEN_GROUPS = Place("between groups")
+"""The place of the load in a network without a core."""
+
+
+@dataclass(frozen=True)
+class Load(Figure):
+    """A figure that routers have counted."""
+
+    place: Place = CORE
+
+
+def choose_loads(rows: Sequence[Row]) -> list[Load]:
+    """Returns the loads that describe some rows: the core's, or without a core the load between the
+    top-level groups; and the busiest router's if a core is missing, doubtful or idle."""
+    loads = (
+        choose_core_load(rows),
+        choose_load_between_groups(rows),
+        choose_busiest_load(rows) if needs_busiest_router(rows) else None,
+    )
+    return [*filter(None, loads)]
+
+
+def needs_busiest_router(rows: Sequence[Row]) -> bool:
+    """Returns whether the network of some row has no core, or a doubtful one; or the runs are
+    saturated and no core had a load."""
+    has_no_core = any("busiest_router" in row and "core_routers" not in row for row in rows)
+    return has_no_core or any(map(get_busier_router, rows)) or is_core_idle(rows)
+
+
+def is_core_idle(rows: Sequence[Row]) -> bool:
+    """Returns whether no packet crossed the core while all hosts gossiped, as behind a failed
+    link."""
+    is_idle = all(cell_row.get_entry(row, figures.LOAD).get("mean") == 0 for row in rows)
+    return is_idle and figures.is_saturated(rows)
+
+
+def choose_core_load(rows: Sequence[Row]) -> Load | None:
+    """Returns the core's load; None if no row has a count of it in a suitable unit. A program's
+    load that is not measurable counts as one."""
+    if figures.has_detection_only(rows):
+        return _choose_load_metric(
+            {"core_bytes_per_second": "byte{s} per second"}, rows, "core load", CORE
+        )
+    load = _choose_load_metric(_OF_CORE, rows, "core load", CORE)
+    if load and equal_terms.mixes_windows(load.metric, rows) and has_crossings(rows):
+        return replace(load, metric=CROSSINGS)
+    return load
+
+
+def choose_load_between_groups(rows: Sequence[Row]) -> Load | None:
+    """Returns the load between the top-level groups; None if no row has a count of it."""
+    head = "load between groups"
+    if figures.has_detection_only(rows):
+        return _choose_load_metric(
+            {"between_groups_bytes_per_second": "byte{s} per second"}, rows, head, BETWEEN_GROUPS
+        )
+    return _choose_load_metric(_OF_GROUPS, rows, head, BETWEEN_GROUPS)
+
+
+def choose_busiest_load(rows: Sequence[Row]) -> Load | None:
+    """Returns the load of each cell's busiest router, under its name if all cells have the same
+    one. None if no router forwarded a packet, as on a single switched LAN."""
+    if not any(
+        cell_row.get_entry(row, metric).get("mean") for row in rows for metric in _OF_BUSIEST
+    ):
+        return None
+    names = {row["busiest_router"] for row in rows if "busiest_router" in row}
+    place = Place(f"busiest {figures.device(rows)}")
+    if len(names) == 1:
+        place = Place(names.pop(), is_proper_name=True)
+    return _choose_load_metric(_OF_BUSIEST, rows, f"load of {place.name}", place)
+
+
+def _choose_load_metric(
+    units: dict[str, str], rows: Sequence[Row], head: str, place: Place
+) -> Load | None:
+    """Returns a `Load` for the metric in `units` that the most rows have or mark as not measurable;
+    None if no row does. Unless the runs are saturated or only detect failures, rates per round are
+    skipped for streams, programs, and rows whose times are all in milliseconds."""
+    has_streams = any(map(cell_row.is_stream, rows))
+    has_rounds = not (has_streams or figures.has_programs(rows) or all(map(is_shown_in_ms, rows)))
+    has_rounds |= figures.is_saturated(rows) or figures.has_detection_only(rows)
+    counts = {
+        metric: sum(metric in row or equal_terms.is_unmeasurable(metric, row) for row in rows)
+        for metric in units
+        if has_rounds or not traits(metric).is_per_round
+    }
+    metric = max(counts, key=counts.__getitem__)
+    return Load(metric, head, units[metric], place=place) if counts[metric] else None
+
+
+def mixes_rounds(metric: str, rows: Sequence[Row]) -> bool:
+    """Returns whether a metric is a rate per round, and rows of one size were given different
+    rounds. Always false for saturated runs."""
+    if not traits(metric).is_per_round or figures.is_saturated(rows):
+        return False
+    rounds = {(row["nodes"], row.get("given_round_s")) for row in rows}
+    return len(rounds) > len(dict(rounds))
+
+
+def has_crossings(rows: Sequence[Row]) -> bool:
+    """Returns whether all rows have the senders' count of packets between subnets, and the core's
+    counts confirm it. A run that missed a host has none, and the mean of the other runs is not the
+    cell's load."""
+    return all(_has_all_crossings(row) and row.get("crossings_are_core_load") for row in rows)
+
+
+def _has_all_crossings(row: Row) -> bool:
+    runs = figures.healthy(row) - row.get("runs_without_multicast", 0)
+    return CROSSINGS in row and cell_row.get_entry(row, CROSSINGS).get("n", runs) >= runs
+
+
+def describe_crossings(rows: Sequence[Row]) -> str:
+    """Returns a note that says whether the senders' count of packets between subnets is the core's
+    load."""
+    if has_crossings(rows):
+        return f"the core load {SPREADING}"
+    if not all(map(_has_all_crossings, rows)):
+        return (
+            "the traffic sent until the last host received the message, excluding runs that "
+            "missed a host"
+        )
+    return f"the traffic that hosts sent {UNTIL_LAST}; the core's counters do not confirm it"
+
+
+def get_busier_router(row: Row) -> str:
+    """Returns the router or ring that carried clearly more than a chosen core, or ""."""
+    return str(row.get("busier_than_core", ""))

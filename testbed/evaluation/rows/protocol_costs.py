@@ -1,0 +1,258 @@
+"""Compares protocols on one stream: how much arrives and when, and how many packets that takes as
+the group grows.
+
+These are the numbers for the plot `third_approach`. They come from healthy streams without faults
+other than lost datagrams. Statistics count runs; packets at the core are counted for all runs that
+took place together. Control is counted from the first multicast of a run to its last one. Some
+protocols send control as long as a run lasts, and would otherwise pay for the wait until the last
+node has everything.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+import numpy as np
+import pandas as pd
+
+from testbed.analysis import metrics
+from testbed.analysis.queries import cell_conditions, program_runs, streams
+from testbed.analysis.queries.load import cost_period
+from testbed.analysis.queries.played_faults import count_started_hosts
+from testbed.analysis.stats import estimates
+from testbed.analysis.stats.estimates import Estimate
+from testbed.evaluation.rows import variant_names
+from testbed.records.tables import RunTables
+
+LEVEL = 0.95
+SERIES = [*variant_names.VARIANT, "evidence", "loss_ratio"]
+"""Rows with the same values in these columns form one line of a plot, and have one exponent."""
+ARM = [*SERIES, "nodes"]
+BESIDE = ("nodes", "loss_ratio")
+"""A plot has an axis or a panel for these, so they do not make a variant."""
+
+OF_RUN = {
+    "delivery_ratio": ("delivery_ratio",),
+    "atomicity": ("atomicity",),
+    "t_last_s": ("t_last_s",),
+    "data": ("data_per_message",),
+    "control": ("control",),
+    "duplicates": ("duplicates_per_message",),
+    "source": ("source_data_per_message", "source_control"),
+    "source_heard_control": ("source_heard_control",),
+    "member_heard_control": ("member_heard_control",),
+}
+"""Columns of the table, each with the columns of `select_comparable_streams` that it is the sum of.
+Counts are per multicast: `source` is what the sender sends, `source_heard_control` what it receives
+without data, and `member_heard_control` what each of the others receives without data, on
+average."""
+OF_BATCH = {
+    "core": ("core_packets_per_message",),
+    "core_data": ("core_data_per_message",),
+    "core_control": ("core_control_per_message",),
+}
+BOUNDED = ("delivery_ratio", "atomicity", "t_last_s")
+"""Columns that have an interval in the table."""
+GROWING = ("t_last_s", *tuple(OF_RUN)[3:], "core")
+"""Columns that have an exponent in the table."""
+
+
+def select_comparable_streams(tables: Sequence[RunTables]) -> list[pd.DataFrame]:
+    """Returns the runs of each directory that can be compared, with `variant`, `evidence` and
+    metrics."""
+    frames = []
+    for one in tables:
+        runs = _select_faultless_streams(metrics.per_run(one).assign(evidence=one.evidence))
+        control = {
+            name: runs["run"].map(count) for name, count in _count_control_datagrams(one).items()
+        }
+        t_last_s = runs["seconds_to_last"]
+        frames.append(runs.assign(t_last_s=t_last_s, **control)[~runs["voided"].astype(bool)])
+    return variant_names.add_variant_column(tables, frames, beside=BESIDE)
+
+
+def _count_control_datagrams(tables: RunTables) -> dict[str, pd.Series[float]]:
+    """Counts, by run, the datagrams without data for each multicast while the source sends.
+
+    Unknown for programs, because they write no trace.
+    """
+    untold = program_runs.is_program_run(tables)
+    counts = {
+        "control": streams.count_per_multicast(tables, "send", data=False, sending=True),
+        "source_control": streams.count_per_multicast(
+            tables, "send", data=False, by_sources=True, sending=True
+        ),
+        "source_heard_control": streams.count_control_received(
+            tables, by_sources=True, sending=True
+        ),
+        "member_heard_control": streams.count_control_per_member(
+            tables, count_started_hosts(tables), sending=True
+        ),
+    }
+    return {name: count.where(~untold) for name, count in counts.items()}
+
+
+def tabulate_costs(tables: Sequence[RunTables]) -> pd.DataFrame:
+    """Returns a row for each variant, evidence, loss and size: the means over its runs, and their
+    growth with the size.
+
+    `*_low` and `*_high` of a share and a time are Student's interval over runs. They are missing
+    for a single run, and if all runs have the same value, for example because everything arrived:
+    without scatter there is no interval. `median_s` and `p95_s` are of all delays of all runs
+    together. `*_exponent` is the slope in log-log axes, with its interval: missing with fewer than
+    three sizes, or a mean of zero.
+    """
+    rows = [
+        row
+        for one, runs in _pair_tables_with_streams(tables)
+        for row in _summarize_cells(one, runs)
+    ]
+    if not rows:
+        return pd.DataFrame(columns=ARM)
+    rows.sort(key=lambda row: [row[name] for name in ARM])
+    costs = pd.DataFrame([_flatten_estimates(row) for row in rows])
+    growth = [
+        {
+            f"{name}_exponent{part}": number
+            for name in GROWING
+            for part, number in zip(
+                ("", "_low", "_high"), _estimate_exponent(line, name), strict=True
+            )
+        }
+        for line in _group_by_series(rows).values()
+        for _ in line
+    ]
+    return pd.concat([costs, pd.DataFrame(growth)], axis=1)
+
+
+def tabulate_message_types(tables: Sequence[RunTables]) -> pd.DataFrame:
+    """Returns the datagrams per multicast for each variant, evidence, loss, size, message type and
+    `place` of counting, over all runs together.
+
+    Places: `core` (packets that it forwarded, one for each way out, to the end of the runs),
+    `sender sends` and `sender hears`, where control is counted as in `tabulate_costs`. If a type
+    does not occur in a place, it has no row there.
+    """
+    rows = []
+    for one, runs in _pair_tables_with_streams(tables):
+        sent, core, batches = (
+            streams.tabulate_multicasts(one),
+            streams.tabulate_core_packets(one),
+            _select_valid_batches(one),
+        )
+        events = streams.select_source_events(one.events[one.events["time_ns"] >= 0], sent)
+        carries = streams.is_data_event(one, events)
+        events = pd.concat([events[carries], streams.select_while_sending(events[~carries], sent)])
+        sends = events[events["event"] == "send"]
+        heard = events[events["event"].isin(["receive", "duplicate"])]
+        before_last = streams.select_while_sending(sent, sent, "sent_ns")
+        names, data = one.manifest.get("message_types", {}), one.manifest.get("data_types", ())
+        for cell, cell_runs in runs.groupby("cell"):
+            own = batches[batches["cell"] == cell]["batch"]
+            whole, part = (each["run"].isin(cell_runs["run"]).sum() for each in (sent, before_last))
+            seen = {"core": core[core["batch"].isin(own)].groupby("type")["per_multicast"].mean()}
+            for place, at_sender in (("sender sends", sends), ("sender hears", heard)):
+                counts = _count_by_type(at_sender, cell_runs)
+                seen[place] = counts / np.where(counts.index.isin(data), whole, part)
+            rows += [
+                {name: cell_runs.iloc[0][name] for name in ARM}
+                | {"place": place, "type": names.get(str(kind), str(kind)), "data": kind in data}
+                | {"per_multicast": number}
+                for place, kinds in seen.items()
+                for kind, number in kinds.items()
+                if number > 0
+            ]
+    return pd.DataFrame(rows, columns=[*ARM, "place", "type", "data", "per_multicast"])
+
+
+def find_voided_cells(tables: Sequence[RunTables]) -> pd.DataFrame:
+    """Returns the first run of each cell that is not compared only because all of its runs are
+    voided."""
+    named = variant_names.add_variant_column(
+        tables, [_select_faultless_streams(one.runs) for one in tables], beside=BESIDE
+    )
+    runs = pd.concat(named, keys=range(len(tables)), names=["place"])
+    voided = (
+        runs["voided"].astype(bool).groupby([runs.index.get_level_values("place"), runs["cell"]])
+    )
+    return runs[voided.transform("all")].groupby(["place", "cell"]).first()
+
+
+def _select_faultless_streams(runs: pd.DataFrame) -> pd.DataFrame:
+    """Returns the streams without faults other than lost datagrams."""
+    return runs[(runs["kind"] == "stream") & (runs["faults"] == "")]
+
+
+def _pair_tables_with_streams(
+    tables: Sequence[RunTables],
+) -> Iterator[tuple[RunTables, pd.DataFrame]]:
+    """Yields each run directory that has streams to compare, together with these runs."""
+    for one, runs in zip(tables, select_comparable_streams(tables), strict=True):
+        if len(runs):
+            yield one, runs
+
+
+def _select_valid_batches(tables: RunTables) -> pd.DataFrame:
+    batches = metrics.per_batch(tables)
+    return batches[~batches["voided"].astype(bool)]
+
+
+def _count_by_type(events: pd.DataFrame, runs: pd.DataFrame) -> pd.Series[int]:
+    return events[events["run"].isin(runs["run"])].groupby("type").size()
+
+
+def _summarize_cells(tables: RunTables, runs: pd.DataFrame) -> Iterator[dict[str, Any]]:
+    """Yields one row for each cell, in which measured values are `Estimate`s."""
+    batches, pairs = _select_valid_batches(tables), streams.tabulate_first_deliveries(tables)
+    conditions = cell_conditions.read_conditions(tables)
+    for cell, cell_runs in runs.groupby("cell"):
+        own = batches[batches["cell"] == cell]
+        waited = pairs[pairs["run"].isin(cell_runs["run"])]["delay_s"]
+        yield {
+            **{name: cell_runs.iloc[0][name] for name in ARM},
+            "runs": len(cell_runs),
+            "multicasts": int(cell_runs.iloc[0]["messages"]),
+            "cost_until": cost_period.find_count_end(tables, cell_runs, conditions[int(str(cell))]),
+            "median_s": waited.median(),
+            "p95_s": waited.quantile(0.95),
+            **{name: _estimate_mean_of_sum(cell_runs, parts) for name, parts in OF_RUN.items()},
+            **{name: _estimate_mean_of_sum(own, parts) for name, parts in OF_BATCH.items()},
+        }
+
+
+def _estimate_mean_of_sum(rows: pd.DataFrame, parts: Sequence[str]) -> Estimate:
+    """Returns the mean of a sum of columns. Its error is NaN with fewer than two numbers."""
+    values = rows[[*parts]].sum(axis=1, skipna=False).dropna()
+    return estimates.mean(values) if len(values) > 1 else Estimate(float(values.mean()), np.nan)
+
+
+def _flatten_estimates(row: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns the row with each `Estimate` replaced by its value. The shares and the time also get
+    the ends of their interval, as `*_low` and `*_high`."""
+    plain: dict[str, Any] = {}
+    for name, value in row.items():
+        plain[name] = value.value if isinstance(value, Estimate) else value
+        if name in BOUNDED:
+            ends = value.interval(LEVEL) if value.se > 0 else (np.nan, np.nan)
+            low, high = np.clip(ends, 0.0, np.inf if name == "t_last_s" else 1.0)
+            plain |= {f"{name}_low": float(low), f"{name}_high": float(high)}
+    return plain
+
+
+def _group_by_series(rows: Sequence[Mapping[str, Any]]) -> dict[Any, list[Mapping[str, Any]]]:
+    """Groups the rows by protocol, variant, evidence and loss, and keeps their order."""
+    lines: dict[Any, list[Mapping[str, Any]]] = {}
+    for row in rows:
+        lines.setdefault(tuple(row[name] for name in SERIES), []).append(row)
+    return lines
+
+
+def _estimate_exponent(line: Sequence[Mapping[str, Any]], name: str) -> tuple[float, float, float]:
+    """Returns the exponent of a column's growth over the sizes of a line, and the ends of its
+    interval. It has an interval if each size has several counts."""
+    means = [row[name] for row in line]
+    if len({row["nodes"] for row in line}) < 3 or not all(mean.value > 0 for mean in means):
+        return (np.nan,) * 3
+    growth = estimates.exponent([row["nodes"] for row in line], means)
+    if not np.isfinite([mean.se for mean in means]).all():
+        return growth.value, np.nan, np.nan
+    return (growth.value, *growth.interval(LEVEL))

@@ -1,0 +1,1 @@
+"""Reads stored results and sweeps, with their verdicts on built-in claims."""

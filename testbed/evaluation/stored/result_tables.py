@@ -1,0 +1,45 @@
+"""Loads the tables of a stored result, sweep or validation."""
+
+from pathlib import Path
+
+from testbed.evaluation.stored import stored_claims, sweep_trials
+from testbed.records import (
+    analysis_cache,
+    run_directory,
+    schema_checks,
+    unfinished,
+    upgrade,
+)
+from testbed.records.schema_checks import RunError
+from testbed.records.tables import RunTables
+
+
+def is_sweep(folder: Path) -> bool:
+    return (folder / run_directory.SWEEP).is_file()
+
+
+def load_tables(run_dir: Path) -> list[RunTables]:
+    """Loads the tables of a run directory, of all finished trials of a sweep, or of all run
+    directories that a validation judged."""
+    if is_sweep(run_dir):
+        return [trial.tables for trial in sweep_trials.load(run_dir)]
+    loaded = [*map(analysis_cache.load_tables, list_run_directories(run_dir))]
+    return stored_claims.leave_open_if_unfinished(run_dir, loaded)
+
+
+def list_run_directories(run_dir: Path) -> list[Path]:
+    """Returns the current paths of the run directories that a validation judged. For a run, its own
+    path."""
+    if unfinished.is_unfinished(run_dir):
+        return [run_dir]
+    path = run_dir / "manifest.json"
+    manifest = schema_checks.read_document(path)
+    named = manifest.get("runs")
+    if not isinstance(named, list):
+        return [run_dir]
+    upgrade.check_format(manifest.get("format"), path)
+    if not all(isinstance(each, str) for each in named):
+        raise RunError(
+            f'{path}: "runs" must be a list of strings; restore the file or validate again'
+        )
+    return [run_directory.relocated_run(each, run_dir.parent.parent) for each in named]

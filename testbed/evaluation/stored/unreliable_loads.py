@@ -1,0 +1,74 @@
+"""Reopens the stored verdicts on built-in claims that rest on a load which this version doubts.
+
+Tables and remarks are computed from the runs, but these verdicts are stored. A page must not doubt
+a load and say that a claim on it holds. Other verdicts only get correct run counts.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from testbed import claims
+from testbed.evaluation.stored import result_tables
+from testbed.evaluation.stored.upgrade import correct_run_counts
+from testbed.records import provenance, run_directory
+from testbed.records.schema_checks import RunError
+from testbed.records.tables import RunTables
+from testbed.verdicts import load_samples
+from testbed.verdicts.verdict import REFUTED, Verdict
+
+
+def reopen_doubted(run_dir: Path, stored: list[Verdict]) -> list[Verdict]:
+    """Returns the `stored` verdicts of a run or a validation. A verdict that rests on a load
+    measurement which this version doubts is replaced by a new verdict with a remedy."""
+    if not (stored and run_directory.is_complete_run(run_dir)):
+        return stored
+    manifest = run_directory.read_manifest(run_dir)
+    if manifest.get("testbed_code") == provenance.code_hash():
+        return stored
+    stored = correct_run_counts(run_dir, manifest, stored)
+    tables = [*_load_saturated_experiments(run_dir)]
+    if not any(map(load_samples.has_doubted_load, tables)):
+        return stored
+    judged = _judge_again({row.claim for row in stored}, tables, manifest)
+    doubted = [row for row in judged if load_samples.REASONS & {*row.reasons}]
+    return [next((new for new in doubted if _should_replace(new, row)), row) for row in stored]
+
+
+def _load_saturated_experiments(run_dir: Path) -> Iterator[RunTables]:
+    """Yields the tables of each judged experiment that has a saturated cell."""
+    for path in result_tables.list_run_directories(run_dir):
+        try:
+            if "saturated" in {*run_directory.read_table(path, "runs")["kind"]}:
+                yield run_directory.load(path)
+        except RunError:  # a validation still has its verdicts if its runs are gone
+            continue
+
+
+def _judge_again(
+    claim_ids: set[str], tables: Sequence[RunTables], manifest: Mapping[str, Any]
+) -> list[Verdict]:
+    names = [name for name in claims.names() if claims.load(name).CLAIM.id in claim_ids]
+    if "experiment" not in manifest:  # a validation
+        stand_in = manifest.get("stand_in")
+        return claims.decide_claims([f for n in names for f in claims.on_runs(n, tables, stand_in)])
+    findings = [each for name in names for each in claims.on_experiment(name, tables[0])]
+    return claims.decide_claims(findings)
+
+
+def _should_replace(new: Verdict, old: Verdict) -> bool:
+    """Returns whether a new verdict replaces a stored one. Both must judge the same runs. A refuted
+    claim stays refuted unless the new verdict is blocked."""
+    is_final = old.verdict == REFUTED and not new.blocked
+    return _has_same_runs(new, old) and not is_final
+
+
+def _has_same_runs(new: Verdict, old: Verdict) -> bool:
+    """Returns whether two verdicts judge the same part of a claim on the same runs. Only the
+    conditions that both name are compared, and not the sizes, because a validation may have judged
+    further sizes."""
+    if (new.claim, new.part, new.evidence) != (old.claim, old.part, old.evidence):
+        return False
+    ours, theirs = new.row()["conditions"], old.row()["conditions"]
+    shared = (ours.keys() & theirs.keys()) - {"sizes"}
+    return all(ours[name] == theirs[name] for name in shared)

@@ -1,0 +1,91 @@
+"""Corrects the run counts in verdicts that version 0.6.0 and earlier stored.
+
+Those versions counted every round of a load measurement, and every multicast or loss of a stream,
+as a run. Only the counts are corrected; the verdicts and the stored files stay as they are.
+"""
+
+import json
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pandas as pd
+
+from testbed import claims
+from testbed.evaluation.stored import result_tables
+from testbed.records import run_directory
+from testbed.records.schema_checks import RunError
+from testbed.records.tables import RunTables
+from testbed.verdicts.selection import CONDITIONS
+from testbed.verdicts.verdict import Finding, Verdict
+
+
+def correct_run_counts(
+    run_dir: Path, manifest: Mapping[str, Any], stored: list[Verdict]
+) -> list[Verdict]:
+    """Returns the `stored` verdicts. A claim that reports more runs than its experiments contain is
+    evaluated again for its counts, unless those experiments were deleted."""
+    tested = {row.claim for row in stored if row.runs and not row.from_model}
+    paths = result_tables.list_run_directories(run_dir)
+    for name in claims.names() if tested else ():
+        claim = claims.load(name).CLAIM
+        own = [path for path in paths if path == run_dir or path.parent.name in claim.experiments]
+        # Claims with a baseline count the runs of several cells, and always did so correctly.
+        if claim.id not in tested or claim.baseline or not own:
+            continue
+        with suppress(RunError):
+            runs = {path: run_directory.read_table(path, "runs") for path in own}
+            # Only these kinds of runs have several rows each.
+            long = [path for path in own if (runs[path]["kind"] != "dissemination").any()]
+            rows = [row for row in stored if row.claim == claim.id and not row.from_model]
+            if long and any(
+                row.runs > sum(_count_matching(row, each) for each in runs.values()) for row in rows
+            ):
+                findings = [*_evaluate_each_look(name, [*map(run_directory.load, long)], manifest)]
+                stored = [_copy_counts(row, findings) for row in stored]
+    return stored
+
+
+def _count_matching(row: Verdict, runs: pd.DataFrame) -> int:
+    """Returns the number of runs that have a verdict's conditions."""
+    matches = pd.Series(True, runs.index)
+    for name in {"protocol", *CONDITIONS} & {*runs}:
+        if row.conditions.get(name) is not None:
+            matches &= runs[name] == row.conditions[name]
+    if options := row.conditions.get("options"):
+        matches &= runs["options"].map(lambda text: json.loads(text) == options).astype(bool)
+    return int(matches.sum())
+
+
+def _evaluate_each_look(
+    name: str, tables: Sequence[RunTables], manifest: Mapping[str, Any]
+) -> Iterator[Finding]:
+    """Yields a claim's findings at each interim analysis. A validation may have decided the claim
+    before it repeated an experiment for other claims."""
+    if "experiment" in manifest:
+        yield from claims.on_experiment(name, tables[0])
+        return
+    keys = [(each.manifest["experiment"]["name"], each.evidence) for each in tables]
+    looks = [keys[:place].count(key) for place, key in enumerate(keys)]
+    for last in range(max(looks) + 1):
+        so_far = [each for each, look in zip(tables, looks, strict=True) if look <= last]
+        yield from claims.on_runs(name, so_far, manifest.get("stand_in"))
+
+
+def _copy_counts(row: Verdict, findings: Sequence[Finding]) -> Verdict:
+    """Returns a verdict with the counts of the finding that measured the same value."""
+    for each in findings:
+        value = each.measured.value if each.measured else math.nan
+        shared = each.conditions.keys() & row.conditions.keys()
+        if (
+            (each.claim, each.part, each.evidence) == (row.claim, row.part, row.evidence)
+            and all(each.conditions[name] == row.conditions[name] for name in shared)
+            and (math.isclose(value, row.measured) or math.isnan(row.measured))
+            and 0 < each.runs <= row.runs
+        ):
+            more_runs = math.ceil(row.more_runs * each.runs / row.runs)
+            return replace(row, runs=each.runs, voided=each.voided, more_runs=more_runs)
+    return row

@@ -1,0 +1,179 @@
+"""Formats the comparisons of cells: as table entries, as sentences, and as records for JSON."""
+
+import math
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from testbed.evaluation.effects.axes import RIVALS
+from testbed.evaluation.effects.compared_measures import (
+    CHANCE,
+    CLEAR,
+    COVERAGE,
+    SAME,
+    UNTESTED,
+)
+from testbed.evaluation.effects.contrasts import (
+    FLAT,
+    HIGHER,
+    LOWER,
+    NO_TEST,
+    UNFAIR,
+    CellComparison,
+    MeasureEffect,
+    Table,
+)
+from testbed.evaluation.rows import figures
+from testbed.spelling import join_or_count
+from testbed.summary.answer.result_words import join_clauses
+
+
+def describe_axes(tables: Sequence[Table]) -> str:
+    """Returns a title that names the varied settings: `the effects of the loss and the
+    protocol`."""
+    nouns = {"nodes": "network size", "loss_ratio": "packet loss", RIVALS: "the protocol"}
+    axes = dict.fromkeys(
+        axis
+        for table in tables
+        for line in table.lines
+        for axis in (table.rival_settings if line.axis == RIVALS else [line.axis])
+    )
+    named = join_or_count([nouns.get(axis, axis) for axis in axes] or ["nothing"], "settings")
+    return f"the effects of {named}"
+
+
+FIELDS = (
+    *(
+        "setting",
+        "name",
+        "comparison",
+        "conditions",
+        "measure",
+        "metric",
+        "unit",
+        "counted",
+        "cells",
+        "trials",
+    ),
+    *("first", "second", "ratio", "ratio_low", "ratio_high", "level", "verdict", "text"),
+)
+"""The keys of a record, so that a DataFrame without rows has its columns."""
+
+
+def format_entry(line: CellComparison, effect: MeasureEffect) -> tuple[str, str]:
+    """Returns the means and the change in words: `3.7 to 9.6` and `2.6 times`."""
+    change = _describe_change(effect, of_rivals=line.axis == RIVALS)
+    return _format_means(line, effect, " vs ", unit=False), f"{change} {effect.part}".rstrip()
+
+
+def format_factor(line: CellComparison, index: int, *, interval: bool = False) -> str:
+    """Returns the change in measure number `index` from the first cell to the last: a growth
+    law, `flat`, `×2.6`, or `(×1.1)` if it is not significant; "" if the means are missing or
+    not comparable. The coverage, and a mean of 0, give a word such as `lower`, or "".
+    `interval` appends the confidence interval to a ratio."""
+    effect, rows = line.effects[index], [line.cells[0].row, line.cells[-1].row]
+    measure, is_clear = effect.measure, effect.result == CLEAR
+    lacks_mean = any(measure.obstacle(row) or measure.is_lower_bound(row) for row in rows)
+    is_biased = any(measure.is_biased(cell.row) for cell in line.cells)
+    if lacks_mean or is_biased or effect.shape == UNFAIR:
+        return ""
+    first, last = map(measure.value, rows)
+    if measure.kind == COVERAGE or not first:
+        return effect.verdict if is_clear else ""
+    if _is_flat(line, effect) or (is_clear and effect.shape):
+        return _describe_change(effect, of_rivals=False)
+    if not last:
+        return LOWER if is_clear else f"({LOWER})"
+    ratio = last / first
+    text = figures.numbers([ratio, 1])[0] if is_clear else figures.number(ratio)
+    if len(text.lstrip("0.")) == 1:  # two digits, even if the second is a zero
+        text += "0" if "." in text else ".0"
+    text = f"×{text}" if is_clear else f"(×{text})"
+    if interval and not math.isnan(effect.interval[0]):
+        low, high = effect.interval
+        ends = figures.numbers([low, min(high, 1e9), 1])
+        text += f" [{ends[0]}, {ends[1] if math.isfinite(high) else '∞'}]"
+    return text
+
+
+def is_in_parentheses(line: CellComparison, index: int) -> bool:
+    """Returns whether the table shows the ratio of measure number `index` in parentheses,
+    because the difference is not significant."""
+    effect = line.effects[index]
+    return (
+        effect.result != CLEAR and not _is_flat(line, effect) and bool(format_factor(line, index))
+    )
+
+
+def _is_flat(line: CellComparison, effect: MeasureEffect) -> bool:
+    return effect.shape == FLAT or (effect.result == SAME and line.axis != RIVALS)
+
+
+def describe_comparison(line: CellComparison) -> str:
+    """The means and changes of all measures, as one sentence of the headline."""
+    clauses = []
+    for effect in line.effects:
+        noun, amounts = effect.measure.noun, _format_means(line, effect, " against ", unit=True)
+        if amounts:
+            verb = {HIGHER: "rose from", LOWER: "fell from"}.get(effect.verdict, "went from")
+            verb = "went from" if effect.part else verb
+            is_static = line.axis == RIVALS or effect.is_constant
+            verb = "was" if is_static else verb
+            change = format_entry(line, effect)[1]
+            is_said = not is_static and change in (HIGHER, LOWER)
+            clauses.append(f"{noun} {verb} {amounts}" + ("" if is_said else f" ({change})"))
+    return f"{line.name} {line.heading}: {join_clauses(clauses) or 'nothing can be compared'}"
+
+
+def _format_means(line: CellComparison, effect: MeasureEffect, against: str, *, unit: bool) -> str:
+    rows, joint = [cell.row for cell in effect.with_ends or effect.shown], " to "
+    if not rows:
+        return ""
+    if line.axis == RIVALS:
+        rows, joint = rows[::-1], against
+    elif effect.is_constant:
+        rows = rows[:1]
+    return effect.measure.amounts(rows, joint, unit=unit, apart=effect.result == CLEAR)
+
+
+def list_records(line: CellComparison) -> Iterator[dict[str, Any]]:
+    """Yields a dictionary for each effect, for JSON and DataFrames."""
+    for effect in line.effects:
+        cells, figure = effect.shown or line.cells, effect.measure.figure
+        values = effect.values or [math.nan]
+        numbers = {"first": values[0], "second": values[-1], "ratio": effect.ratio}
+        numbers |= dict(zip(("ratio_low", "ratio_high"), effect.interval, strict=True))
+        yield {
+            "setting": line.axis,
+            "name": line.name,
+            "comparison": line.span,
+            "conditions": line.conditions,
+            "measure": effect.measure.kind,
+            "metric": figure.metric,
+            "unit": effect.measure.head,
+            "counted": figure.counted([cell.row for cell in cells]),
+            "cells": [cell.row.get("cell") for cell in cells],
+            "trials": [cell.row["trial"] for cell in cells if "trial" in cell.row],
+            **{key: value if math.isfinite(value) else None for key, value in numbers.items()},
+            "level": effect.level,
+            "verdict": effect.verdict,
+            "text": ", ".join(filter(None, format_entry(line, effect))),
+        }
+
+
+def _describe_change(effect: MeasureEffect, *, of_rivals: bool) -> str:
+    """Returns the change in words, such as `2.6 times`, `like N`, `flat` or `unclear`."""
+    if effect.shape:
+        return effect.shape
+    if effect.result != CLEAR:
+        same = "alike" if of_rivals else FLAT
+        return {SAME: same, CHANCE: "unclear", UNTESTED: NO_TEST}[effect.result]
+    if effect.measure.kind == COVERAGE or not effect.ratio > 0:
+        return effect.verdict
+    return f"{figures.numbers([effect.ratio, 1])[0]} times"
+
+
+def describe_omitted_lines(table: Table) -> str:
+    """A sentence on the lines that are not among the `main_lines`; "" if there are none."""
+    count = len(table.lines) - len(table.main_lines)
+    noun = "comparisons" if count > 1 else "comparison"
+    return f"the HTML report lists {count:,} more {noun}" if count else ""

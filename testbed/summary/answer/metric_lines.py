@@ -1,0 +1,156 @@
+"""Writes sentences on single metrics: those that the user chose, and times and loads that need a
+warning or an explanation."""
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from testbed.analysis import omitted_delay
+from testbed.analysis.queries import polling
+from testbed.analysis.queries.load import added_load
+from testbed.analysis.queries.load.core_counts import SPARE_CORE
+from testbed.evaluation.effects import row_results
+from testbed.evaluation.effects.axes import group_by
+from testbed.evaluation.effects.chosen_metrics import (
+    describe_lacking_metrics,
+    list_available_metrics,
+    list_chosen_metrics,
+    name_required_runs,
+)
+from testbed.evaluation.effects.compared_measures import COVERAGE, TIME, Measure
+from testbed.evaluation.rows import cell_summary, equal_terms, figures, percentile_entries
+from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.rows.figures import Figure
+from testbed.evaluation.rows.load_metric import (
+    choose_busiest_load,
+    choose_load_between_groups,
+    get_busier_router,
+    is_core_idle,
+    needs_busiest_router,
+)
+from testbed.experiment.expect.metric_traits import PERCENTILES
+from testbed.spelling import join_or_count
+from testbed.summary.answer import result_words
+
+
+def describe_means(row: Row, chosen: Sequence[Measure]) -> Iterator[str]:
+    """Yields a sentence on each chosen metric of a single cell, which has no table."""
+    for measure in chosen:
+        name = measure.figure.metric
+        if (
+            name in list_chosen_metrics([row])
+            and measure.kind != COVERAGE
+            and not measure.obstacle(row)
+        ):
+            mean = measure.figure.mean(row)
+            number, interval = result_words.format_with_interval(mean)
+            amount = measure.amounts([row])
+            if interval:
+                amount = amount.replace(figures.number(mean.value), number, 1) + interval
+            amount = f"about {amount}" if mean.is_rough else amount
+            if equal_terms.omits_delay(name, row):
+                amount = amount.replace(">", "at least ", 1)
+            omission = describe_omission(measure, row)
+            subject = f"{name} of all deliveries" if name in PERCENTILES else f"the mean of {name}"
+            yield f"{subject} was {amount}" + (f", which {omission}" if omission else "")
+            yield from percentile_entries.explain_missing_intervals(name, [row])
+
+
+def describe_omission(measure: Measure, row: Row) -> str:
+    """Returns a remark if a time is too short because hosts were missed; otherwise ""."""
+    is_partial = measure.kind == TIME and not measure.applies(row)
+    is_partial &= measure.figure.metric not in PERCENTILES
+    if equal_terms.omits_delay(measure.figure.metric, row):
+        is_partial = row_results.has_failed(row, measure.shown)
+    return "excludes missing deliveries" if is_partial else ""
+
+
+def describe_missing(rows: Sequence[Row], chosen: Sequence[Measure]) -> Iterator[str]:
+    """Yields a sentence on the user's chosen metrics that no row has, and on each that has no
+    mean."""
+    rows = [*filter(figures.has_result, rows)]
+    lacking = [
+        name for name in list_chosen_metrics(rows) if name not in list_available_metrics(rows)
+    ]
+    if lacking := [n for n in lacking if not any(equal_terms.is_unmeasurable(n, r) for r in rows)]:
+        for alike in group_by(lacking, lambda name: name_required_runs(name, rows)):
+            yield describe_lacking_metrics(alike, rows)
+    for measure in (each for each in chosen if each.figure.metric in list_chosen_metrics(rows)):
+        if all(reasons := dict.fromkeys(map(measure.obstacle, rows))):
+            name = measure.figure.metric
+            subject = f"{name} is" if name in PERCENTILES else f"there is no mean of {name}:"
+            yield f"{subject} {' or '.join(reasons)}"
+
+
+def list_time_warnings(rows: Sequence[Row], shown: Iterable[Figure]) -> Iterator[str]:
+    """Yields a warning for each program whose `shown` figures or bounds may be late because of
+    polling, and one if ignored rates make a shown time a lower bound."""
+    metrics = {figure.metric for figure in shown}
+    if any(equal_terms.omits_delay(metric, row) for metric in metrics for row in rows):
+        yield (
+            "times are lower bounds, because virtual time ignores the links' rates; "
+            + omitted_delay.describe_remedy()
+        )
+    late = {
+        row["protocol"]: row["ask_s"]
+        for row in rows
+        if row.get("late_by_polling", {}).keys()
+        & {*metrics, *(bound["metric"] for bound in row.get("bounds", ()))}
+    }
+    for name, ask_s in late.items():
+        yield (
+            f"the times of {name} are overestimated by up to ask_s = {ask_s:g} s, because its "
+            f"hosts are polled; {polling.REMEDY}"
+        )
+
+
+def explain_busiest_router(rows: Sequence[Row]) -> list[str]:
+    """Returns a note that says why the busiest router's load is shown, and names that router; none
+    if it is not shown."""
+    if not (needs_busiest_router(rows) and choose_busiest_load(rows)):
+        return []
+    device = figures.device(rows)
+    reason = "there is no core"
+    if any("core_routers" in row for row in rows):
+        reason += " in some cells"
+    if choose_load_between_groups(rows):
+        reason += ", so the load is counted between the top-level groups"
+    if busier := [*dict.fromkeys(filter(None, map(get_busier_router, rows)))]:
+        cause, own = "the chosen core may be wrong", rows
+        avoiding = sorted({row["protocol"] for row in rows if get_busier_router(row)})
+        if {*avoiding} <= {*SPARE_CORE}:
+            verb = "avoid" if len(avoiding) > 1 else "avoids"
+            cause = f"{' and '.join(avoiding)} {verb} the chosen core"
+            own = [row for row in rows if row["protocol"] in avoiding]
+        some = "" if all(map(get_busier_router, own)) else "in some cells, "
+        routers = join_or_count(busier, "others")
+        reason = f"{cause}: {some}{routers} carried more of the packets between subnets"
+    elif is_core_idle(rows):
+        reason = "no packet crossed the core"
+    protocols: dict[str, dict[str, None]] = {}
+    for row in rows:
+        if "busiest_router" in row:
+            protocols.setdefault(row["protocol"], {})[row["busiest_router"]] = None
+    names = {protocol: " or ".join(each) for protocol, each in protocols.items()}
+    named = ", ".join(f"{name} for {protocol}" for protocol, name in names.items())
+    if len({*names.values()}) == 1:
+        named = next(iter(names.values()))
+    return [f"{reason}; the busiest {device} is {named}"]
+
+
+def explain_unmeasurable_loads(rows: Sequence[Row]) -> list[str]:
+    """Returns a sentence for each program whose load is not measurable, with the reason and the
+    remedy."""
+    names = cell_summary.names(rows)
+    groups: dict[tuple[str, str], list[Row]] = {}
+    for name, row in zip(names, rows, strict=True):
+        if reason := row.get("load_not_measurable"):
+            groups.setdefault((name, reason), []).append(row)
+    sentences = []
+    for (name, reason), own in groups.items():
+        some = (
+            f" in {len(own)} of {names.count(name)} cells" if len(own) < names.count(name) else ""
+        )
+        sentences.append(
+            f"the load per multicast of {name} is {added_load.NOT_MEASURABLE}{some}: "
+            + added_load.explain_reason(reason, all(row.get("has_period") for row in own))
+        )
+    return sentences

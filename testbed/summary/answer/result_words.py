@@ -1,0 +1,318 @@
+"""The result of one cell in words: how many hosts it reached, in what time, and at what cost."""
+
+import math
+from collections.abc import Iterator, Sequence
+
+from testbed.evaluation.effects.compared_measures import COST, LOAD, MISTAKES, Measure
+from testbed.evaluation.effects.row_results import has_failed, has_figures
+from testbed.evaluation.rows import cell_row, equal_terms, figures
+from testbed.evaluation.rows.cell_row import Row
+from testbed.evaluation.rows.figures import Figure, Figures, healthy, part_of
+from testbed.spelling import join_or_count
+
+
+def describe_result(
+    row: Row, shown: Figures, measures: Sequence[Measure], among: Sequence[Row]
+) -> str:
+    """Returns a row's result as a sentence without its subject: what it achieved, its other
+    `measures`, and the cause of any failure. `among` has all rows of the table."""
+    has_missed = has_failed(row, shown)
+    if cell_row.is_detector(row):
+        parts = [
+            *_describe_detections(row),
+            *_describe_pauses(row),
+            _describe_mistakes(row),
+            *_describe_bandwidth(row),
+        ]
+        text = join_or_count(parts[:1] if has_missed and len(among) > 1 else parts)
+    elif has_missed:
+        text = describe_achievement(row, shown) + _describe_costs(row, measures)
+    else:
+        return (
+            describe_achievement(row, shown)
+            + _describe_time(row, shown)
+            + _describe_costs(row, measures)
+        )
+    cause = explain_misses(row, shown, among) if has_missed and has_cause(row, shown, among) else ""
+    return ": ".join(filter(None, [text, cause]))
+
+
+def states_size(row: Row, shown: Figures) -> bool:
+    """Returns whether the sentence on a row's result has the number of hosts."""
+    if cell_row.is_detector(row):
+        return False
+    counts_hosts = shown.topic in (figures.STREAM, figures.REPLICAS) and shown.is_whole(row)
+    return shown.topic is figures.SINGLE or counts_hosts
+
+
+def has_cause(row: Row, shown: Figures, among: Sequence[Row]) -> bool:
+    """Returns whether the way in which a row's runs ended can explain its misses. It never explains
+    bit flips, nor outdated replicas in runs that missed no delivery. `among` is the whole table."""
+    if shown.topic is figures.MEMBERS:
+        return bool(row.get("runs_with_reports_due"))
+    if shown.topic is figures.REPLICAS:
+        died_out = max(0, _get_mean("died_out", row))
+        return figures.stopped(row, among) / healthy(row) + died_out + shown.share(row) > 1 - 1e-9
+    return shown.topic is not figures.FLIPS
+
+
+def explain_misses(row: Row, shown: Figures, among: Sequence[Row]) -> str:
+    """Returns why the runs of a row missed hosts; "" if that is not known."""
+    runs, causes = healthy(row), []
+    if shown.topic is figures.MEMBERS:
+        which = _describe_run_count(row["runs_with_reports_due"], runs)
+        verb = "ended" if shown.share(row) else "may have ended"  # it may never report anything
+        return f"{which} {verb} too early, with reports outstanding; {suggest_longer_runs([row])}"
+    died_out = figures.figure("died_out").mean(row)
+    if died_out.value > 0:
+        count = round(died_out.value * died_out.runs)
+        has_missed_most = 1 - shown.share(row) > died_out.value / 2
+        end = "died out" if has_missed_most else "stopped spreading and missed hosts"
+        causes.append(
+            f"the multicast {end}" + (f" in {count:,} of {runs:,} runs" if count < runs else "")
+        )
+    if count := figures.stopped(row, among):
+        which = _describe_run_count(count, runs)
+        limit = "duration_s" if row.get("duration_s") else "horizon_rounds"
+        if idle := row.get("stalled_rounds"):
+            silence = f"no host sent another payload in the last {idle:,} rounds of {which}"
+            causes.append(f"{silence} (stopped after {describe_horizons([row])})")
+        else:
+            causes.append(f"{which} ended at {limit}, after {describe_horizons([row])}")
+    # Only the share of a stream counts the hosts that were cut off as missed.
+    if cell_row.is_stream(row) and (cut_off := figures.hosts("cut_off", row)):
+        hosts = part_of(cut_off, row["nodes"])
+        causes.append(f"{hosts} {'host was' if hosts == '1' else 'hosts were'} cut off")
+    return join_clauses(causes)
+
+
+def _describe_run_count(count: int, runs: int) -> str:
+    if count < runs:
+        return f"{count:,} of {runs:,} runs"
+    return "the runs" if runs > 1 else "the run"
+
+
+def describe_horizons(rows: Sequence[Row]) -> str:
+    """Says when the stopped runs of some rows ended, as in `40 to 640 rounds`. A program without a
+    period has no rounds."""
+    has_rounds = all(row.get("has_period", True) for row in rows)
+    lengths = [
+        (rounds or row["stopped_after_rounds"] or 0) * (1 if has_rounds else row["round_s"])
+        for row in rows
+        for rounds in (row["stopped_after_rounds"], row.get("last_stopped_after_rounds"))
+    ]
+    tenths = dict.fromkeys(math.floor(10 * end + 1e-6) for end in (min(lengths), max(lengths)))
+    span = " to ".join(f"{end / 10:.10g}" for end in tenths)
+    return figures.figure("rounds_to_all").say(span) if has_rounds else f"{span} s"
+
+
+def suggest_longer_runs(rows: Sequence[Row]) -> str:
+    """Returns the remedy for runs that ended before all failures were reported."""
+    has_duration = any(row.get("duration_s") for row in rows)
+    return "raise duration_s" if has_duration else "see linger_rounds and horizon_rounds"
+
+
+def join_clauses(clauses: Sequence[str]) -> str:
+    """Joins clauses in the form `this, that, and the third`."""
+    return ", and ".join(filter(None, [", ".join(clauses[:-1]), *clauses[-1:]]))
+
+
+def describe_uncompared(rows: Sequence[Row], shown: Figures) -> str:
+    """Returns the overall result of rows that cannot be compared, such as the range of their
+    delivered shares; "" if there is none, or if all runs of a row are void. It continues the
+    sentence `push ran with 8 hosts`."""
+    if not all(map(healthy, rows)):  # nothing is known of a cell whose runs are all void
+        return ""
+    topic, rows = shown.topic, [*filter(figures.has_result, rows)]
+    if topic and topic.best is None:
+        return "" if any(map(shown.share, rows)) else f", and {describe_no_load(topic, rows)}"
+    shares, delivered = [100 * _get_mean(figures.STREAM.metric, row) for row in rows], ""
+    if all(map(math.isfinite, shares)):
+        delivered = f", and delivered {figures.span(shares, 100, '%')} of the multicasts"
+    if not any(map(figures.has_receiver, rows)):
+        receiver = f"{describe_no_receiver(rows)} that was up and connected at the end"
+        return f"{delivered}, but {receiver}"
+    if topic is None or figures.has_detection_only(rows):
+        return ""
+    if all(has_figures(row, shown) and shown.is_whole(row) for row in rows):
+        hosts = "all hosts"
+        if any(map(figures.removed, rows)):
+            hosts += " that were up and connected"
+        return f", and {topic.whole.format(hosts)}"
+    return delivered
+
+
+def describe_no_receiver(rows: Sequence[Row]) -> str:
+    return (
+        f"faults left {'hardly any' if figures.vary(('dead', 'cut_off'), rows) else 'no'} receiver"
+    )
+
+
+def describe_no_load(topic: figures.Topic, rows: Sequence[Row]) -> str:
+    """Says where no packets were sent, as in `sent no packets through the core router`. A protocol
+    that is silent everywhere must not seem to spare the core."""
+    if all(_get_mean(figures.BUSIEST["router"], row) == 0 for row in rows):
+        return "sent no packets through any router"
+    return f"sent no packets {topic._place}"
+
+
+def waits_for_first_round(row: Row) -> bool:
+    """Returns whether no payload was sent, only control messages, under a timing in which hosts
+    start their rounds on their first payload. A protocol such as pull then never spreads."""
+    if row.get("timing") not in ("restart", "immediate") or cell_row.is_program(row):
+        return False
+    if cell_row.is_stream(row):
+        return _get_mean("data_per_message", row) == 0 < _get_mean("control_per_message", row)
+    return _get_mean("updates", row) == 0 < _get_mean("traffic", row)
+
+
+def describe_achievement(row: Row, shown: Figures) -> str:
+    """Returns what a row achieved, and at how many hosts: `reached all 64 hosts`."""
+    topic, nodes = shown.topic, row["nodes"]
+    assert topic is not None
+    is_whole = shown.is_whole(row)
+    if is_whole or topic is figures.SINGLE:
+        lost = ("dead", "cut_off") if is_whole else ("dead", "cut_off", "missed")
+        # Without the error of the subtraction, it is rounded as in the table.
+        count = round(nodes - sum(figures.hosts(state, row) for state in lost), 9)
+        hosts = f"{part_of(count, nodes)} of {nodes:,} hosts"
+        varies = figures.vary(lost, [row])
+        if varies:
+            hosts += " on average"
+        if is_whole:
+            hosts += f" (all that were {_describe_remaining(row)})"
+        elif figures.removed(row):  # or these hosts would seem to be missed
+            dead = figures.dead([row], dropping="dropping packets")
+            words = {"dead": dead, "cut_off": "cut off", "missed": "missed"}
+            counts = {word: figures.hosts(state, row) for state, word in words.items()}
+            parts = (f"{part_of(each, nodes)} {word}" for word, each in counts.items() if each)
+            hosts += f" ({', '.join(parts)})"
+        elif varies and (complete := row.get("runs_reaching_all")):
+            hosts += f" (all hosts in {complete:,} of {healthy(row):,} runs)"
+        return topic.whole.format(f"all {nodes:,} hosts" if count == nodes else hosts)
+    share = shown.share(row)
+    if topic.best is None:
+        mean = figures.figure(topic.metric).mean(row)
+        load, interval = format_with_interval(mean)
+        is_one = (figures.number(mean.value) if mean.is_rough else load) == "1"
+        return topic.part.format(load, s="" if is_one else "s") + interval
+    text = topic.part.format(format_percent(1 - share if topic is figures.FLIPS else share))
+    is_stream = cell_row.is_stream(row)  # its shares include hosts that are cut off
+    left_out = figures.hosts("dead", row) if is_stream else figures.removed(row)
+    if topic in (figures.STREAM, figures.REPLICAS) and left_out:
+        text += f" that {'was' if topic is figures.STREAM else 'were'} "
+        text += _describe_remaining(row, with_cut_off=is_stream)
+    has_agreed = topic is figures.REPLICAS and math.isfinite(_get_mean("rounds_to_agreement", row))
+    return f"{text}, although the replicas of each run agreed" if has_agreed else text
+
+
+def format_percent(share: float) -> str:
+    return f"{part_of(100 * share, 100)}%"
+
+
+def _describe_remaining(row: Row, *, with_cut_off: bool = False) -> str:
+    """Returns the state of the hosts that count, such as `up and connected`. A host that drops
+    packets is up, but does not count."""
+    states = {"dropping": "forwarding"} | ({} if with_cut_off else {"cut_off": "connected"})
+    return join_or_count(["up", *(word for s, word in states.items() if figures.hosts(s, row))])
+
+
+def _describe_time(row: Row, shown: Figures) -> str:
+    if not (shown.topic and shown.time and math.isfinite((mean := shown.time.mean(row)).value)):
+        return ""
+    value, interval = format_with_interval(mean)
+    time = shown.time.say(value) + interval
+    if equal_terms.omits_delay(shown.time.metric, row):
+        time = f"at least {time}"
+    return f" {'in a mean of' if healthy(row) > 1 else shown.topic.took} {time}"
+
+
+def format_with_interval(mean: figures.Mean) -> tuple[str, str]:
+    """Returns a mean and its interval as texts: `4.5` and ` (95% interval 4.1 to 4.9)`. The second
+    is "" for a single run, or if the ends look equal. If Student's interval reaches below 0,
+    returns `about 4.5` and ""."""
+    if mean.is_rough:
+        return f"about {figures.number(mean.value)}", ""
+    if not (mean.scatters or mean.binomial_trials):
+        return figures.number(mean.value), ""
+    value, low, high = figures.numbers([mean.value, mean.low, mean.high])
+    return value, f" (95% CI {low} to {high})" if low != high else ""
+
+
+def _describe_costs(row: Row, measures: Sequence[Measure]) -> str:
+    """Returns a clause on the row's costs, such as `, using 5 messages per host and 17 packets per
+    round through the core`. If all counts ended at the same point, that is said once."""
+    costs = [each for kind in (MISTAKES, COST, LOAD) for each in measures if each.kind == kind]
+    stated = [
+        each
+        for each in costs
+        if each.shown.topic and each.figure.metric != each.shown.topic.metric
+        if not each.obstacle(row)
+    ]
+    ends = {each.figure.counted([row]) for each in stated}
+    joint = "with" if any(each.kind == MISTAKES for each in stated) else "using"
+    if figures.is_saturated([row]):
+        joint = "and"
+    if len(stated) > 1 and len(ends) == 1 and (end := ends.pop()):
+        amounts = [each.describe_amount(row) for each in stated]
+        return f", {joint} {join_clauses(amounts)}, each counted {end}"
+    return f", {joint} {join_clauses([each.describe(row) for each in stated])}" if stated else ""
+
+
+def _describe_amount(figure: Figure | str, row: Row) -> str:
+    figure = figures.figure(figure) if isinstance(figure, str) else figure
+    return figure.say(figures.number(figure.mean(row).value))
+
+
+def _get_mean(metric: str, row: Row) -> float:
+    """Returns the row's mean of a metric; NaN if the row lacks it."""
+    return figures.figure(metric).mean(row).value
+
+
+# Failure detectors that multicast nothing
+
+
+def _describe_detections(row: Row) -> Iterator[str]:
+    if (noticed := _get_mean("noticed", row)) == 1:
+        time = _describe_amount("seconds_to_last_notice", row)
+        yield f"detected each failure on all hosts in a mean of {time}"
+    elif noticed < 1:
+        is_silent = not (noticed or _get_mean("false_convictions", row) > 0)
+        is_silent &= cell_row.is_program(row)
+        hint = " (does the pattern `failed` match its logs?)" if is_silent else ""
+        yield f"made {format_percent(noticed)} of the expected failure reports{hint}"
+
+
+def _describe_pauses(row: Row) -> Iterator[str]:
+    convictions, noticed = _get_mean("pause_convictions", row), _get_mean("pause_noticed", row)
+    if noticed > 0:
+        if noticed < 1:
+            hosts = f"{format_percent(noticed)} of the running hosts"
+        elif convictions == row["nodes"] - 1 and not figures.removed(row):
+            hosts = f"all {row['nodes'] - 1:,} others"
+        else:
+            hosts = "all running hosts"
+        time = _describe_amount("seconds_to_pause_notice", row)
+        yield f"had a paused host declared failed by {hosts} in a mean of {time}"
+    elif convictions > 0:
+        yield f"made {_describe_amount('pause_convictions', row)}"
+    elif convictions == 0:
+        yield "declared no host failed during a pause"
+
+
+def _describe_mistakes(row: Row) -> str:
+    if _get_mean("false_conviction_rate", row) > 0:
+        return f"made {_describe_amount('false_conviction_rate', row)}"
+    if _get_mean("false_convictions", row) > 0:
+        return f"began with {_describe_amount('false_convictions', row)}"
+    if "false_convictions" in row:
+        return "made no false conviction"
+    if cell_row.is_stream(row):
+        return f"delivered {format_percent(_get_mean('delivery_ratio', row))} of the multicasts"
+    hint = " that name a host (see the pattern `failed`)" if cell_row.is_program(row) else ""
+    return f"has no failure reports{hint}"
+
+
+def _describe_bandwidth(row: Row) -> Iterator[str]:
+    if "sent_bytes_per_second" in row:
+        yield f"sent {_describe_amount('sent_bytes_per_second', row)}"

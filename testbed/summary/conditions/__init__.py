@@ -1,0 +1,1 @@
+"""Writes the lines on the network, the faults and the settings of a result."""

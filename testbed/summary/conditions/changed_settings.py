@@ -1,0 +1,178 @@
+"""The settings that the user changed, read from the manifest of a new or stored result.
+
+These are the settings given with `--set` or as keyword arguments. A user's experiment file and a
+script have no such list, so their cells are compared with the defaults. The screen, the summary of
+a validation and the captions of plots all use `describe_changed_settings`.
+"""
+
+import re
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from typing import Any
+
+from agents.options import describe
+from testbed.analysis.queries.cell_conditions import EFFORT, Conditions, parse_conditions
+from testbed.evaluation.rows import row_settings
+from testbed.evaluation.rows.cell_row import Row
+from testbed.experiment.settings import RunSettings
+from testbed.records.derived_tables import list_cells
+from testbed.spelling import read_option_values
+from topologies import catalog
+
+Manifest = Mapping[str, Any]
+"""The manifest of a run or validation, or the plan of a sweep."""
+
+_ALWAYS_SHOWN = ("protocol", "topology", "nodes", "loss_ratio", "repeats", "faults", "dead_ratio")
+"""The table of an experiment, its caption and the lines on its network and faults state these."""
+_TABLES = ("grid", "run", "protocol", "topology")
+"""The tables of an experiment file, whose names may precede a key."""
+_COPIES = "{sources}/"
+"""Begins the path of a copied file in stored arguments. Plots must not import `sources`, which
+defines it, because that module reads files."""
+_MAX_VALUE_CHARS = 60
+"""A longer value, such as a list of links, would bury the other settings."""
+
+
+def describe_changed_settings(manifests: Iterable[Manifest], but: Collection[str] = ()) -> str:
+    """Returns the changed settings, as in `access.burst_packets = 10; fan_out = 1,2`, or "" if
+    there are none. `but` names the settings that the caller already shows."""
+    changed = find_changed_settings(manifests, but)
+    return "; ".join(f"{key} = {text}" for key, text in changed.items())
+
+
+def find_changed_settings(
+    manifests: Iterable[Manifest], but: Collection[str] = ()
+) -> dict[str, str]:
+    """Maps the key of each changed setting to its value. If the manifests, or the steps of an
+    extended result, give it several values, all of them are listed."""
+    shown = {_make_name(name) for name in but}
+    values: dict[str, list[str]] = {}
+    for manifest in manifests:
+        for key, text in _read_settings(manifest):
+            if _make_name(key) not in shown and text not in values.setdefault(key, []):
+                values[key].append(text)
+    return {key: _shorten_value(" or ".join(texts)) for key, texts in values.items()}
+
+
+def is_variation(manifest: Manifest) -> bool:
+    """Returns whether the user ran a built-in experiment with other settings, protocols or
+    repeats."""
+    if manifest.get("experiment_file") or "script" in manifest:
+        return False
+    steps = manifest.get("arguments", ())
+    has_options = any(step.get("protocols") or step.get("repeats") for step in steps)
+    return has_options or any(_list_typed_settings(manifest))
+
+
+def may_have_added_runs(manifest: Manifest) -> bool:
+    """Returns whether an extension may have raised the number of runs or rounds. An edited
+    experiment file can do that without any option."""
+    steps = manifest.get("arguments", [])[1:]
+    keys = {*map(_make_name, find_changed_settings([{"arguments": steps}]))}
+    has_options = any(step.get("repeats") or step["variant"] != "default" for step in steps)
+    return bool(has_options or keys & {"repeats", "rounds"} or manifest.get("experiment_file"))
+
+
+def format_changed_line(
+    manifests: Iterable[Manifest], rows: Sequence[Row] | None, swept: Sequence[str] = ()
+) -> str:
+    """Returns the line `changed: ...` with the settings that the table of `rows` does not show, or
+    "" if there are none. `rows` is None for a validation, which has no such table."""
+    shown = []
+    if rows is not None:
+        shown = [*_ALWAYS_SHOWN, *swept]
+        for own in row_settings.find_all_differences(rows, swept) if rows else ():
+            shown += own
+        if any("clock" in row.get("settings", ()) for row in rows):  # emulation has a line on it
+            shown.append("clock")
+    text = describe_changed_settings(manifests, shown)
+    return f"changed: {text}" if text else ""
+
+
+def _make_name(key: str) -> str:
+    """Returns a form in which a typed key equals the name of its column: `run.check_ms` becomes
+    `check_ms`, and `access.delay_ms` becomes `access delay_ms`. `topology.fan_out` keeps its
+    prefix, because protocols have an option of that name."""
+    words = re.split(r"[. ]", key)
+    if len(words) > 1 and words[0] in _TABLES and key != "topology.fan_out":
+        words = words[-1:] if words[0] == "protocol" else words[1:]
+    return " ".join(words)
+
+
+def _shorten_value(text: str) -> str:
+    text = " ".join(text.replace(_COPIES, "").split())
+    return text if len(text) <= _MAX_VALUE_CHARS else f"{text[:_MAX_VALUE_CHARS]}..."
+
+
+def _read_settings(manifest: Manifest) -> Iterator[tuple[str, str]]:
+    """Yields the key and value of each setting that one manifest has changed."""
+    typed_names = set()
+    for settings in _list_typed_settings(manifest):
+        last_values = {}  # within one command, a later value replaces an earlier one
+        for setting in settings:
+            key, _, text = (part.strip() for part in setting.partition("="))
+            text = re.sub(r'^"([^"]+)"$', r"\1", text)  # the Python API quotes strings
+            last_values[_make_name(key) if key.startswith(("grid.", "run.")) else key] = text
+            typed_names.add(_make_name(key).partition(" ")[0])
+        yield from last_values.items()
+    if manifest.get("experiment_file") or "script" in manifest:
+        for name, value in _compare_with_defaults(manifest):
+            if _make_name(name) not in typed_names:
+                yield name, row_settings.format_value(value)
+
+
+def _list_typed_settings(manifest: Manifest) -> list[Sequence[str]]:
+    """Returns the `key=value` texts of each command that contributed to a result."""
+    if "arguments" in manifest:
+        return [step["settings"] for step in manifest["arguments"]]
+    if manifest.get("settings") is not None or "script" in manifest:
+        return [manifest.get("settings") or ()]
+    # Older results, and the experiments of a validation, have only the command line.
+    return [read_option_values(manifest.get("command", ""), "set")]
+
+
+def _compare_with_defaults(manifest: Manifest) -> Iterator[tuple[str, Any]]:
+    """Yields each setting of the manifest's cells that differs from its default."""
+    for stored in list_cells(manifest):
+        cell = parse_conditions(stored, manifest["evidence"])
+        defaults = manifest.get("option_defaults", {}).get(cell.protocol, {})
+        if "script" in manifest and defaults.get("retention") == "rounds":
+            defaults = {**defaults, "retention": "forever"}  # the default of live gossip
+        for name, value in cell.options.items():
+            # The testbed itself lowers a default fan-out that exceeds the number of peers.
+            is_lowered = name == "fan_out" and value == cell.nodes - 1 < defaults.get(name, 0)
+            if value != defaults.get(name, value) and not is_lowered:
+                yield name, value
+        if cell.timing not in ("", Conditions.timing):
+            yield "timing", cell.timing
+        if "script" not in manifest:  # a script's network and runs are measured, not configured
+            yield from _compare_parameters(cell)
+            yield from _compare_run_settings(cell)
+        elif cell.run.payload_bytes != RunSettings().payload_bytes:
+            yield "payload_bytes", cell.run.payload_bytes
+
+
+def _compare_parameters(cell: Conditions) -> Iterator[tuple[str, Any]]:
+    if cell.network or cell.topology not in catalog.names():  # the user's file defines it
+        return
+    defaults = catalog.fill(cell.topology, {})
+    for name, value in cell.parameters.items():
+        stored = tuple(value) if isinstance(value, list) else value
+        if stored != defaults.get(name):
+            yield f"topology.{name}" if name in cell.options else name, value
+
+
+def _compare_run_settings(cell: Conditions) -> Iterator[tuple[str, Any]]:
+    """Yields the changed settings of `[run]` that affect the result. It omits those that the
+    testbed may have chosen itself."""
+    chosen = [*EFFORT, "kind"]
+    if cell.has_default_warm_up:
+        chosen.append("warmup_rounds")
+    if cell.run.kind == "saturated":
+        chosen.append("sources")
+    if cell.is_program:
+        chosen += ["round_s", "horizon_rounds"]
+    for info in describe(RunSettings):
+        value = getattr(cell.run, info.name)
+        is_changed = value not in (info.default, None)  # None stands for "auto"
+        if is_changed and info.name not in chosen and cell.counts(info.name):
+            yield info.name, value

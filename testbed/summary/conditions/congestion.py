@@ -1,0 +1,55 @@
+"""The lines that name a link between routers that was offered more than its rate.
+
+A link is congested in a measurement, such as a run, if it was offered more than it could carry in
+that whole time. Shorter overloads, the hosts' links and rates that a fault changes are not
+examined, so no line says that there was no congestion. An overload that ends within one round is a
+burst that the queue absorbs, and gets no line.
+"""
+
+from collections.abc import Iterator, Sequence
+
+import numpy as np
+
+from testbed.analysis.queries.cell_conditions import read_conditions
+from testbed.analysis.queries.load import backlog
+from testbed.evaluation.rows import cell_summary, equal_terms
+from testbed.evaluation.rows.overloads import Overload, find_overloads
+from testbed.records.tables import RunTables
+
+
+def describe_runs(tables: Sequence[RunTables]) -> list[str]:
+    overloads = [overload for each in tables for overload in find_overloads(each)]
+    cells = sum(len(read_conditions(each)) for each in tables)
+    early_counts = dict.fromkeys(line for each in tables for line in describe_early_counts(each))
+    return [*describe_overloads(overloads, cells), *early_counts]
+
+
+def describe_early_counts(tables: RunTables) -> Iterator[str]:
+    """Yields a line if routers have counted packets that a queue before them still held."""
+    cells = backlog.find_early_counting_cells(tables)
+    if not cells:
+        return
+    start = "the core load is the offered load: the routers counted packets that were still queued"
+    remedy = "run the experiment again to get the carried load"
+    if any(each.cell in cells for each in find_overloads(tables)):
+        yield f"{start} on a congested link; {remedy}"
+    rows = (row for row in cell_summary.summarize_cells(tables) if row["cell"] in cells)
+    if any(equal_terms.omits_backlog("sent_bytes", row) for row in rows):
+        yield f"{start} at their senders; {remedy}"
+
+
+def describe_overloads(overloads: Sequence[Overload], cells: int) -> list[str]:
+    """Returns a line on the worst of the overloads in so many cells, if one lasted a round."""
+    overloads = [each for each in overloads if each.longest_rounds >= 1]
+    if not overloads:
+        return []
+    worst = max(overloads, key=lambda each: each.offered_mbit / each.rate_mbit)
+    where = (
+        f" in {len(overloads)} of {cells} cells, at worst for {worst.title}" if cells > 1 else ""
+    )
+    when = f" during {100 * worst.time_ratio:.3g}% of the time" if worst.time_ratio < 1 else ""
+    offered = np.format_float_positional(worst.offered_mbit, 3, fractional=False, trim="-")
+    return [
+        f"congestion{where}: the link {worst.link} was offered a mean of {offered} Mbit/s{when}, "
+        f"but its rate is {worst.rate_mbit:g} Mbit/s"
+    ]

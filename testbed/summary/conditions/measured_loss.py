@@ -1,0 +1,75 @@
+"""The lines that compare the configured loss of an emulated result with the measured loss."""
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from testbed.analysis.queries.cell_conditions import Conditions, read_conditions
+from testbed.records.tables import RunTables
+from testbed.summary.long_note import LongNote
+
+
+def describe_measured_loss(tables: Sequence[RunTables]) -> list[str]:
+    """Returns a line for each kind of link and configured loss, summed over all emulated networks.
+    Only `--details` and the report show them. Raises GraphError for an unknown topology."""
+    groups: defaultdict[tuple[Any, ...], list[Mapping[str, Any]]] = defaultdict(list)
+    uncounted = 0
+    for each in tables:
+        if each.evidence != "emulated":
+            continue
+        for boot in each.manifest.get("boots", ()):
+            cells = _list_cells(each, boot["boot"])
+            has_copies = any(map(_may_lose_duplicates, cells))
+            for entry in boot.get("link_loss", ()):
+                varies = entry["expected"] is None and entry["offered"] is not None
+                key = entry["links"], *entry["configured"], varies, entry["offered"] is None
+                groups[*key, has_copies, boot["backend"] == "netem"].append(entry)
+            uncounted += "link_loss" not in boot and any(cell.path_loss[1] for cell in cells)
+    lines = [
+        _describe_links(entries, has_copies=key[-2], is_netem=key[-1])
+        for key, entries in groups.items()
+    ]
+    if uncounted:
+        which = f"{uncounted} of its networks" if lines else "its links"
+        lines.append(f"measured loss: this result has no count of the drops on {which}")
+    return [LongNote(line) for line in lines]
+
+
+def _list_cells(tables: RunTables, boot: int) -> list[Conditions]:
+    cells = set(tables.runs.loc[tables.runs["boot"] == boot, "cell"])
+    return [read_conditions(tables)[cell] for cell in cells]
+
+
+def _may_lose_duplicates(cell: Conditions) -> bool:
+    rows = (row for fault in cell.faults for row in fault.profile or ())
+    if any(dict(row.fields).get("duplicate_ratio") for row in rows):
+        return True
+    return any(way.loss_ratio and way.duplicate_ratio for way in cell.impairments)
+
+
+def _describe_links(
+    entries: Sequence[Mapping[str, Any]], *, has_copies: bool, is_netem: bool
+) -> str:
+    first = entries[0]
+    least, most = first["configured"]
+    configured = (
+        f"{100 * most:.4g}%" if least == most else f"{100 * least:.4g} to {100 * most:.4g}%"
+    )
+    start = f"loss on the {first['links']}: configured {configured}"
+    if has_copies:
+        return f"{start}; not measured, because the loss of a duplicated packet is not counted"
+    if first["offered"] is None:
+        return f"{start}; not measured, because the backend has no count"
+    dropped, offered = (sum(entry[name] for entry in entries) for name in ("dropped", "offered"))
+    if not offered:
+        return f"{start}; not measured, because no packet used these links"
+    if first["expected"] is None:
+        start += " (changing during the runs)"
+    elif least != most:
+        expected = sum(entry["expected"] for entry in entries)
+        start += f" ({100 * expected / offered:.3g}% weighted by traffic)"
+    overflows = ", including queue overflows" if is_netem else ""
+    return (
+        f"{start}, measured {100 * dropped / offered:.3g}% ({dropped:,} of {offered:,} packets "
+        f"dropped{overflows})"
+    )

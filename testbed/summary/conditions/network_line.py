@@ -1,0 +1,262 @@
+"""The line in which a result says what network it had. All figures come from the built network.
+
+It says on which side of the core links lose packets, since this explains the core load: a packet
+that is lost after the core has already been counted.
+"""
+
+import math
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any
+
+from numpy import format_float_positional
+
+from testbed.analysis.queries import cell_conditions, networks
+from testbed.analysis.queries.cell_conditions import ENGINES_WITHOUT_NETWORK, parse_conditions
+from testbed.experiment.cells import build_graph
+from testbed.experiment.probes.path_ranges import (
+    DELAY_MS,
+    LOSS_RATIO,
+    RATE_MBIT,
+    Quantity,
+    compute_path_range,
+)
+from testbed.records.tables import RunTables
+from testbed.spelling import join_words
+from testbed.summary.conditions import congestion, fault_line, save_lines
+from testbed.summary.conditions.hierarchy_line import describe_hierarchies, name_cores
+from testbed.summary.conditions.measured_loss import describe_measured_loss
+from testbed.summary.long_note import LongNote
+from topologies.graph import Graph, GraphError
+from topologies.links import link_kinds, rule_version
+from topologies.model import link_levels
+
+_BEFORE, _AFTER, _NEITHER = "before", "after", ""
+
+
+def describe_loss_places(graphs: Sequence[Graph]) -> str:
+    """Returns a clause such as "loss applies on the receivers' links, after the core"; "" if no
+    graph has loss."""
+    kinds: dict[str, None] = {}
+    sides = set()
+    for graph in graphs:
+        for kind, side in _find_lossy_links(graph):
+            kinds[kind] = None
+            sides.add(side if graph.cores and not graph.near else _NEITHER)
+    if not kinds:
+        return ""
+    clause = f"loss applies on the {join_words(kinds)}"
+    if _NEITHER not in sides:
+        clause += f", {' and '.join(sorted(sides, reverse=True))} the core"
+    return clause + _describe_bursts(graphs)
+
+
+def _describe_bursts(graphs: Sequence[Graph]) -> str:
+    """Returns a clause on bursts, which slow gossip far more than independent loss; "" if there are
+    none."""
+    impairments = set()
+    for graph in graphs:
+        for host in graph.hosts:
+            impairments |= {host.send, host.receive}
+        for link in graph.links:
+            impairments |= {link.up, link.down}
+    in_bursts = {each.burst_packets is not None for each in impairments if each.loss_ratio}
+    if True not in in_bursts:
+        return ""
+    return ", partly in bursts" if False in in_bursts else ", in bursts"
+
+
+def _find_lossy_links(graph: Graph) -> Iterator[tuple[str, str]]:
+    """Yields the kind, and the side of the core, of the lossy directions of links."""
+    if any(host.send.loss_ratio for host in graph.hosts):
+        yield link_kinds.SENDERS, _BEFORE
+    if any(link.up.loss_ratio or link.down.loss_ratio for link in graph.links):
+        hops: dict[str, int] = {}
+        for level, routers in enumerate(link_levels.group_routers_by_level(graph)):
+            hops |= dict.fromkeys(routers, level)
+        links = {link.name: link for link in graph.links}
+        for name, kind in link_kinds.classify_router_links(graph).items():
+            link = links[name]
+            for sender, receiver in (link.upper, link.lower), (link.lower, link.upper):
+                if not link.leaving(sender).loss_ratio:
+                    continue
+                if hops.get(sender) == hops.get(receiver):
+                    yield kind, _NEITHER
+                else:
+                    yield kind, _BEFORE if hops[sender] > hops[receiver] else _AFTER
+    if any(host.receive.loss_ratio for host in graph.hosts):
+        yield link_kinds.RECEIVERS, _AFTER
+
+
+def describe_run_networks(tables: Sequence[RunTables]) -> list[str]:
+    """Returns the lines on a script's saves, the faults, the networks and their congestion, for
+    stored runs of one experiment; only the lines on the saves if the topology is not known here."""
+    saves = [line for each in tables for line in save_lines.describe_saves(each)]
+    manifests = [each.manifest for each in tables]
+    cells = (
+        {**cell, "counting_returns": own.counting_returns, "is_live": own.is_live}
+        for each in tables
+        for cell in each.manifest["experiment"]["cells"]
+        for own in [cell_conditions.read_conditions(each)[cell["index"]]]
+    )
+    try:
+        if not manifests:
+            return []
+        lines = describe_cell_networks(cells, manifests[0].get("engine", ""))
+        return saves + lines + congestion.describe_runs(tables) + describe_measured_loss(tables)
+    except GraphError:
+        return saves
+
+
+def describe_cell_networks(cells: Iterable[Mapping[str, Any]], engine: str = "") -> list[str]:
+    """Returns a line for each topology of a manifest's cells, with ranges over all its cells.
+    Further lines name its core and groups, and what a script's network has lost. The line on the
+    faults comes first."""
+    cells, by_topology = [*cells], defaultdict(list)
+    has_faults = any(cell.get("faults") for cell in cells)
+    lines = fault_line.describe_cells([*map(parse_conditions, cells)]) if has_faults else []
+    if engine in ENGINES_WITHOUT_NETWORK:
+        return [
+            *lines,
+            "network: none, because a round-based model has no routers, delays or rates",
+        ]
+    for cell in cells:
+        by_topology[cell["topology"]].append(cell)
+    for name, own in by_topology.items():
+        distinct = {
+            (cell.get("network"), cell["nodes"], cell["loss_ratio"], repr(cell["parameters"])): cell
+            for cell in own
+        }
+        graphs = [*map(_load_graph, distinct.values())]
+        lines.append(_describe_network(name, graphs))
+        if name != "two_subnets" or own[0].get("network"):  # the lecture's network needs none
+            lines += describe_hierarchies(
+                (name, graph, cell.get("counting_returns"))
+                for graph, cell in zip(graphs, distinct.values(), strict=True)
+            )
+        if places := _locate_fault_subnets(own):
+            lines.append(f"faults on {name}: {places}")
+        if left_out := dict.fromkeys(part for cell in own for part in cell.get("left_out", ())):
+            lines.append(f"ignored in {name}: {'; '.join(left_out)}")
+        assumed = dict.fromkeys(note for cell in own for note in cell.get("assumptions", ()))
+        lines += (LongNote(f"{name}: {note}") for note in assumed)
+    return lines + _describe_transport(cells)
+
+
+def _locate_fault_subnets(cells: Sequence[Mapping[str, Any]]) -> str:
+    """Names the router of each subnet that a fault targets in a user's network: "s5 is the subnet
+    at e". If the router depends on the number of hosts, that is stated too."""
+    sizes: defaultdict[str, defaultdict[str, set[int]]] = defaultdict(lambda: defaultdict(set))
+    for cell in (cell for cell in cells if cell.get("network") and cell.get("faults")):
+        graph = networks.rebuild_graph(cell)
+        for fault in cell["faults"]:
+            named = fault.get("nodes"), fault.get("within"), *(fault.get("sets") or ())
+            for subnet in (each for each in graph.subnets if each.name in named):
+                sizes[subnet.name][graph.router(subnet.router).title].add(graph.nodes)
+    return "; ".join(
+        f"{subnet} is the subnet at "
+        + ", and at ".join(
+            f"{router} with {', '.join(map(str, sorted(nodes)))} hosts" if len(own) > 1 else router
+            for router, nodes in own.items()
+        )
+        for subnet, own in sizes.items()
+    )
+
+
+def _describe_transport(cells: Sequence[Mapping[str, Any]]) -> list[str]:
+    """Returns a line on the cells that went over the model of TCP; none if there are none, or if
+    protocol and size do not tell them from the other cells."""
+    if all(cell.get("run", {}).get("transport") != "tcp" for cell in cells):
+        return []
+    every = [parse_conditions(cell) for cell in cells]
+    tcp, others = ([cell for cell in every if cell.over_tcp == wanted] for wanted in (True, False))
+    if not tcp or not others:
+        return ["transport: a model of TCP with CUBIC"] if tcp else []
+    for label in "{0.protocol}", "{0.protocol} with {0.nodes} nodes":
+        names = dict.fromkeys(map(label.format, tcp))
+        if names.keys().isdisjoint(map(label.format, others)):
+            return [f"transport: a model of TCP only for {', '.join(names)}; otherwise datagrams"]
+    return []  # a sweep over the transport has a column for it
+
+
+def _load_graph(cell: Mapping[str, Any]) -> Graph:
+    """Returns a cell's network. It reuses the graph that the run has built, because a large one
+    takes seconds."""
+    if cell.get("network") or cell.get("impairment_rule") != rule_version.LATEST:
+        return networks.rebuild_graph(cell)
+    stored = sorted(cell["parameters"].items())
+    parameters = tuple((key, tuple(v) if isinstance(v, list) else v) for key, v in stored)
+    return build_graph(cell["topology"], cell["nodes"], cell["loss_ratio"], parameters)
+
+
+def _describe_network(name: str, graphs: Sequence[Graph]) -> LongNote:
+    """Returns the line on a topology's sizes and impairments. The short form has the core in place
+    of the counts of routers and links, and names only the impairments that the network has."""
+    counts, ends = defaultdict(list), defaultdict[Quantity, list[float]](list)
+    corrupts = radio = False
+    link_loss = 0.0
+    for graph in graphs:
+        switches = sum(router.switch for router in graph.routers)
+        counts["host", "hosts"].append(graph.nodes)
+        counts["subnet", "subnets"].append(len(graph.subnets))
+        counts["router", "routers"].append(len(graph.routers) - switches)
+        counts["switch", "switches"].append(switches)
+        counts["link", "links"].append(graph.nodes + len(graph.links))
+        for quantity in (DELAY_MS, LOSS_RATIO, RATE_MBIT):
+            ends[quantity] += compute_path_range(graph, quantity)
+        corrupts |= any(link.corrupt_ratio for link in graph.impairments())
+        link_loss = max([link_loss, *(link.loss_ratio for link in graph.impairments())])
+        radio |= bool(graph.near)
+    parts = [_format_count(numbers, *nouns) for nouns, numbers in counts.items()]
+    if radio:
+        parts.append("modelling a radio field")
+    delays, losses, rates = ends.values()
+    rate = f"{_format_range(rates)} Mbit/s"
+    if max(rates) == math.inf:
+        rate = (
+            f"{_format_number(min(rates))} Mbit/s to unlimited"
+            if min(rates) < math.inf
+            else "unlimited"
+        )
+    loss = _format_range([100 * each for each in losses])
+    corruption = " and corruption" if corrupts else ""
+    paths = f"delay {_format_range(delays)} ms, loss {loss}%{corruption}, rate {rate}"
+    adds_up = max(losses) > link_loss + 1e-9  # then no setting of a link has this figure
+    per_link = f" per path (up to {_format_number(100 * link_loss)}% per link)" if adds_up else ""
+    impairments = {
+        f"one-way delay {_format_range(delays)} ms": any(delays),
+        f"loss {loss}%{per_link}": any(losses),
+        "corruption": corrupts,
+        f"rate {rate}": min(rates) < math.inf,
+    }
+    absent = [word for word, values in (("loss", losses), ("delay", delays)) if not any(values)]
+    present = [text for text, is_present in impairments.items() if is_present]
+    if places := describe_loss_places(graphs):
+        paths += f"; {places}"
+    no = "no configured" if min(rates) < math.inf else "no"  # a queue adds delay, and may overflow
+    short = [
+        f"{name}, {parts[0]} in {'a radio field' if radio else parts[1]}",
+        name_cores(graphs),
+        ", ".join([*present, f"{no} {' or '.join(absent)}"] if absent else present),
+        places,
+    ]
+    return LongNote(
+        f"network {name}: {', '.join(filter(None, parts))}; one-way paths between hosts: {paths}",
+        f"network: {'; '.join(filter(None, short))}",
+    )
+
+
+def _format_count(counts: Sequence[int], singular: str, plural: str) -> str:
+    return (
+        f"{_format_range(counts)} {plural if max(counts) > 1 else singular}" if any(counts) else ""
+    )
+
+
+def _format_range(values: Sequence[float]) -> str:
+    return " to ".join(dict.fromkeys(map(_format_number, (min(values), max(values)))))
+
+
+def _format_number(value: float) -> str:
+    if value >= 1000:
+        return f"{value:,.0f}"
+    return format_float_positional(value, 4, fractional=False, trim="-")

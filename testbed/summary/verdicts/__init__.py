@@ -1,0 +1,1 @@
+"""Describes claims and their verdicts in words."""

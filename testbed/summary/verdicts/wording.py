@@ -1,0 +1,346 @@
+"""Verdicts in words and numbers, for a table in the terminal and for a page."""
+
+import math
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from testbed.analysis.queries.load import cost_period
+from testbed.analysis.stats.estimates import Interval
+from testbed.claims import registry
+from testbed.claims.limits import cases
+from testbed.spelling import MAX_NAMED, join_or_count
+from testbed.summary.verdicts.limit_results import summarize_limits
+from testbed.verdicts import claim_evidence, claim_standing
+from testbed.verdicts.claim import Part
+from testbed.verdicts.claim_standing import Standing
+from testbed.verdicts.selection import distinguishing_conditions
+from testbed.verdicts.verdict import (
+    ALPHA,
+    BOUND,
+    INCONCLUSIVE,
+    NOT_RUN,
+    REFUTED,
+    SUPPORTED,
+    VERIFIED,
+    Verdict,
+)
+
+SOURCE = {"emulated": "hosts"}
+"""A simpler word for a kind of evidence."""
+
+OPEN = claim_standing.IS_OPEN
+
+HELD = (SUPPORTED, VERIFIED)
+WORDS = {SUPPORTED: "holds", VERIFIED: "holds", INCONCLUSIVE: "open"}
+"""People read one word for each outcome. Files and `--json` have the verdict's own name."""
+
+STANDINGS = {
+    claim_standing.HOLDS: "hold",
+    claim_standing.HOLDS_IN_SIMULATION: "hold in simulation",
+    claim_standing.HOLDS_IN_PART: "hold in part",
+    claim_standing.IS_REFUTED: "are refuted",
+    claim_standing.IS_OPEN: "are still open",
+    claim_standing.JUDGED_IN_PART: "were partly tested",
+    claim_standing.ONLY_IN_MODEL: "were tested only in a model",
+    claim_standing.NOT_JUDGED: "were not tested",
+    claim_standing.WAS_NOT_RUN: "were not run",
+}
+"""The summary of the verdicts on all parts of a claim, in words for one claim and for several."""
+
+
+def name(row: Verdict, rows: Sequence[Verdict]) -> str:
+    """Returns a name that tells a verdict from the other `rows`: `C1 form`, or for a bound
+    `seconds_to_all at most 10`."""
+    named = name_part(row, rows)
+    if row.own:
+        return f"{row.own}, as {row.claim} {named}"
+    return named if row.claim == BOUND else f"{row.claim} {named}"
+
+
+def name_part(row: Verdict, rows: Sequence[Verdict], *, title: str | None = None) -> str:
+    """Returns the name of the claim's part that a verdict judges, or `title` if given. If `rows`
+    has other verdicts on that part, it adds the evidence and conditions that tell this one
+    apart."""
+    alike = [other for other in rows if (other.claim, other.part) == (row.claim, row.part)]
+    same = [_align_conditions(row, other) for other in alike if other.evidence == row.evidence]
+    source = [SOURCE.get(row.evidence, row.evidence)] if len(same) < len(alike) else []
+    label = ", ".join(filter(None, [*source, distinguishing_conditions(row.conditions, same)]))
+    title = row.part if title is None else title
+    return f"{title} ({label})" if label else title
+
+
+def _align_conditions(row: Verdict, other: Verdict) -> Mapping[str, Any]:
+    """Returns the conditions of the `other` verdict. If its protocol differs, a condition that
+    either protocol lacks is taken from `row`, and so are the options."""
+    if row.conditions.get("protocol") == other.conditions.get("protocol"):
+        return other.conditions
+    shared = {
+        name: value
+        for name, value in other.conditions.items()
+        if name != "options" and value is not None and row.conditions.get(name) is not None
+    }
+    return {**row.conditions, **shared}
+
+
+def format_number(value: float | Interval) -> str:
+    """Formats a number or an interval with three digits; "" for NaN."""
+    if isinstance(value, Interval):
+        if value.low == -math.inf:
+            return f"at most {format_number(value.high)}"
+        return f"{format_number(value.low)}..{format_number(value.high)}"
+    return "" if math.isnan(value) else f"{value:.3g}"
+
+
+def format_measurement(row: Verdict) -> str:
+    """Formats the measured value of a verdict with its interval."""
+    if math.isnan(row.measured):
+        return "not run" if not row.runs and row.verdict != NOT_RUN else ""
+    if row.low == row.high:
+        return format_number(row.measured)
+    return f"{format_number(row.measured)} [{format_number(row.low)}, {format_number(row.high)}]"
+
+
+def choose_decisive_verdict(rows: Sequence[Verdict], says: Mapping[str, str]) -> Verdict | None:
+    """Returns the worst verdict of a claim that has a measurement and is no check; None if there is
+    none. Among equals, it prefers a part that has a sentence in `says`, which maps parts to their
+    templates."""
+    measurements = [row for row in rows if not (row.check or math.isnan(row.measured))]
+    for worse in (REFUTED, INCONCLUSIVE):
+        measurements = [row for row in measurements if row.verdict == worse] or measurements
+    return next(
+        (row for row in measurements if says.get(row.part)),
+        measurements[0] if measurements else None,
+    )
+
+
+def describe_measurement(row: Verdict, words: str) -> str:
+    """Returns a sentence with a verdict's measured value and the values that the claim allows.
+    `words` is its template (`Part.says`); without one, or if the verdict has a `summary`, the unit
+    is used. A template with `{note}` states the verdict's first note instead, if it has one."""
+    words = "" if row.summary else words
+    if "{note}" in words and row.notes:
+        text = words.format(note=row.notes[0])
+    else:
+        own = words and "{note}" not in words
+        text = words.replace("{}", "{:.3g}") if own else f"{row.unit}: {{:.3g}}"
+        place = text[text.index("{") : text.index("}") + 1]
+        text = text.format(row.measured) + _describe_allowed_values(row.margin, place)
+    return f"{text[0].upper()}{text[1:]}."
+
+
+def summarize_part(row: Verdict, registered: Part | None) -> str:
+    """Returns the line for a part that holds, see `Part.summary`; "" if it has none or does not
+    hold."""
+    if registered is None or row.verdict not in HELD:
+        return ""
+    if "{note}" in registered.summary and not row.notes:
+        return ""
+    note = row.notes[0] if row.notes else ""
+    loss = "half" if row.achieved_loss_ratio is None else f"{row.achieved_loss_ratio:.1%} of"
+    figures = {"value": row.measured, "predicted": row.predicted, "note": note, "loss": loss}
+    return row.summary or registered.summary.format(**figures)
+
+
+def format_means_by_size(row: Verdict) -> dict[str, str]:
+    """Returns the means of the smallest, a middle and the largest size, by the size."""
+    means = {each["nodes"]: each["mean"] for each in row.details if "mean" in each}
+    if not means:
+        return {}
+    fewest, most = min(means), max(means)
+    middle = min(n for n in means if n * n >= fewest * most)  # on a logarithmic axis
+    shown = sorted({fewest, middle, most})
+    return {f"{n:,}": f"{means[n]:,.{0 if means[n] >= 10 else 1}f}" for n in shown}
+
+
+def explain_verdict(row: Verdict, registered: Part | None, name: str) -> str:
+    """Returns sentences on what a verdict found. `name` tells its part from others."""
+    if row.verdict not in HELD or registered is None:
+        # `Part.says` is worded for a part that holds, and the reason may be another number.
+        return " ".join(
+            [f"{name}. {describe_measurement(row, '')}", *map(_make_sentence, row.reasons)]
+        )
+    text = describe_measurement(row, registered.says)
+    text = f"{_make_sentence(row.shown)} {text}" if row.shown and registered.needs_sizes else text
+    if registered.by_size and (means := format_means_by_size(row)):
+        sizes_text = (
+            f"{registered.by_size}: {join_or_count([*means.values()])} for "
+            f"{join_or_count([*means])} hosts"
+        )
+        return f"{_make_sentence(sizes_text)} {text}"
+    return text
+
+
+def _make_sentence(text: str) -> str:
+    """Returns the text with a full stop. It is capitalized if its first word has only letters, so
+    `push_pull` stays as it is."""
+    first = text.partition(" ")[0]
+    return f"{text[0].upper()}{text[1:]}." if first.isalpha() else f"{text}."
+
+
+def describe_margin(row: Verdict) -> str:
+    """Returns the values for which a part holds: `at most 1.4`, `within 25% of 1`, `53.1 to 56.9`;
+    "" without a margin. Returns "see the reason" if the part is refuted or open although its
+    interval lies within these, except for a user's bound."""
+    if row.margin is None:
+        return ""
+    low, high = row.margin
+    keeps_rule = low < row.low and row.high < high
+    if row.claim != BOUND and row.verdict in (REFUTED, INCONCLUSIVE) and keeps_rule:
+        return "see the reason"
+    if math.isinf(low):
+        return f"at most {format_number(high)}"
+    if math.isinf(high):
+        return f"at least {format_number(low)}"
+    middle = (low + high) / 2
+    if low > 0 and isinstance(row.predicted, float) and math.isclose(middle, row.predicted):
+        return f"within {100 * (high / middle - 1):.2g}% of {format_number(middle)}"
+    return f"{format_number(low)} to {format_number(high)}"
+
+
+def _describe_allowed_values(margin: Interval | None, place: str) -> str:
+    """Returns a clause such as `; the claim allows 2 to 3`; "" without a range of values. `place`
+    is the format of a number, such as `{:.3g}`."""
+    if margin is None or math.isclose(*margin, rel_tol=1e-6):
+        return ""
+    low, high = (place.format(end) for end in margin)
+    if math.isinf(margin.low):
+        return f"; the claim allows at most {high}"
+    return f"; the claim allows {low} {'or more' if math.isinf(margin.high) else f'to {high}'}"
+
+
+def word(row: Verdict) -> str:
+    """Returns the verdict in a word, such as "holds" or "open". A user's protocol gets "kept" or
+    "broken", or "differs" if only its constants or choice of targets differ from the lecture's."""
+    if row.own and row.p_refute <= ALPHA and not registry.standing([row]).deciding and row.runs:
+        return "differs"
+    words = {SUPPORTED: "kept", VERIFIED: "kept", REFUTED: "broken"} if row.own else {}
+    return (WORDS | words).get(row.verdict, row.verdict)
+
+
+def claim_status(rows: Sequence[Verdict]) -> str:
+    """Returns the summary of the verdicts on one claim: a key of `STANDINGS`."""
+    return registry.standing(rows).word if rows else claim_standing.WAS_NOT_RUN
+
+
+def count_judged_parts(rows: Sequence[Verdict]) -> tuple[int, int]:
+    """Returns how many parts of one claim were judged, of how many. Checks do not count."""
+    parts = {row.part for row in rows if not row.check and row.verdict != NOT_RUN}
+    return len(parts), max(len(parts), *(row.parts for row in rows))
+
+
+def describe_partly_judged(rows: Sequence[Verdict]) -> str:
+    """Returns the claims of which only some parts were judged: `C2 (2 of 3), C15 (2 of 10)`."""
+    reasons = {}
+    for claim in dict.fromkeys(row.claim for row in rows):
+        part, whole = count_judged_parts([row for row in rows if row.claim == claim])
+        if 0 < part < whole:
+            reasons[claim] = f"{claim} ({part} of {whole})"
+    return ", ".join(reasons.values())
+
+
+def undecided_claims(rows: Sequence[Verdict]) -> list[str]:
+    """Returns the claims that are still open."""
+    claims = {row.claim: [other for other in rows if other.claim == row.claim] for row in rows}
+    return [claim for claim, parts in claims.items() if claim_status(parts) == OPEN]
+
+
+def select_judgeable(rows: Sequence[Verdict]) -> list[Verdict]:
+    """Returns the verdicts that an experiment shows: its bounds, and the claims that its runs
+    judge."""
+    hidden = {
+        (each.id, each.own) for each in registry.standings(rows) if _is_too_sparse_to_show(each)
+    }
+    return [row for row in rows if (row.claim, row.own) not in hidden]
+
+
+def _is_too_sparse_to_show(standing: Standing) -> bool:
+    """Returns whether a claim should be hidden: it has too few runs or sizes, and its remaining
+    verdicts refute nothing and have nothing to report."""
+    parts = standing.claim.parts if standing.claim else {}
+    rows = [row for row in standing.rows if not row.check]
+    too_few = [
+        row for row in rows if row.blocked or claim_standing.lacks_sizes(standing.claim, row)
+    ]
+    is_described = any(row.shown for row in rows)
+    lacks_growth = any(row.part in parts and parts[row.part].needs_sizes for row in too_few)
+    return bool(too_few) and not any(
+        (row.part in standing.title_parts and not lacks_growth)
+        or row.verdict == REFUTED
+        or row.assumption
+        or is_described
+        or (row.part in parts and parts[row.part].summary)
+        for row in rows
+        if row not in too_few
+    )
+
+
+def summarize_claims(rows: Sequence[Verdict]) -> str:
+    """Returns one sentence on all claims: `12 claims hold; C2 and C5 were partly tested; C7 is
+    still open.` If there is only one claim, it also says what the runs showed against its title."""
+    standings = registry.standings(rows)
+    bounds = [row for row in rows if row.claim == BOUND]
+    clauses = [_summarize_bounds(bounds)] if bounds else []
+    for one, several in STANDINGS.items():
+        if names := [each.id for each in standings if each.word == one and not each.own]:
+            status = several if len(names) > 1 else claim_standing.LABELS.get(one, one)
+            clauses.append(f"{join_or_count(names)} {status}")
+    clauses += [claim_standing.describe_standing(each) for each in standings if each.own]
+    against = claim_standing.explain_standing(standings[0]) if len(standings) == 1 else []
+    return f"{'; '.join(clauses)}{': ' if against else ''}{'; '.join(against)}."
+
+
+def summarize_validation(rows: Sequence[Verdict]) -> str:
+    """Returns the answer of a validation: `Of 23 claims about gossip, 20 hold, none is refuted, and
+    3 were not run.` A few claims, or a user's protocols, are named as in `summarize_claims`."""
+    if {row.claim for row in rows} == {cases.ID} and (limits := summarize_limits(rows)):
+        return limits.headline
+    standings = registry.standings(rows)
+    if len(standings) <= MAX_NAMED or any(row.own or row.claim == BOUND for row in rows):
+        return summarize_claims(rows)
+    counted_as = {
+        claim_standing.HOLDS_IN_SIMULATION: claim_standing.HOLDS,
+        claim_standing.ONLY_IN_MODEL: claim_standing.JUDGED_IN_PART,
+    }
+    counts = Counter(counted_as.get(each.word, each.word) for each in standings)
+    always = [
+        claim_standing.HOLDS,
+        *([] if counts[claim_standing.HOLDS_IN_PART] else [claim_standing.IS_REFUTED]),
+    ]
+    *others, last = (
+        f"{counts[one]} {several if counts[one] > 1 else claim_standing.LABELS.get(one, one)}"
+        if counts[one]
+        else f"none {one}"
+        for one, several in STANDINGS.items()
+        if counts[one] or one in always
+    )
+    answer = f"Of {len(standings)} claims about gossip, {', '.join(others)}, and {last}."
+    if any(each.deciding for each in standings) and not select_emulated(rows):
+        return f"{answer} No hosts were emulated."
+    if count := claim_evidence.count_not_emulated(standings):
+        verb = "are" if count > 1 else "is"
+        answer += f" Of those that hold, {count} {verb} based on simulation or a model."
+    return answer
+
+
+def select_emulated(rows: Sequence[Verdict]) -> list[Verdict]:
+    """Returns the verdicts from runs on hosts."""
+    return [row for row in rows if row.evidence == "emulated" and row.verdict != NOT_RUN]
+
+
+def _summarize_bounds(bounds: Sequence[Verdict]) -> str:
+    """Says how many of the experiment's bounds hold: `2 of 3 bounds are kept, 1 is broken`."""
+    words = {REFUTED: "broken", INCONCLUSIVE: "still open"}
+    counts = {word: sum(row.verdict == each for row in bounds) for each, word in words.items()}
+    kept = len(bounds) - sum(counts.values())
+    if counts["still open"] == len(bounds):
+        return f"The {f'{len(bounds)} bounds are' if len(bounds) > 1 else 'bound is'} still open"
+    if len(bounds) == 1:
+        clauses = [f"The bound is {'kept' if kept else 'broken'}"]
+    else:
+        clauses = [f"{kept} of {len(bounds)} bounds {'is' if kept == 1 else 'are'} kept"]
+        clauses += [f"{n} {'is' if n == 1 else 'are'} {word}" for word, n in counts.items() if n]
+    if count_ends := {row.cost_until for row in bounds} - {""}:
+        cost_until = count_ends.pop() if len(count_ends) == 1 else cost_period.RUN_END
+        clauses.append(f"with a cost {cost_period.format_count_note(cost_until)}")
+    return ", ".join(clauses)
