@@ -120,7 +120,7 @@ def count_verdicts(
 
     def judge(bound: Bound, sample: np.ndarray) -> Finding:
         own = pd.Series(sample)
-        return means.judge_mean(blank, bound, cell, pool, own, 0 * own)[0]
+        return means.evaluate_values(blank, bound, cell, pool, own, 0 * own)[0]
 
     def decide(bound: Bound, sample: np.ndarray) -> str:
         for look in LOOKS:

@@ -162,9 +162,9 @@ FAULTS = {
     ),
     "the wrong runs break a bound": Fault(
         PUSH.replace("= 3", "= 8") + "expect.rounds_to_all = { most = 2 }",
-        "verdicts.bounds.thresholds._judge_runs",
-        "kept.trials - kept.successes",
-        "kept.trials",
+        "verdicts.bounds.run_limits.evaluate_runs",
+        "met.trials - met.successes",
+        "met.trials",
         "status: '8 of 8 runs broke it'",
     ),
     "a mean stands in the wrong row": Fault(

@@ -72,7 +72,7 @@ def judge_trial(tables: RunTables, point: Mapping[str, Any]) -> JudgedTrial:
     """Evaluates the numeric bounds of one trial. Its swept settings, `point`, are added to the
     conditions of each verdict unless these already include them."""
     verdicts, claims = [], read_bounds(tables.manifest)
-    for verdict in thresholds.judge(tables, summarize_cells(tables)) if claims else ():
+    for verdict in thresholds.evaluate(tables, summarize_cells(tables)) if claims else ():
         own = verdict.conditions
         known = {*own, *own["options"], *own["parameters"]}
         swept = {key: x for key, x in point.items() if key.rpartition(".")[2] not in known}

@@ -134,7 +134,7 @@ def _summarize_runs(tables: RunTables) -> list[Row]:
             row[name] = intervals.fit_interval(name, row, values, LEVEL)
         _add_omitted_delays(row, tables, valid_runs["run"])
         row["bounds"] = []
-        for entry in cell_evidence.list_laws(
+        for entry in cell_evidence.list_entries(
             tables, row["cell"], forwards_at_once=forwards_on_receipt(row)
         ):
             name = "delivery_ratio" if "delivery_ratio" in samples else "coverage"
@@ -289,7 +289,7 @@ def _add_receive_lag(row: dict[str, Any], tables: RunTables, valid_runs: pd.Data
 def _add_bound_verdicts(rows: Sequence[Row], tables: RunTables) -> None:
     """Adds the verdict on each of the user's numeric bounds to the `bounds` of its cell's row."""
     by_cell = {row["cell"]: row["bounds"] for row in rows}
-    for verdict in thresholds.judge(tables, rows):
+    for verdict in thresholds.evaluate(tables, rows):
         for detail in verdict.details:
             entry = {"bound": verdict.part} | {key: detail[key] for key in detail if key != "cell"}
             has_figure = math.isfinite(verdict.measured) and not verdict.blocked

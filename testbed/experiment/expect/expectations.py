@@ -10,7 +10,7 @@
     rounds_to_all = { grows = "O(log N)" }               # the mean, over the sizes
     traffic = { most = 0.7, baseline = "push" }          # the mean, against that of push
 
-`testbed.verdicts.bounds.thresholds` judges the runs by them.
+`testbed.verdicts.bounds.thresholds` tests them.
 """
 
 import math

@@ -99,7 +99,7 @@ def summarize_selection(tables: RunTables, cells: Collection[int]) -> list[Bound
     """Evaluates the bounds of a result, and summarizes them for the cells with these indices."""
     rows = summarize_cells(tables)
     verdicts = []
-    for verdict in thresholds.judge(tables, rows):
+    for verdict in thresholds.evaluate(tables, rows):
         if details := tuple(each for each in verdict.details if each["cell"] in cells):
             verdicts.append(replace(verdict, details=details))
     return [*summarize_bounds([row for row in rows if row["cell"] in cells], verdicts)]

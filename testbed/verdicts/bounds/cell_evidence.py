@@ -1,6 +1,7 @@
-"""Lists the laws and comparisons that a cell has a part in, with the doubts about its runs.
+"""Describes a cell's contribution to the claims that span several cells.
 
-These are the `laws` and `comparisons` of a summary row. `user_claims` judges them.
+These claims are growth rates and comparisons. The records become the fields `laws` (growth rates)
+and `comparisons` of the cell's row in the results table, where `user_claims` reads them.
 """
 
 from collections.abc import Iterator, Sequence
@@ -22,39 +23,39 @@ _INSTANT_HOPS = (
     "it forwards immediately, so it takes no time on links without delay; set access_delay_ms"
 )
 _DELAY_ROUNDS = 0.1
-"""The delay to suggest for a host's link. A much shorter one vanishes beside a wait for a round."""
+"""The delay to suggest for a host's link. A much shorter one is negligible within a round."""
 _STUCK_ROUNDS = 20
-"""A spread that has reached nobody for so many rounds, and for half of its run, is stuck."""
+"""A multicast is stuck if it reached no new host for this many rounds, and for half of its run."""
 
 
-def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterator[dict[str, Any]]:
-    """Yields a record for each claimed law or comparison in which the cell takes part, also as a
-    baseline. The record says why the cell's runs may be unfit to judge, and what would help.
+def list_entries(
+    tables: RunTables, cell: int, *, forwards_at_once: bool
+) -> Iterator[dict[str, Any]]:
+    """Yields a record for each growth rate or comparison that involves the cell, even as a
+    baseline. The record says why the cell's figure may be unreliable, and what would help.
     `forwards_at_once` means that the protocol forwards without waiting for a round."""
-    conditions, extra = (
-        cell_conditions.read_conditions(tables)[cell],
-        cell_obstacles.get_extra_protocol(tables),
-    )
+    conditions = cell_conditions.read_conditions(tables)[cell]
+    baseline = cell_obstacles.get_extra_protocol(tables)
     protocol, kind = conditions.protocol, conditions.run.kind
-    laws = [
+    bounds = [
         bound
         for bound in read_bounds(tables.manifest)
         if not has_numeric_limit(bound)
-        if cell_choice.is_about(bound, conditions, extra)
+        if cell_choice.is_about(bound, conditions, baseline)
         or cell_choice.is_baseline(bound, conditions)
     ]
-    if not laws:
+    if not bounds:
         return
     runs = metrics.per_run(tables)
     runs = arm_rows(runs[runs["cell"] == cell], tables, 0)
     timer_rounds = reliability.count_timer_rounds(conditions, runs)
     round_s = float(runs["round_s"].max())
-    for bound in laws:
+    for bound in bounds:
         is_known = bound.metric in metrics.names()
         metric_kind = traits(bound.metric).kind if is_known else ""
         is_rate = claim_scope.is_rate(bound.metric)
         if obstacle := cell_obstacles.find_obstacle(bound, tables, cell):
-            flaws = [replace(obstacle, remedy=None)]
+            flaws = [replace(obstacle, remedy=None)]  # its remedy is stored below, unchanged
         else:
             flaws = [*reliability.find_flaws(bound, Arm(protocol, {}, runs), tables)]
         entry: dict[str, Any] = {
@@ -82,31 +83,36 @@ def list_laws(tables: RunTables, cell: int, *, forwards_at_once: bool) -> Iterat
 
 
 def _serialize_flaws(flaws: Sequence[Flaw]) -> dict[str, Any]:
-    """Returns the flaws as plain values. `remedies` are numeric settings, of which the largest
-    values serve all cells. Any other remedy is the `change`."""
-    changes = [flaw.remedy for flaw in flaws if flaw.remedy]
-    others = [c for c in changes if c.claim or any(isinstance(x, str) for x in c.settings.values())]
+    """Returns the flaws as plain values. `blocks` rule out any verdict, and `doubts` rule out only
+    support. `remedies` has the suggested numeric settings, which can be combined across cells by
+    taking the largest values. The first remedy of any other kind is the `change`."""
+    numeric_settings: dict[str, Any] = {}
+    other_change = None
+    for change in filter(None, (flaw.remedy for flaw in flaws)):
+        if change.claim or any(isinstance(value, str) for value in change.settings.values()):
+            other_change = other_change or change
+        else:
+            numeric_settings.update(change.settings)
     return {
         "blocks": [flaw.reason for flaw in flaws if flaw.bias is Bias.UNKNOWN],
-        "change": remedies.serialize_change(next(iter(others), None)),
+        "change": remedies.serialize_change(other_change),
         "doubts": [flaw.reason for flaw in flaws if flaw.bias is not Bias.UNKNOWN],
-        "remedies": {key: x for c in changes if c not in others for key, x in c.settings.items()},
+        "remedies": numeric_settings,
     }
 
 
 def _is_stuck(tables: RunTables, runs: pd.DataFrame, timer_rounds: float) -> bool:
     """Whether some runs lasted to the horizon, and all these runs had their last delivery long
     before it. `timer_rounds` is the period of the protocol's slowest timer."""
-    ended = outcomes.tabulate_outcomes(tables).loc[
-        runs["run"][~runs["voided"].astype(bool)], "ended"
-    ]
-    watched = outcomes.count_watched_rounds(tables)[ended.index[ended == outcomes.HORIZON]]
-    idle = watched - metrics.per_run(tables).set_index("run")["t_last"][watched.index]
-    least = max(_STUCK_ROUNDS, 2 * timer_rounds)
-    return len(idle) > 0 and bool(((idle >= least) & (idle >= watched / 2)).all())
+    valid_runs = runs["run"][~runs["voided"].astype(bool)]
+    ended = outcomes.tabulate_outcomes(tables).loc[valid_runs, "ended"]
+    observed = outcomes.count_watched_rounds(tables)[ended.index[ended == outcomes.HORIZON]]
+    idle = observed - metrics.per_run(tables).set_index("run")["t_last"][observed.index]
+    min_idle_rounds = max(_STUCK_ROUNDS, 2 * timer_rounds)
+    return len(idle) > 0 and bool(((idle >= min_idle_rounds) & (idle >= observed / 2)).all())
 
 
 def _has_instant_hops(cell: cell_conditions.Conditions) -> bool:
     """Whether a hop can have no delay, check time or queue. Even a chain of all hosts then takes no
-    time, or only that of the machine's processors."""
+    time, apart from CPU time."""
     return not (cell.delay_ms[0] or cell.run.check_ms or cell.has_queues)

@@ -25,15 +25,15 @@ from testbed.verdicts.bounds.remedies import (
     find_total_for_rate,
 )
 
-_OF_STREAMS = {
+_STREAM_METRICS = {
     "rounds_to_all": "t_last",
     "seconds_to_all": "seconds_to_last",
 }
-"""For a metric of one multicast, the closest one of a stream."""
+"""For a metric of a single multicast, the closest equivalent for a stream."""
 
 
 def _explain_missing_rate(bound: Bound, cell: Conditions, batches: pd.DataFrame) -> Flaw | None:
-    """Returns why runs that ended within a round have no load for each round or second."""
+    """Returns why runs that ended within a round have no load per round or second."""
     is_rate = traits(bound.metric).kind == "rate" and cell.run.kind == "dissemination"
     total = find_total_for_rate(bound.metric)
     has_values = batches.reindex(columns=[bound.metric, total]).notna().any()
@@ -47,22 +47,26 @@ def _explain_missing_rate(bound: Bound, cell: Conditions, batches: pd.DataFrame)
 def get_extra_protocol(tables: RunTables) -> str:
     """Returns the baseline protocol that ran for comparison with a user's program; "" if there is
     none, or if only one protocol ran."""
-    extra: str = tables.manifest.get("experiment", {}).get("baseline", "")
-    return extra if tables.runs["protocol"].nunique() > 1 else ""
+    baseline: str = tables.manifest.get("experiment", {}).get("baseline", "")
+    return baseline if tables.runs["protocol"].nunique() > 1 else ""
 
 
 def find_obstacle(bound: Bound, tables: RunTables, index: int) -> Flaw | None:
     """Returns why cell `index` cannot decide a claim, however its runs went; None if it can."""
     cell = cell_conditions.read_conditions(tables)[index]
-    extra = tables.manifest.get("experiment", {}).get("baseline", "")
-    is_wanted = cell_choice.is_about(bound, cell, extra) or cell_choice.is_baseline(bound, cell)
-    if not is_wanted:
-        return Flaw(f"only the baseline {extra} ran; use `testbed run` to test your program")
+    baseline = tables.manifest.get("experiment", {}).get("baseline", "")
+    is_involved = cell_choice.is_about(bound, cell, baseline) or cell_choice.is_baseline(
+        bound, cell
+    )
+    if not is_involved:
+        return Flaw(f"only the baseline {baseline} ran; use `testbed run` to test your program")
     try:
         cell_choice.apply_formula(bound, cell)
     except FormulaError as error:
         return Flaw(str(error))
-    obstacle = find_missing_metric(bound, cell) or _read_later_obstacle(bound, tables, index)
+    obstacle = find_missing_metric(bound, cell) or _read_obstacle_of_stored_runs(
+        bound, tables, index
+    )
     if obstacle or bound.metric not in metrics.names():
         return obstacle
     obstacle = _check_round_length(bound.metric, cell)
@@ -73,7 +77,7 @@ def find_obstacle(bound: Bound, tables: RunTables, index: int) -> Flaw | None:
 
 
 def _check_round_length(metric: str, cell: Conditions) -> Flaw | None:
-    """Returns an obstacle if a metric depends on a round length that the machine has chosen. That
+    """Returns a flaw if a metric depends on a round length that was adapted to the machine. That
     happens if the claim was added after the first runs."""
     round_s = cell.run.planned_round_s
     if cell.run.round_s or {*cell.rounds_s} <= {round_s}:
@@ -86,8 +90,9 @@ def _check_round_length(metric: str, cell: Conditions) -> Flaw | None:
     return Flaw(reason, remedy=Change("Fix the round length", {"round_s": round_s}))
 
 
-def _read_later_obstacle(bound: Bound, tables: RunTables, index: int) -> Flaw | None:
-    """Returns the obstacle that `stored/later_claims.py` found for a claim on stored runs."""
+def _read_obstacle_of_stored_runs(bound: Bound, tables: RunTables, index: int) -> Flaw | None:
+    """Returns the flaw that was noted when a stored result was loaded, such as that the result is
+    unfinished; None if there is none."""
     obstacle: Flaw | None = tables.manifest.get("obstacles", {}).get(index, {}).get(bound.metric)
     return obstacle
 
@@ -98,14 +103,16 @@ def find_missing_metric(bound: Bound, cell: Conditions) -> Flaw | None:
         return None
     metric, kind = metrics.load(bound.metric), cell.run.kind
     needs, reason = metric.NEEDS, f"these runs have no {bound.metric}"
-    of_spread = traits(bound.metric).is_infinite_if_missed or bound.metric in CORE_TOTALS.values()
+    needs_spread = (
+        traits(bound.metric).is_infinite_if_missed or bound.metric in CORE_TOTALS.values()
+    )
     if cell.is_program and metric.TRACED:
         return Flaw(
             f"{reason}, because a program's sends are not traced; use core_packets_per_multicast, "
             "which the routers count"
         )
-    if kind == "saturated" and (of_spread or needs is streams.has_streams):
-        settings = {} if of_spread else {"kind": "stream"}
+    if kind == "saturated" and (needs_spread or needs is streams.has_streams):
+        settings = {} if needs_spread else {"kind": "stream"}
         change = Change("Measure the spread", settings, "latency", format_expect_argument(bound))
         return Flaw(f"{reason}, because they measure only the load", remedy=change)
     if kind == "saturated" and bound.metric == "core_crossings_per_round":
@@ -126,7 +133,7 @@ def find_missing_metric(bound: Bound, cell: Conditions) -> Flaw | None:
             remedy=change if bound.most is None and not bound.of_mean else None,
         )
     if kind == "stream" and needs is spread.has_single_multicast:
-        twin = _OF_STREAMS.get(bound.metric)
-        of_stream = change_metric("Test the stream", bound, twin) if twin else None
-        return Flaw(f"{reason}, because they are streams", remedy=of_stream)
+        equivalent = _STREAM_METRICS.get(bound.metric)
+        remedy = change_metric("Test the stream", bound, equivalent) if equivalent else None
+        return Flaw(f"{reason}, because they are streams", remedy=remedy)
     return None

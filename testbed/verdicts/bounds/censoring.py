@@ -1,9 +1,9 @@
-"""Which runs ended too early to keep a bound or to break it.
+"""Finds the runs that ended too early to tell whether they meet a limit (censored runs).
 
-A share such as `residue` is judged as it is at the horizon, which is the user's deadline. So is the
-cost of a stream whose protocol never stops. A time, and any other cost, could still have grown. A
-run that ended before a fault does not show that a bound is kept under that fault. A verdict on a
-metric that is measured up to the horizon names it.
+The horizon is the time limit of a run. A fraction such as `residue` is tested as it stands at the
+horizon, which is the user's deadline. So is the cost of a stream whose protocol never stops. Their
+verdicts name the horizon. A time, or any other cost, could still have grown in a longer run. A run
+that ended before a fault does not show that the limit is met under that fault.
 """
 
 import math
@@ -21,16 +21,18 @@ from testbed.experiment.expect.bound import Bound
 from testbed.experiment.plan import void_reasons
 from testbed.records.tables import RunTables
 
-_REPORTS = {
+_REPORT_KINDS = {
     "seconds_to_conviction": FAILED,
     "seconds_to_first_notice": FAILED,
     "seconds_to_goodbye": LEFT,
     "seconds_to_return": JOINED,
 }
-_NOTICES = ("noticed", "seconds_to_last_notice")
+"""For a failure detector's time, the kind of membership report that ends it."""
+_TO_LAST_NOTICE = ("noticed", "seconds_to_last_notice")
+"""Metrics that can grow until every host has noticed a failure."""
 SENDS_TO_ALL = "sends_to_last_infection"
 EARLY_SENDS = "most_early_sends"
-"""It covers only the first rounds by definition, so a later load cannot change it."""
+"""This metric covers only the first rounds by definition, so a later load cannot change it."""
 STARTS = {"rounds_second_half": "rounds_to_half"}
 """For a time that does not start with the multicast, the metric that says when it starts."""
 _TO_LAST_DELIVERY = (
@@ -38,7 +40,7 @@ _TO_LAST_DELIVERY = (
     *("traffic_to_last", "busiest_node", "last_hop", "most_hops", "longest_silence"),
 )
 """Metrics that can grow until the last host is reached."""
-_FURTHER_TOTALS = ("status_per_message", "source_status_per_message")
+_OTHER_TOTALS = ("status_per_message", "source_status_per_message")
 """Counts that can grow as long as hosts send, besides the metrics that are declared as costs."""
 
 
@@ -66,39 +68,42 @@ def mark_unfinished_runs(bound: Bound, rows: pd.DataFrame, tables: RunTables) ->
     elif bound.metric == "seconds_to_first_notice":
         missing = rows["noticed"] == 0
     elif bound.metric == "seconds_to_last_notice":
-        timed = [
-            i for i, cell in cell_conditions.read_conditions(tables).items() if cell.run.duration_s
-        ]
-        fixed = rows["run"].map(outcomes.tabulate_outcomes(tables)["ended"]) == outcomes.FIXED
-        missing = (rows["noticed"] < 1) & (fixed | rows["cell"].isin(timed))
+        cells = cell_conditions.read_conditions(tables)
+        with_duration = [index for index, cell in cells.items() if cell.run.duration_s]
+        has_fixed_length = (
+            rows["run"].map(outcomes.tabulate_outcomes(tables)["ended"]) == outcomes.FIXED
+        )
+        missing = (rows["noticed"] < 1) & (has_fixed_length | rows["cell"].isin(with_duration))
     else:
         return rows
     return rows.assign(**{bound.metric: rows[bound.metric].mask(missing, math.inf)})
 
 
 def flag_undecided_runs(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[bool]:
-    """Returns for each row of `metrics.per_run` whether the run ended too early to tell if it keeps
+    """Returns for each row of `metrics.per_run` whether the run ended too early to tell if it meets
     the bound."""
-    least = find_lower_limits(bound, rows, tables)
-    spared = (rows["faults_unplayed"] > 0) & rows[bound.metric].map(bound.keeps)
-    return spared | (least < (bound.least or 0) if bound.most is None else least <= bound.most)
+    lower_limits = find_lower_limits(bound, rows, tables)
+    met_before_fault = (rows["faults_unplayed"] > 0) & rows[bound.metric].map(bound.keeps)
+    if bound.most is None:
+        return met_before_fault | (lower_limits < (bound.least or 0))
+    return met_before_fault | (lower_limits <= bound.most)
 
 
 def find_lower_limits(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd.Series[float]:
     """Returns a lower limit for each value of the bound's metric that could still have grown; NaN
     for the final values."""
     values, run = rows[bound.metric], rows["run"]
-    if bound.metric in _REPORTS:
-        waited_s = run.map(membership.compute_seconds_waited(tables, _REPORTS[bound.metric]))
+    if bound.metric in _REPORT_KINDS:
+        waited_s = run.map(membership.compute_seconds_waited(tables, _REPORT_KINDS[bound.metric]))
         return waited_s.where(values == math.inf)
-    if bound.metric in _NOTICES:
+    if bound.metric in _TO_LAST_NOTICE:
         waited_s = run.map(membership.compute_seconds_waited(tables, FAILED))
         waiting = waited_s.notna() & (rows["noticed"] < 1)
         early = values.where(waiting & run.map(outcomes.ended_before_horizon(tables)))
         return early.mask(values == math.inf, waited_s)
-    watched = _count_watched_time(bound.metric, rows, tables)
+    observed = _count_observed_time(bound.metric, rows, tables)
     if bound.metric == SENDS_TO_ALL:
-        watched = rows["traffic_to_last"] * run.map(played_faults.count_started_hosts(tables))
+        observed = rows["traffic_to_last"] * run.map(played_faults.count_started_hosts(tables))
     grows = (rows["censored"] > 0) & (bound.metric in _TO_LAST_DELIVERY)
     grows |= cost_period.is_cut_short(rows) & _is_total(bound.metric)
     if bound.metric == EARLY_SENDS:
@@ -106,7 +111,7 @@ def find_lower_limits(bound: Bound, rows: pd.DataFrame, tables: RunTables) -> pd
         is_stopped = cost_period.is_cut_short(rows) | (rows["censored"] > 0)
         grows = is_stopped & (run.map(outcomes.tabulate_outcomes(tables)["rounds"]) < early_rounds)
     unfinished = (values == math.inf) & (rows["died_out"] == 0)
-    longer = watched + 1e-6  # more than 9 rounds are not "at most 9"
+    longer = observed + 1e-6  # a run that is unfinished after 9 rounds violates "at most 9"
     return values.where(grows).mask(unfinished, count_from_start(bound.metric, longer, rows))
 
 
@@ -125,32 +130,38 @@ def find_overestimates(metric: str, rows: pd.DataFrame, tables: RunTables) -> pd
     the counted ones."""
     if not (traits(metric).mean_over == "deliveries" or traits(metric).is_infinite_if_missed):
         return pd.Series(0.0, rows.index)
-    excess = rows[metric] - _count_watched_time(metric, rows, tables)
+    excess = rows[metric] - _count_observed_time(metric, rows, tables)
     is_stopped_stream = (rows["kind"] == "stream") & (rows["censored"] > 0)
     return excess.where(is_stopped_stream & (excess > 0) & (excess < math.inf), 0.0)
 
 
-def _count_watched_time(metric: str, rows: pd.DataFrame, tables: RunTables) -> pd.Series[float]:
+def _count_observed_time(metric: str, rows: pd.DataFrame, tables: RunTables) -> pd.Series[float]:
     """Returns how long each run went on after its last multicast, in the unit of a time."""
     rounds = rows["run"].map(outcomes.count_watched_rounds(tables))
     return rounds * rows["round_s"] if metrics.load(metric).UNIT == "seconds" else rounds
 
 
 def _is_total(metric: str) -> bool:
-    return display(metric).cost or metric in _FURTHER_TOTALS
+    return display(metric).cost or metric in _OTHER_TOTALS
 
 
 def find_time_limits(metric: str, rows: pd.DataFrame, tables: RunTables) -> list[int]:
     """Returns the shortest and the longest horizon, in rounds, that ended one of the runs. It is
-    empty if there is none, or if `find_lower_limits` keeps it from deciding a verdict."""
-    is_bounded = metric in (*_TO_LAST_DELIVERY, *_REPORTS, *_NOTICES, SENDS_TO_ALL, EARLY_SENDS)
-    if is_bounded or traits(metric).is_infinite_if_missed:
+    empty if there is none, or if `find_lower_limits` already allows for the horizon."""
+    has_lower_limit = metric in (
+        *_TO_LAST_DELIVERY,
+        *_REPORT_KINDS,
+        *_TO_LAST_NOTICE,
+        SENDS_TO_ALL,
+        EARLY_SENDS,
+    )
+    if has_lower_limit or traits(metric).is_infinite_if_missed:
         return []
     run = rows["run"]
     is_stopped = ~run.map(outcomes.ended_before_horizon(tables)) & ~cost_period.is_total(rows)
     is_stopped &= run.map(outcomes.tabulate_outcomes(tables)["ended"]) != outcomes.FIXED
     if _is_total(metric):
         is_stopped &= ~cost_period.is_cut_short(rows)
-    # On hosts, a run is stopped some milliseconds after its horizon.
+    # An emulated run is stopped some milliseconds after its horizon.
     rounds = run[is_stopped].map(outcomes.count_watched_rounds(tables)).dropna() + 1e-6
     return [int(rounds.min()), int(rounds.max())] if len(rounds) else []

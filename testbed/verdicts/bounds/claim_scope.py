@@ -1,4 +1,4 @@
-"""The terms on which a cell's runs answer a user's claim. The verdict's words repeat them."""
+"""Records how a cell measured a claimed metric, so that the verdict can state its scope."""
 
 from typing import Any
 
@@ -21,14 +21,14 @@ FROM_SENDERS = ("core_crossings_per_round", "core_peak_mbit_per_second")
 """Metrics that are named after the core, but come from the senders' traces."""
 _STARTED_ONLY = "as a mean over the hosts that ran"
 _LIVE_ONLY = "among the live hosts"
-_OF_LIVE_HOSTS = ("residue", "coverage", "reached_all", "delivery_ratio")
+_LIVE_HOST_METRICS = ("residue", "coverage", "reached_all", "delivery_ratio")
 _REACHED_ONLY = "among the hosts that were reached"
-_OF_REACHED_HOSTS = (*outcomes.ARRIVAL_TIMES, "traffic_to_last")
-_OF_CONNECTED_HOSTS = (
-    *(*_OF_LIVE_HOSTS, *_OF_REACHED_HOSTS, "sends_to_last_infection"),
+_REACHED_HOST_METRICS = (*outcomes.ARRIVAL_TIMES, "traffic_to_last")
+_CONNECTED_HOST_METRICS = (
+    *(*_LIVE_HOST_METRICS, *_REACHED_HOST_METRICS, "sends_to_last_infection"),
     *("hosts_missed", "died_out", "atomicity", "final_delivery_ratio", "maelstrom_valid"),
 )
-"""These metrics ignore a host without a path from the source, as the times to reach hosts do."""
+"""Like the times to reach hosts, these metrics ignore a host that has no path from the source."""
 
 
 def describe_scope(bound: Bound, tables: RunTables, index: int) -> dict[str, Any]:
@@ -44,26 +44,24 @@ def describe_scope(bound: Bound, tables: RunTables, index: int) -> dict[str, Any
     }
     if runs.empty or bound.metric not in metrics.names() or find_missing_metric(bound, cell):
         return scope
-    is_of_connected = (
-        traits(bound.metric).is_infinite_if_missed or bound.metric in _OF_CONNECTED_HOSTS
+    ignores_partitioned_hosts = (
+        traits(bound.metric).is_infinite_if_missed or bound.metric in _CONNECTED_HOST_METRICS
     )
-    if is_of_connected and (cut_off := runs["hosts_cut_off"]).any():
+    if ignores_partitioned_hosts and (cut_off := runs["hosts_cut_off"]).any():
         scope["partitioned_hosts"] = [int(cut_off.min()), int(cut_off.max())]
     if limits := censoring.find_time_limits(bound.metric, runs, tables):
         scope["time_limit_rounds"] = limits
     if period := _describe_load_period(bound.metric, tables, runs, cell):
         scope["load_period"] = period
-    return scope | {
-        "window": _describe_window(bound.metric, tables, runs, cell),
-        "counted_hosts": _describe_hosts(bound, runs),
-        "round_s": max(cell.rounds_s)
-        if _depends_on_round_length(bound.metric, runs, cell)
-        else None,
-    }
+    scope["window"] = _describe_window(bound.metric, tables, runs, cell)
+    scope["counted_hosts"] = _describe_hosts(bound, runs)
+    if _depends_on_round_length(bound.metric, runs, cell):
+        scope["round_s"] = max(cell.rounds_s)
+    return scope
 
 
 def is_rate(metric: str) -> bool:
-    """Whether a metric is a load for each round or second."""
+    """Whether a metric is a load per round or second."""
     return traits(metric).kind in ("rate", "peak") or metric in FROM_SENDERS
 
 
@@ -82,7 +80,7 @@ def _describe_window(metric: str, tables: RunTables, runs: pd.DataFrame, cell: C
 def _describe_load_period(
     metric: str, tables: RunTables, runs: pd.DataFrame, cell: Conditions
 ) -> str:
-    """Returns the period that a table names for the same load; "" if there is none."""
+    """Returns the period over which a load was averaged, in the results table's words, or ""."""
     if not cost_period.NETWORK_LOAD.fullmatch(metric) or cell.run.kind == "stream":
         return ""
     if metric == "core_crossings_per_round":
@@ -99,13 +97,15 @@ def _describe_load_period(
 
 def _describe_hosts(bound: Bound, runs: pd.DataFrame) -> str:
     metric = bound.metric
-    if has_numeric_limit(bound) and metric in _OF_REACHED_HOSTS and runs["hosts_missed"].any():
+    if has_numeric_limit(bound) and metric in _REACHED_HOST_METRICS and runs["hosts_missed"].any():
         return _REACHED_ONLY
     if not runs.reindex(columns=["hosts_dead", "hosts_cut_off"]).sum().any():
         return ""
     if traits(metric).kind == "cost" and " per node" in metrics.load(metric).UNIT:
         return _STARTED_ONLY
-    return _LIVE_ONLY if traits(metric).is_infinite_if_missed or metric in _OF_LIVE_HOSTS else ""
+    return (
+        _LIVE_ONLY if traits(metric).is_infinite_if_missed or metric in _LIVE_HOST_METRICS else ""
+    )
 
 
 def _depends_on_round_length(metric: str, runs: pd.DataFrame, cell: Conditions) -> bool:

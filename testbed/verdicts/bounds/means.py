@@ -1,28 +1,37 @@
-"""Tests a limit on a mean with `stats/betting.py`, and says how many runs an open claim needs.
+"""Tests a limit on a mean, such as `mean rounds_to_all <= 6`, with the test in `stats/betting.py`.
 
-The test allows for rare runs that the sample lacks, up to a cap. Without a cap, no number of runs
-could confirm an upper limit. Loads have Student's test instead, see `is_load`.
+The test allows for rare runs that the sample lacks, with values up to a cap. Without a cap, no
+number of runs could confirm an upper limit. Loads have Student's t-test instead; see `is_load`.
 """
 
 import math
+from collections.abc import Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
 import numpy as np
 import pandas as pd
 
-from testbed.analysis import metrics
-from testbed.analysis.metrics.registry import traits
+from testbed.analysis import metrics, omitted_delay
+from testbed.analysis.metrics.registry import display, traits
 from testbed.analysis.queries import fault_draws, outcomes
 from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.load import between_groups, cost_period
 from testbed.analysis.stats import betting
-from testbed.analysis.stats.estimates import Floats, Interval
+from testbed.analysis.stats.estimates import Estimate, Floats, Interval
 from testbed.experiment.expect.bound import Bound, format_expect_argument, list_limits
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.records.tables import RunTables
-from testbed.verdicts import more_runs_advice
-from testbed.verdicts.bounds import claim_scope, reliability
-from testbed.verdicts.bounds.remedies import Change
+from testbed.verdicts.bounds import (
+    advice,
+    censoring,
+    claim_scope,
+    reliability,
+    run_limits,
+    timing_errors,
+)
+from testbed.verdicts.bounds.flaws import IGNORED_RATES, Bias, Flaw
+from testbed.verdicts.bounds.remedies import Change, change_metric
 from testbed.verdicts.selection import Arm
 from testbed.verdicts.verdict import ALPHA, Finding
 
@@ -31,20 +40,16 @@ _MIN_CAP_ROUNDS = 40
 _CAP_FACTOR = 20
 """Without a time limit or a range, a rare run is assumed to be at most this many times the limit.
 The needed runs grow in proportion to it."""
-_RESERVE = 1.25
-"""The estimated runs would decide only every second time."""
-_MAX_ADVISED_RUNS = 100_000
-"""No command is printed for more runs."""
 _MAX_RUNS = 10**9
 """A mean that needs more runs counts as equal to its limit."""
 
 
-class _Shown(NamedTuple):
-    """The evidence for a statement about the mean."""
+class _TestResult(NamedTuple):
+    """The p-value of a statement about the mean."""
 
     p: float
-    samples: float = math.inf
-    """The estimated number of samples that would show it."""
+    needed_samples: float = math.inf
+    """The estimated number of samples that would confirm the statement."""
 
 
 def is_load(metric: str, cell: Conditions) -> bool:
@@ -64,7 +69,103 @@ def needs_fixed_sample(bound: Bound, cell: Conditions) -> bool:
     return not (bound.grows or bound.metric in PERCENTILES) and is_load(bound.metric, cell)
 
 
-def collect_values(metric: str, cell: Arm, tables: RunTables) -> pd.Series[float]:
+def evaluate_mean(bound: Bound, cell: Arm, tables: RunTables) -> tuple[Finding, Change | None]:
+    """Returns the result of the test, and a change to the experiment that would decide it, or
+    None."""
+    finding = start_finding(bound, cell, tables)
+    values = _collect_values(bound.metric, cell, tables)
+    if values.empty:
+        return explain_missing_mean(finding, bound, tables)
+    finding, mean = replace(finding, blocks=()), float(values.mean())
+    if math.isinf(mean):  # `check_unfinished_values` gives the reason
+        return finding, None
+    lateness = lateness_by_row = pd.Series(0.0, values.index)
+    if bound.metric in cell.rows:
+        lateness_by_row = timing_errors.find_lateness(bound.metric, cell.healthy, tables)
+        lateness = lateness_by_row.set_axis(cell.healthy["run"])[values.index]
+    measured = Estimate(mean, math.nan)
+    finding = replace(finding, measured=measured, refutation=f"the mean was {mean:.4g}")
+    omitted = omitted_delay.find_omitted_delays(tables, bound.metric, values.index.to_series())
+    tested, change = evaluate_values(
+        finding, bound, cell, tables, values + omitted, lateness + omitted
+    )
+    if tested.p_refute <= ALPHA:
+        return tested, None
+    if flaw := reliability.check_receivers(cell):
+        return replace(finding, blocks=(flaw.reason,)), None
+    if tested.p_support > ALPHA and bound.keeps(mean) != bound.keeps(mean - lateness.mean()):
+        late_runs = lateness_by_row[lateness_by_row > 0]
+        reason = timing_errors.explain_lateness(bound, late_runs, cell.healthy, tables)
+        return replace(finding, blocks=(reason,)), None
+    if tested.p_support > ALPHA and bound.keeps(mean) != bound.keeps(mean + omitted.mean()):
+        return replace(finding, blocks=(IGNORED_RATES.reason,)), IGNORED_RATES.remedy
+    return tested, change
+
+
+def start_finding(bound: Bound, cell: Arm, tables: RunTables) -> Finding:
+    """Returns the finding on a mean before its test. It has the same conditions and notes as a
+    finding on single runs."""
+    allowed = get_allowed_range(bound)
+    on_single_runs, _ = run_limits.evaluate_runs(bound, cell, tables)
+    return replace(
+        on_single_runs,
+        statement=f"{replace(bound, mean=False)}, on average",
+        predicted=allowed.low if bound.most is None else allowed.high,
+        unit=metrics.load(bound.metric).UNIT if bound.mean else display(bound.metric).axis_unit,
+        margin=allowed,
+        measured=None,
+        p_support=1.0,
+        p_refute=1.0,
+        doubts=(),
+        details=(),
+    )
+
+
+def get_allowed_range(bound: Bound) -> Interval:
+    """Returns the bound's lower and upper limit; a missing one is infinite."""
+    low = -math.inf if bound.least is None else bound.least
+    return Interval(low, math.inf if bound.most is None else bound.most)
+
+
+def explain_missing_mean(
+    finding: Finding, bound: Bound, tables: RunTables
+) -> tuple[Finding, Change | None]:
+    """Returns the finding on a metric that no run has, and a claim to test instead, or None."""
+    has_core = len(tables.batches) and not between_groups.lacks_core(tables)
+    if has_core and bound.metric.startswith("between_groups"):
+        reason = (
+            "the network has a core; set a bound on core_packets_per_round or core_mbit_per_second"
+        )
+        core_metric = bound.metric.replace("between_groups", "core")
+        change = change_metric("Test the core load", bound, core_metric)
+        return replace(finding, blocks=(reason,)), change
+    reason = f"these runs have no mean of {bound.metric}"
+    return replace(finding, blocks=finding.blocks or (reason,)), None
+
+
+def check_unfinished_values(bound: Bound, cell: Arm, tables: RunTables) -> Iterator[Flaw]:
+    """Yields the flaws of a mean that includes infinite values, or runs that ended too early."""
+    rows = censoring.mark_unfinished_runs(bound, cell.healthy, tables)
+    is_short, bias = cost_period.is_cut_short(rows) & display(bound.metric).cost, Bias.TOO_LOW
+    if bound.metric in rows and len(rows):
+        is_short = censoring.find_lower_limits(bound, rows, tables).notna()
+        is_infinite = rows[bound.metric] == math.inf
+        if count := (is_infinite & ~is_short).sum():
+            median = format_expect_argument(replace(bound, mean=False, share=0.5))
+            action = "Test a weaker claim, on the median"
+            reason = f"in {count} of {len(rows)} runs the value is infinite, so there is no mean"
+            yield Flaw(reason, remedy=Change(action, {}, claim=median, replaces=str(bound)))
+        if is_infinite.any():
+            bias = Bias.UNKNOWN
+        yield from reliability.check_unfinished_runs(bound.metric, rows)
+    if count := is_short.sum():
+        flaw = advice.explain_early_end(bound, rows[is_short], count, len(rows), tables)
+        yield replace(flaw, bias=bias)
+    if rows["faults_unplayed"].any():
+        yield Flaw(reliability.BEFORE_FAULT, Bias.UNREPRESENTATIVE)
+
+
+def _collect_values(metric: str, cell: Arm, tables: RunTables) -> pd.Series[float]:
     """Returns the metric's value in each valid run or batch that has one. The index is the number
     of the run, or of the batch's first run."""
     if metrics.load(metric).OF == "batch":
@@ -79,34 +180,35 @@ def _find_extremes(bound: Bound, cell: Arm, values: Floats) -> Interval:
     second is the cap."""
     conditions = cell.cells[0]
     floor, ceiling = traits(bound.metric).find_range(conditions.nodes, values)
-    size = max((abs(x) for _, x in list_limits(bound) if math.isfinite(x)), default=0.0)
-    assumed = max(_CAP_FACTOR * size, 1.0)
+    largest_limit = max((abs(x) for _, x in list_limits(bound) if math.isfinite(x)), default=0.0)
+    default_cap = max(_CAP_FACTOR * largest_limit, 1.0)
     if traits(bound.metric).kind == "time":
         run, round_s = conditions.run, float(cell.rows["round_s"].max())
         limit_s = run.duration_s or run.sending_s() + run.horizon_rounds * round_s
         unit_s = 1.0 if metrics.load(bound.metric).UNIT.startswith("seconds") else round_s
-        assumed = max(limit_s / unit_s, _MIN_CAP_ROUNDS * round_s / unit_s, 2 * size)
-        ceiling = min(ceiling, assumed)
+        default_cap = max(limit_s / unit_s, _MIN_CAP_ROUNDS * round_s / unit_s, 2 * largest_limit)
+        ceiling = min(ceiling, default_cap)
     return Interval(
-        floor if math.isfinite(floor) else -assumed, ceiling if math.isfinite(ceiling) else assumed
+        floor if math.isfinite(floor) else -default_cap,
+        ceiling if math.isfinite(ceiling) else default_cap,
     )
 
 
-def judge_mean(
+def evaluate_values(
     finding: Finding,
     bound: Bound,
     cell: Arm,
     tables: RunTables,
     values: pd.Series[float],
-    late: pd.Series[float],
+    lateness: pd.Series[float],
     extremes: Interval | None = None,
 ) -> tuple[Finding, Change | None]:
     """Adds the test's result to a finding, and returns the change that would decide it if it is
-    open. `values` are finite, and the true ones may be lower by up to `late`.
+    open. `values` are finite, and the true ones may be lower by up to `lateness`.
     `extremes` is their range, if they are not values of the bound's metric."""
     draws = np.array(fault_draws.label_runs(tables, values.index))
     highest: Floats = np.asarray(values.groupby(draws).mean(), float)
-    lowest: Floats = np.asarray((values - late).groupby(draws).mean(), float)
+    lowest: Floats = np.asarray((values - lateness).groupby(draws).mean(), float)
     extremes = extremes or _find_extremes(bound, cell, highest)
     lowest = np.maximum(lowest, extremes.low)
     support, refutation = _test_limits(bound, lowest, highest, extremes)
@@ -115,18 +217,18 @@ def judge_mean(
     )
     if min(support.p, refutation.p) <= ALPHA:
         return finding, None
-    needed = _RESERVE * min(support.samples, refutation.samples)
+    needed = advice.SAFETY_FACTOR_FOR_MEAN * min(support.needed_samples, refutation.needed_samples)
     if needed > _MAX_RUNS:
         return replace(finding, doubts=(_explain_tie(bound, highest),)), None
-    return _advise_runs(finding, bound, cell, values, len(highest), needed)
+    return advice.advise_on_mean(finding, bound, cell, values, len(highest), needed)
 
 
 def _test_limits(
     bound: Bound, lowest: Floats, highest: Floats, extremes: Interval
-) -> tuple[_Shown, _Shown]:
+) -> tuple[_TestResult, _TestResult]:
     """Returns the evidence that the mean meets all limits, and that it violates one. Each sample
     lies between its values in `lowest` and `highest`."""
-    met, violated = [_Shown(0.0, 0)], [_Shown(1.0)]
+    met, violated = [_TestResult(0.0, 0)], [_TestResult(1.0)]
     sides = []
     if bound.most is not None:
         sides.append((replace(bound, least=None), bound.most, highest, lowest, *extremes))
@@ -134,24 +236,31 @@ def _test_limits(
         sides.append((replace(bound, most=None), bound.least, lowest, highest, *extremes[::-1]))
     for side, limit, worse, better, best, worst in sides:
         if side.keeps(best) == side.keeps(worst):  # no run can be on the other side
-            met.append(_Shown(0.0, 0) if side.keeps(best) else _Shown(1.0))
-            violated.append(_Shown(float(side.keeps(best))))
+            met.append(_TestResult(0.0, 0) if side.keeps(best) else _TestResult(1.0))
+            violated.append(_TestResult(float(side.keeps(best))))
             continue
         # At the end of the range, a single run on the other side moves the mean off the limit.
         is_met = limit == worst and any(map(side.keeps, worse))
         is_violated = limit == best and not all(map(side.keeps, better))
-        met.append(_Shown(0.0, 0) if is_met else _bet(worse, limit, worst, 1))
-        violated.append(_Shown(0.0) if is_violated else _bet(better, limit, best, len(sides)))
+        met.append(_TestResult(0.0, 0) if is_met else _apply_betting_test(worse, limit, worst, 1))
+        violated.append(
+            _TestResult(0.0)
+            if is_violated
+            else _apply_betting_test(better, limit, best, len(sides))
+        )
     return (
-        _Shown(max(each.p for each in met), max(each.samples for each in met)),
-        _Shown(min(each.p for each in violated), min(each.samples for each in violated)),
+        _TestResult(max(each.p for each in met), max(each.needed_samples for each in met)),
+        _TestResult(
+            min(each.p for each in violated), min(each.needed_samples for each in violated)
+        ),
     )
 
 
-def _bet(values: Floats, limit: float, worst: float, tests: int) -> _Shown:
-    """Returns the result of one of so many `tests` that share the error rate."""
+def _apply_betting_test(values: Floats, limit: float, worst: float, tests: int) -> _TestResult:
+    """Tests that the mean is on the side of `limit` away from the extreme value `worst`. The error
+    rate is divided among this number of `tests`."""
     p = min(1.0, tests * betting.compute_p(values, limit, worst))
-    return _Shown(p, betting.estimate_runs(values, limit, worst, ALPHA / tests))
+    return _TestResult(p, betting.estimate_runs(values, limit, worst, ALPHA / tests))
 
 
 def _explain_tie(bound: Bound, samples: Floats) -> str:
@@ -162,42 +271,12 @@ def _explain_tie(bound: Bound, samples: Floats) -> str:
     return "the mean is too close to the limit to decide; claim a looser limit"
 
 
-def _advise_runs(
-    finding: Finding, bound: Bound, cell: Arm, values: pd.Series[float], samples: int, needed: float
-) -> tuple[Finding, Change | None]:
-    """Says why so many independent `samples` decide nothing, and that `needed` would."""
-    is_per_run = metrics.load(bound.metric).OF == "run"
-    runs = len(values) if is_per_run else len(cell.healthy)
-    factor = max(needed / samples, _RESERVE)
-    total = more_runs_advice.scale_settings({"repeats": cell.runs}, factor)
-    sample, enough = f"{runs:,} {'runs' if runs > 1 else 'run'}", f"{total['repeats']:,}"
-    change = Change("Add runs", total)
-    if samples < runs:
-        sample += f" in {samples:,} {'batches' if samples > 1 else 'batch'}"
-    if samples < runs and not fault_draws.is_program_start(cell.cells[0]):
-        sequential = more_runs_advice.scale_settings({"repeats": samples}, factor)
-        enough = f"{sequential['repeats']:,} sequential runs"
-        change = Change("Run them sequentially", {"concurrent": 1, **sequential})
-    goal = f"exclude {_name_rare_run(bound)}" if bound.keeps(values.mean()) else "refute the claim"
-    reason = f"{sample} cannot {goal}; about {enough} would"
-    finding = replace(finding, doubts=(reason,), needed_runs=total["repeats"])
-    return finding, change if change.settings["repeats"] <= _MAX_ADVISED_RUNS else None
-
-
 def suggest_median(bound: Bound, cell: Arm, tables: RunTables) -> tuple[str, ...]:
     """Returns a note if the same limit on the median is likely to hold; otherwise nothing."""
     if metrics.load(bound.metric).OF != "run" or traits(bound.metric).kind == "run_share":
         return ()
-    median = collect_values(bound.metric, cell, tables).median()
+    median = _collect_values(bound.metric, cell, tables).median()
     if len(list_limits(bound)) > 1 or not bound.keeps(median):
         return ()
     claim = format_expect_argument(replace(bound, mean=False))
     return (f'the claim "median {claim}" may need fewer runs',)
-
-
-def _name_rare_run(bound: Bound) -> str:
-    if bound.most is None:
-        return "a rare run with a much lower value"
-    if traits(bound.metric).kind == "time":
-        return "a rare slow run"
-    return "a rare run with a much higher value"

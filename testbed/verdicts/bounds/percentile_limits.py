@@ -17,18 +17,22 @@ from testbed.analysis.stats.percentiles import compute_percentile
 from testbed.experiment.expect.bound import Bound, list_limits
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.records.tables import RunTables
-from testbed.verdicts.bounds import means
-from testbed.verdicts.bounds.flaws import IGNORED_RATES
+from testbed.verdicts.bounds import means, reliability
+from testbed.verdicts.bounds.flaws import IGNORED_RATES, Flaw
 from testbed.verdicts.bounds.remedies import Change
 from testbed.verdicts.selection import Arm
 from testbed.verdicts.verdict import ALPHA, Finding
 
 
-def judge_percentile(
-    finding: Finding, bound: Bound, cell: Arm, tables: RunTables
+def evaluate_percentile(
+    bound: Bound, cell: Arm, tables: RunTables
 ) -> tuple[Finding, Change | None]:
-    """Adds the test's result to a finding, and returns the change that would decide it if it is
-    open. The bound must have a single limit."""
+    """Returns the result of the test, and a change to the experiment that would decide it, or None.
+    The bound must have a single limit."""
+    finding = means.start_finding(bound, cell, tables)
+    finding = replace(finding, statement=f"{bound}, over all deliveries", unit="seconds")
+    if flaw := reliability.check_receivers(cell):
+        return replace(finding, blocks=(flaw.reason,)), None
     latencies = arrival_times.tabulate_latencies(tables)
     latencies = latencies[latencies["run"].isin(cell.healthy["run"])]
     if latencies.empty:
@@ -39,22 +43,19 @@ def judge_percentile(
     earliest_s = latencies["at_least_s"] - polling.find_waits(tables, bound.metric, runs)
     omitted_s = omitted_delay.find_omitted_delays(tables, bound.metric, runs)
     latest_s = latencies["seconds"] + omitted_s
-    if_early, if_late = (_flag_violations(bound, s) for s in (earliest_s, latest_s))
-    most, least = (
-        flags.astype(float).groupby(runs).mean()
-        for flags in (if_early | if_late, if_early & if_late)
-    )
-    value, lowest = (
-        compute_percentile(latencies[name].to_numpy(), fraction)
-        for name in ("seconds", "at_least_s")
-    )
+    if_early, if_late = _flag_violations(bound, earliest_s), _flag_violations(bound, latest_s)
+    # For each run, the highest and the lowest possible fraction of violations.
+    most = (if_early | if_late).astype(float).groupby(runs).mean()
+    least = (if_early & if_late).astype(float).groupby(runs).mean()
+    value = compute_percentile(latencies["seconds"].to_numpy(), fraction)
+    lowest = compute_percentile(latencies["at_least_s"].to_numpy(), fraction)
     amount = " to ".join(dict.fromkeys(f"{100 * each.mean():.3g}%" for each in (least, most)))
     violations = f"{amount} of the deliveries were {'earlier' if bound.most is None else 'later'}"
     measured = Estimate(value if value == lowest else math.nan, math.nan)
     finding = replace(finding, measured=measured, blocks=(), refutation=violations)
-    of_fraction = Bound(bound.metric, most=allowed)
-    tested, change = means.judge_mean(
-        finding, of_fraction, cell, tables, most, most - least, Interval(0.0, 1.0)
+    fraction_bound = Bound(bound.metric, most=allowed)
+    tested, change = means.evaluate_values(
+        finding, fraction_bound, cell, tables, most, most - least, Interval(0.0, 1.0)
     )
     tested = replace(tested, details=(), notes=(*tested.notes, violations))
     is_unknown = least.mean() < most.mean() and least.mean() <= allowed <= most.mean()
@@ -62,10 +63,10 @@ def judge_percentile(
         return tested, change
     unknown = latencies[if_early != if_late]
     if omitted_s.any() and np.isfinite(unknown["seconds"]).all():
-        reason, change = IGNORED_RATES.reason, IGNORED_RATES.remedy
+        flaw = IGNORED_RATES
     else:
-        reason, change = _explain_unknown(bound, cell, unknown)
-    return replace(tested, blocks=(reason,), doubts=(), needed_runs=0), change
+        flaw = _explain_unknown(bound, cell, unknown)
+    return replace(tested, blocks=(flaw.reason,), doubts=(), needed_runs=0), flaw.remedy
 
 
 def _flag_violations(bound: Bound, seconds: pd.Series[float]) -> pd.Series[bool]:
@@ -74,10 +75,10 @@ def _flag_violations(bound: Bound, seconds: pd.Series[float]) -> pd.Series[bool]
     return is_beyond.mask(np.isclose(seconds, limit, rtol=1e-12, atol=0), bound.strict)
 
 
-def _explain_unknown(bound: Bound, cell: Arm, unknown: pd.DataFrame) -> tuple[str, Change | None]:
+def _explain_unknown(bound: Bound, cell: Arm, unknown: pd.DataFrame) -> Flaw:
     """Says why the `unknown` deliveries may be on either side of the limit, and what helps."""
     if np.isfinite(unknown["seconds"]).all():
-        return f"polling may have delayed deliveries across the limit; {polling.REMEDY}", None
+        return Flaw(f"polling may have delayed deliveries across the limit; {polling.REMEDY}")
     [(_, limit_s)] = list_limits(bound)
     run = cell.cells[0].run
     settings = {"horizon_rounds": math.floor(limit_s / cell.rows["round_s"].min()) + 1}
@@ -85,4 +86,4 @@ def _explain_unknown(bound: Bound, cell: Arm, unknown: pd.DataFrame) -> tuple[st
     if run.duration_s:
         change = change._replace(settings={"duration_s": run.duration_s + limit_s})
     reason = f"{unknown['run'].nunique()} of {len(cell.healthy)} runs ended too early for a verdict"
-    return f"{reason}; raise {' and '.join(change.settings)}", change
+    return Flaw(f"{reason}; raise {' and '.join(change.settings)}", remedy=change)

@@ -1,7 +1,7 @@
-"""Decides whether a cell's figure is reliable, for bounds, comparisons and growth rates alike.
+"""Checks whether a cell's measured figure is reliable enough to test a user's claim on it.
 
-Each reason against a figure states the direction of its bias. A load that can only be too low, for
-example, still breaks an upper limit and keeps a lower limit.
+Numeric limits, comparisons and growth rates use the same checks. Each `Flaw` states the direction
+of its bias. For example, a load that can only be too low still refutes an upper limit.
 """
 
 import math
@@ -36,7 +36,7 @@ _EARLY_COUNT = (
     "experiment again"
 )
 _SLOWDOWN = 10
-"""A full link hides how much more it was offered, so the longer round is a guess."""
+"""The factor by which to lengthen a round. It is a guess, because a full link hides its demand."""
 _BURST_S = 0.005
 """Packets that are sent within this time may arrive together, because of the scheduler."""
 
@@ -53,10 +53,7 @@ def find_flaws(bound: Bound, cell: Arm, tables: RunTables) -> Iterator[Flaw]:
         bound.metric == censoring.EARLY_SENDS and has_numeric_limit(bound)
     ):
         return
-    is_rate, is_counted = (
-        claim_scope.is_rate(bound.metric),
-        metrics.load(bound.metric).OF == "batch",
-    )
+    is_rate = claim_scope.is_rate(bound.metric)
     if not has_numeric_limit(bound):
         yield from check_unfinished_runs(bound.metric, cell.healthy)
     if conditions.run.kind == "saturated" and len(tables.batches):
@@ -66,19 +63,26 @@ def find_flaws(bound: Bound, cell: Arm, tables: RunTables) -> Iterator[Flaw]:
         during_spread = is_rate and conditions.run.kind == "dissemination"
         rounds = count_timer_rounds(conditions, cell.rows)
         yield explain_unfired_timer(bound, timer, rounds, during_spread=during_spread)
-    # The senders' traces show the offered load, which is what a numeric bound limits.
-    can_be_capped = is_counted or (is_rate and not has_numeric_limit(bound))
-    if can_be_capped and conditions.has_queues and _may_fill_link(tables, cell, is_rate=is_rate):
-        is_early = is_counted and index in backlog.find_early_counting_cells(tables)
-        if is_early and (_has_host_backlog(tables, cell) or _has_link_backlog(tables, index)):
-            yield Flaw(_EARLY_COUNT, Bias.UNKNOWN)
-        elif has_numeric_limit(bound) and "second" in metrics.load(bound.metric).UNIT:
-            yield Flaw(_FULL_LINK, Bias.TOO_LOW)  # a longer round would lower this load
-        else:
-            longer = {"round_s": round(_SLOWDOWN * float(cell.rows["round_s"].max()), 6)}
-            yield Flaw(
-                f"{_FULL_LINK}, or round_s", Bias.TOO_LOW, Change("Measure it again", longer)
-            )
+    yield from _check_congestion(bound, cell, tables, index)
+
+
+def _check_congestion(bound: Bound, cell: Arm, tables: RunTables, index: int) -> Iterator[Flaw]:
+    """Yields a flaw if a congested link may have distorted a load."""
+    is_rate = claim_scope.is_rate(bound.metric)
+    is_counted_by_routers = metrics.load(bound.metric).OF == "batch"
+    # The senders' traces show the offered load, which is what a numeric limit applies to.
+    can_be_capped = is_counted_by_routers or (is_rate and not has_numeric_limit(bound))
+    has_queues = cell_conditions.read_conditions(tables)[index].has_queues
+    if not (can_be_capped and has_queues and _may_fill_link(tables, cell, is_rate=is_rate)):
+        return
+    is_early = is_counted_by_routers and index in backlog.find_early_counting_cells(tables)
+    if is_early and (_has_host_backlog(tables, cell) or _has_link_backlog(tables, index)):
+        yield Flaw(_EARLY_COUNT)
+    elif has_numeric_limit(bound) and "second" in metrics.load(bound.metric).UNIT:
+        yield Flaw(_FULL_LINK, Bias.TOO_LOW)  # a longer round would lower this load
+    else:
+        longer = {"round_s": round(_SLOWDOWN * float(cell.rows["round_s"].max()), 6)}
+        yield Flaw(f"{_FULL_LINK}, or round_s", Bias.TOO_LOW, Change("Measure it again", longer))
 
 
 def _find_omitted_timer(metric: str, cell: Arm, tables: RunTables, index: int) -> str:
@@ -90,10 +94,8 @@ def _find_omitted_timer(metric: str, cell: Arm, tables: RunTables, index: int) -
     timer = independent_runs.find_unfired_timer(tables, index)
     if timer and not is_rate:
         conditions = cell_conditions.read_conditions(tables)[index]
-        if (
-            cost_period.find_planned_end(tables, cell.healthy, conditions)
-            == cost_period.LAST_DELIVERY
-        ):
+        planned_end = cost_period.find_planned_end(tables, cell.healthy, conditions)
+        if planned_end == cost_period.LAST_DELIVERY:
             return ""
     return timer
 
@@ -102,14 +104,22 @@ def check_unfinished_runs(metric: str, rows: pd.DataFrame) -> Iterator[Flaw]:
     """Yields a flaw if a figure would leave out runs because they missed a host."""
     if count := censoring.count_unfinished_without_value(metric, rows):
         reason = f"{count} of {len(rows)} runs missed a host, so they have no {metric}"
-        yield Flaw(reason, Bias.UNKNOWN)
+        yield Flaw(reason)
 
 
 def check_abandoned_runs(rows: pd.DataFrame) -> Iterator[Flaw]:
     """Yields a flaw if a figure would leave out runs that a script did not wait for."""
     if count := censoring.count_abandoned_runs(rows):
         reason = f"{count} of {len(rows)} runs were still spreading; wait for each rumor"
-        yield Flaw(reason, Bias.UNKNOWN)
+        yield Flaw(reason)
+
+
+def check_receivers(cell: Arm) -> Flaw | None:
+    """Returns a flaw if the source was alone in every run, which would meet a limit trivially."""
+    hosts = cell.healthy["hosts_reached"] + cell.healthy["hosts_missed"]
+    if (hosts < min(2, *cell.sizes)).all():
+        return Flaw("no run had a receiver that was up and connected")
+    return None
 
 
 def count_timer_rounds(cell: cell_conditions.Conditions, runs: pd.DataFrame) -> int:
@@ -124,7 +134,7 @@ def explain_unfired_timer(bound: Bound, timer: str, rounds: int, *, during_sprea
         "Let them run longer", {"linger_rounds": 2 * rounds, "horizon_rounds": 4 * rounds}
     )
     if during_spread:
-        if bound.metric == "core_crossings_per_round":  # core_load lacks it
+        if bound.metric == "core_crossings_per_round":  # the experiment core_load lacks this metric
             bound = replace(bound, metric="core_packets_per_round")
         change = Change(
             "Measure the steady-state load", {}, "core_load", format_expect_argument(bound)
@@ -133,13 +143,14 @@ def explain_unfired_timer(bound: Bound, timer: str, rounds: int, *, during_sprea
 
 
 def select_batches(cell: Arm, tables: RunTables) -> pd.DataFrame:
-    """Returns the cell's rows of `load_samples.annotate_batches` that are not voided."""
+    """Returns the cell's rows of `load_samples.annotate_batches` that are not void."""
     batches = load_samples.annotate_batches(tables)
     return batches[batches["cell"].isin(cell.rows["cell"]) & ~batches["voided"].astype(bool)]
 
 
 def _check_saturated_load(bound: Bound, cell: Arm, tables: RunTables, index: int) -> Iterator[Flaw]:
-    batches = select_batches(cell, tables).drop(columns="load_omissions")  # they are about the core
+    # The column `load_omissions` applies only to the core's packets.
+    batches = select_batches(cell, tables).drop(columns="load_omissions")
     is_peak = traits(bound.metric).kind == "peak"
     if not has_numeric_limit(bound):
         batches = load_samples.mark_short_runs(batches)

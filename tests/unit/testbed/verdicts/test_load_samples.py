@@ -55,7 +55,7 @@ def simulate(folder: Path, text: str, **settings):
 
 
 def judge(tables) -> tuple[str, str]:
-    (bound,) = thresholds.judge(tables)
+    (bound,) = thresholds.evaluate(tables)
     return bound.verdict, " ".join(bound.reasons)
 
 
@@ -176,7 +176,7 @@ def test_only_the_load_that_rises_keeps_no_bound(tmp_path, monkeypatch, sends, r
         stored = simulate(tmp_path, text, repeats=3)
     assert {each.verdict for each in stored.verdicts} == {VERIFIED}
     result = testbed.load(stored.run_dir)
-    for verdicts in thresholds.judge(result.tables), result.verdicts:
+    for verdicts in thresholds.evaluate(result.tables), result.verdicts:
         undecided = [each for each in verdicts if each.verdict != VERIFIED]
         assert {each.part.split()[0] for each in undecided} == rising
         assert all("the load changed" in " ".join(each.reasons) for each in undecided)

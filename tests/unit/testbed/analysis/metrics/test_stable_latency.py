@@ -85,7 +85,7 @@ def test_a_bound_is_open_within_our_lateness_but_not_within_a_wait(
     share = 0.01 if above_s < 0 else 0.99  # so that one run decides
     bound = {"metric": "median_stable_latency", "most": figures(late)[0] - above_s, "share": share}
     manifest = {**late.manifest, "experiment": {**late.manifest["experiment"], "expect": [bound]}}
-    (judged,) = thresholds.judge(replace(late, manifest=manifest))
+    (judged,) = thresholds.evaluate(replace(late, manifest=manifest))
     assert judged.verdict == verdict
     assert ("delay of up to 2 ms" in str(judged.reasons)) == (verdict == "inconclusive")
 

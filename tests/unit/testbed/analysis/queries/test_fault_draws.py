@@ -96,7 +96,7 @@ def test_the_binomial_interval_counts_draws(four_draws: RunTables) -> None:
 
 
 def test_four_draws_keep_no_bound_on_a_share_of_runs(four_draws: RunTables) -> None:
-    share, load = thresholds.judge(four_draws)
+    share, load = thresholds.evaluate(four_draws)
     assert (share.measured, share.verdict) == (1, "inconclusive")
     assert "4 draws" in str(share.reasons)
     assert load.verdict != "inconclusive"
@@ -120,7 +120,7 @@ def test_named_hosts_are_no_draw(four_draws: RunTables) -> None:
 def test_a_single_draw_has_no_interval_and_keeps_no_bound(tmp_path: Path) -> None:
     result = simulate_with_batches_of_real_time(tmp_path, 24)
     assert [result.summary[0][name]["low"] for name in ("rounds_to_all", LOAD)] == [None, None]
-    assert {each.verdict for each in thresholds.judge(result.tables)} == {"inconclusive"}
+    assert {each.verdict for each in thresholds.evaluate(result.tables)} == {"inconclusive"}
     assert "shared their random faults" in str(result.remarks)
 
 
@@ -133,7 +133,7 @@ def test_a_protocol_with_leaders_fails_as_often_as_one_of_them_is_dead(tmp_path:
     (row,) = result.summary
     assert row["reached_all"]["mean"] == pytest.approx(6 * 5 / (8 * 7), abs=0.15)  # 3 sigma
     assert "interval_omits" not in row
-    assert thresholds.judge(result.tables)[0].verdict == "refuted"
+    assert thresholds.evaluate(result.tables)[0].verdict == "refuted"
 
 
 def test_an_older_result_keeps_no_bound_by_shared_faults_and_has_no_repeat(tmp_path: Path) -> None:

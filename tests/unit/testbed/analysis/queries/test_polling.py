@@ -81,7 +81,7 @@ def test_a_bound_is_decided_only_if_the_wait_does_not_matter(least, most, ask_s,
     expect = [asdict(Bound("seconds_to_all", least=least, most=most, share=0.5))]
     experiment = {**tables.manifest.get("experiment", {}), "expect": expect}
     tables = polled(tables, ask_s, experiment=experiment)
-    assert [each.verdict for each in thresholds.judge(tables)] == [verdict]
+    assert [each.verdict for each in thresholds.evaluate(tables)] == [verdict]
     assert cell_summary.summarize_cells(tables)[0]["late_by_polling"][
         "seconds_to_all"
     ] == pytest.approx(ask_s)

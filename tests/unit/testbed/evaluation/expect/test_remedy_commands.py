@@ -16,7 +16,7 @@ from testbed.experiment.expect.bound import Bound
 from testbed.experiment.plan import void_reasons
 from testbed.experiment.plan.batches import batches
 from testbed.runner.simulation import events
-from testbed.verdicts.bounds import thresholds
+from testbed.verdicts.bounds import samples
 from testbed.verdicts.bounds.remedies import change_to_per_multicast
 from testbed.verdicts.selection import arm_rows
 
@@ -213,7 +213,7 @@ def test_virtual_time_decides_a_claim_on_runs_that_were_late(monkeypatch, capfd)
         is_late = read_conditions(tables)[0].run.clock != "skip"
         return rows.assign(voided=True, causes=void_reasons.LATE) if is_late else rows
 
-    monkeypatch.setattr(thresholds, "arm_rows", make_rows)
+    monkeypatch.setattr(samples, "arm_rows", make_rows)
     case = "latency --protocol ./star.py", "mean most_sends >= 5", "clock=skip", HOLDS, 15
     test_the_suggested_command_gets_the_known_answer(*case, capfd)
 

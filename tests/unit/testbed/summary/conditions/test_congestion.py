@@ -116,6 +116,6 @@ def test_counts_from_before_a_full_queue_decide_no_claim(
     claims = ["core_mbit_per_second >= 0.01", "core_mbit_per_second <= 0.01"]
     tables = simulate(tmp_path, links, expect=claims, repeats=10).tables
     decided = ["verified (model)", "refuted"]
-    assert [each.verdict for each in thresholds.judge(tables)] == decided
-    words = [each.verdict for each in thresholds.judge(mark_early_counts(tables))]
+    assert [each.verdict for each in thresholds.evaluate(tables)] == decided
+    words = [each.verdict for each in thresholds.evaluate(mark_early_counts(tables))]
     assert words == (["inconclusive"] * 2 if is_inflated else decided)

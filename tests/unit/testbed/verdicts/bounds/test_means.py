@@ -27,7 +27,7 @@ def make_tables(claim, values):
 
 
 def judge(claim, values):
-    [verdict] = thresholds.judge(make_tables(claim, values))
+    [verdict] = thresholds.evaluate(make_tables(claim, values))
     return verdict
 
 
@@ -107,7 +107,7 @@ def test_no_runs_are_advised_if_none_would_decide(claim, values, reason):
 def test_only_the_detailed_lines_state_the_cap():
     tables = make_tables("mean rounds_to_all <= 10", [4.0, 6.0] * 12)
     rows = cell_summary.summarize_cells(tables)
-    [summary] = bound_claims.summarize_bounds(rows, thresholds.judge(tables, rows))
+    [summary] = bound_claims.summarize_bounds(rows, thresholds.evaluate(tables, rows))
     texts = [threshold_lines.make_lines(summary, lines)[0].text for lines in (8, None)]
     assert texts == ["5.0±0.4", "5.0±0.4; tested with a cap of 40 per run"]
 

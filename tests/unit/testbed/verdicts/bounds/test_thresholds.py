@@ -17,7 +17,7 @@ from testbed.experiment.expect.bound import Bound
 from testbed.reports.terminal import text_tables
 from testbed.summary.verdicts import wording
 from testbed.summary.verdicts.claim_text import describe_claim
-from testbed.verdicts.bounds import thresholds
+from testbed.verdicts.bounds import advice, run_limits, thresholds
 from tests import synthetic
 
 QUIET = {"seed": 1, "plots": False, "progress": False}
@@ -27,7 +27,7 @@ def verdicts(repeats: int, **expected: object) -> dict[str, object]:
     tables = synthetic.latency((16,), repeats, protocols={"push": synthetic.push})
     found = expectations.read("mine.toml", expected)
     tables.manifest["experiment"] = {"cells": [], "expect": [asdict(bound) for bound in found]}
-    return {row.part.split()[0]: row for row in thresholds.judge(tables)}
+    return {row.part.split()[0]: row for row in thresholds.evaluate(tables)}
 
 
 @pytest.mark.long
@@ -47,10 +47,10 @@ def test_a_broken_bound_is_refuted_and_counted() -> None:
 def test_a_run_that_did_not_finish_has_no_figure_among_the_breaches() -> None:
     bound = Bound("rounds_to_all", most=1)
     assert (
-        thresholds._describe_violations(bound, [0.5, 3, 2, math.inf])
+        run_limits._describe_violations(bound, [0.5, 3, 2, math.inf])
         == ", with 2 to 3 or by not finishing"
     )
-    assert thresholds._describe_violations(bound, [math.inf]) == ", by not finishing"
+    assert run_limits._describe_violations(bound, [math.inf]) == ", by not finishing"
 
 
 def test_a_value_that_differs_by_rounding_is_at_the_limit() -> None:
@@ -66,7 +66,7 @@ def test_a_limit_on_a_share_of_the_runs_is_that_share() -> None:
     limits = [{"least": 0.9}, {"least": 0.999}, {"least": 0.96}, {"most": 0.999}, {"most": 0.9}]
     found = expectations.read("mine.toml", {"reached_all": limits})
     tables.manifest["experiment"] = {"cells": [], "expect": [*map(asdict, found)]}
-    verdicts = thresholds.judge(tables)
+    verdicts = thresholds.evaluate(tables)
     assert [*map(wording.word, verdicts)] == ["holds", "refuted", "open", "holds", "refuted"]
     assert [bool(row.details[0]["change"]) for row in verdicts] == [0, 0, 1, 0, 0]
 
@@ -88,7 +88,7 @@ def test_runs_without_a_value_neither_keep_nor_break_a_bound() -> None:
     tables.runs["false_convictions"] = [math.nan] * 60 + [0.0] * 30 + [2.0] * 10
     expected = [Bound("false_convictions", most=0, share=share) for share in (0.5, 0.95)]
     tables.manifest["experiment"] = {"cells": [], "expect": [*map(asdict, expected)]}
-    kept, broken = thresholds.judge(tables)
+    kept, broken = thresholds.evaluate(tables)
     assert (kept.verdict, kept.measured) == ("supported", 0.75)
     assert kept.notes == ("60 of 100 runs have no false_convictions, and are excluded",)
     assert broken.reasons[0].startswith("10 of 40 runs broke it, with 2; 60 of 100 runs have no")
@@ -103,7 +103,7 @@ def test_a_bound_does_not_hold_by_the_runs_that_finished(tmp_path) -> None:
         "[expect]\nrounds_to_all = { most = 50, share = 0.8 }\n"
     )
     result = testbed.simulate(path, seed=1, results=tmp_path, plots=False, progress=False)
-    (row,) = thresholds.judge(result.tables)
+    (row,) = thresholds.evaluate(result.tables)
     assert row.verdict == "inconclusive" and math.isnan(row.measured)
     assert "ended too early for a verdict; raise horizon_rounds" in row.reasons[-1]
 
@@ -112,7 +112,7 @@ def test_a_bound_does_not_hold_by_the_runs_that_finished(tmp_path) -> None:
 def test_runs_needed_gives_the_total_that_would_decide_a_bound(
     kept: tuple[int, int], total: int | None
 ) -> None:
-    assert thresholds.runs_needed(Proportion(*kept), 0.95) == total
+    assert advice.estimate_needed_runs(Proportion(*kept), 0.95) == total
 
 
 def test_the_last_line_counts_the_bounds() -> None:
@@ -163,7 +163,7 @@ def test_a_truncated_mean_cost_decides_only_bounds_that_it_already_exceeds(tmp_p
     result.tables.manifest["experiment"]["expect"] = [
         asdict(Bound(f"{place}_packets_per_multicast", **limit)) for limit in others
     ]
-    found = [row.verdict for row in thresholds.judge(result.tables)]
+    found = [row.verdict for row in thresholds.evaluate(result.tables)]
     assert found == ["inconclusive", "refuted", "verified (model)"]
 
 
@@ -210,7 +210,7 @@ def test_each_limit_of_a_range_has_its_own_percentile() -> None:
         "cells": [],
         "expect": [asdict(Bound("false_convictions", 0, 30))],
     }
-    assert thresholds.judge(tables)[0].details[0]["percentiles"] == [[5, 2], [95, 19]]
+    assert thresholds.evaluate(tables)[0].details[0]["percentiles"] == [[5, 2], [95, 19]]
 
 
 @pytest.mark.long
@@ -250,5 +250,5 @@ def test_each_run_added_for_a_claim_is_a_new_start(runs, broken, least, most) ->
     tables.runs["reached_all"] = [1.0] * (runs - broken) + [0.0] * broken
     found = expectations.read("mine.toml", {"reached_all": {"least": 0.95}})
     tables.manifest["experiment"] = {"cells": [], "expect": [*map(asdict, found)]}
-    (verdict,) = thresholds.judge(tables)
+    (verdict,) = thresholds.evaluate(tables)
     assert least <= verdict.details[0]["change"]["settings"]["repeats"] <= most

@@ -44,7 +44,10 @@ def test_table_bound_claim_and_compare_have_the_scatter_of_runs(tmp_path: Path) 
     result = simulate(tmp_path, f"{BURSTS}[expect]\n{LOAD} = {{ most = 6 }}", seed=3)
     loads = result.tables.batches.groupby("first_run")["core_packets"].mean()
     student = scipy.stats.ttest_1samp(loads, 0).confidence_interval
-    (row,), (bound,) = cell_summary.summarize_cells(result.tables), thresholds.judge(result.tables)
+    (row,), (bound,) = (
+        cell_summary.summarize_cells(result.tables),
+        thresholds.evaluate(result.tables),
+    )
     (arm,) = selection.select_saturated_arms([result.tables], "push")
     assert len(loads) == row[LOAD]["n"] == 10
     assert (row[LOAD]["low"], row[LOAD]["high"]) == pytest.approx(student())
@@ -144,14 +147,14 @@ def test_a_slow_timer_is_measured_or_named_as_left_out(tmp_path: Path) -> None:
     assert "slow_timers" not in row.get("interval_omits", ())
     short = simulate(tmp_path, text, rounds=10)
     assert "sends repeat every 20 rounds" in short.remarks[-1]
-    assert [bound.verdict for bound in thresholds.judge(short.tables)] == ["inconclusive"]
+    assert [bound.verdict for bound in thresholds.evaluate(short.tables)] == ["inconclusive"]
 
 
 @pytest.mark.long
 def test_a_single_run_with_bursts_keeps_no_bound(tmp_path: Path) -> None:
     result = simulate(tmp_path, f"{BURSTS}[expect]\n{LOAD} = {{ most = 6 }}", seed=3, repeats=1)
     assert result.summary[0][LOAD]["high"] < 6  # the load is 6.4
-    assert [bound.verdict for bound in thresholds.judge(result.tables)] == ["inconclusive"]
+    assert [bound.verdict for bound in thresholds.evaluate(result.tables)] == ["inconclusive"]
 
 
 @pytest.mark.long

@@ -1,0 +1,183 @@
+"""Estimates how many runs an open claim on a numeric limit needs, or how long they must be."""
+
+import math
+from collections.abc import Iterator
+from dataclasses import replace
+
+import pandas as pd
+
+from testbed.analysis import metrics
+from testbed.analysis.metrics.registry import traits
+from testbed.analysis.queries import cell_conditions, fault_draws, outcomes
+from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.stats.estimates import Interval, Proportion
+from testbed.experiment.expect.bound import Bound, count_needed_runs
+from testbed.records.tables import RunTables
+from testbed.verdicts import more_runs_advice
+from testbed.verdicts.bounds.flaws import Flaw
+from testbed.verdicts.bounds.remedies import Change
+from testbed.verdicts.selection import Arm
+from testbed.verdicts.verdict import ALPHA, Finding, Verdict
+
+_MAX_ESTIMATED_RUNS = 100_000
+"""If even this many runs would not decide a claim, the true fraction is about the claimed one."""
+_MAX_ADVISED_RUNS_FOR_FRACTION, _MAX_ADVISED_RUNS_FOR_MEAN = 10_000, 100_000
+"""If more runs are needed, the figure is close to its limit, and no command is suggested."""
+SAFETY_FACTOR_FOR_MEAN = 1.25
+"""The estimated number of runs would decide a claim only half of the time."""
+
+
+# The fraction of the runs that meet a limit
+
+
+def advise_on_fraction(
+    bound: Bound, met: Proportion, draws: int, runs: int, conditions: Conditions
+) -> tuple[str, Change | None]:
+    """Returns why a claim is open for lack of runs, and the change that would decide it, or None.
+
+    `met` counts the valid runs that meet the limit, and `runs` includes void runs. `draws` is the
+    number of independent samples if runs shared random faults or a start of a program, and else 0.
+    """
+    if not draws:
+        return _describe_needed_runs(met, bound.share), _suggest_runs(bound, met, runs)
+    if fault_draws.is_program_start(conditions):
+        reason = fault_draws.describe_shortage(met.trials, draws, of_program=True)
+        return reason, _suggest_starts(bound, met, draws, runs, conditions.run.concurrent or 1)
+    settings = {"concurrent": 1, "repeats": max(runs, count_needed_runs(bound))}
+    reason = fault_draws.describe_shortage(met.trials, draws)
+    return reason, Change("Run them sequentially", settings)
+
+
+def estimate_needed_runs(met: Proportion, claimed_fraction: float) -> int | None:
+    """Returns the total number of runs that would decide whether more than `claimed_fraction` of
+    all runs meet a limit, if the proportion `met` stays the same; None if it is too large.
+
+    For example, 59 runs without a violation confirm 95%, because 0.95^59 = 0.049.
+    """
+    return met._trials_to_decide(claimed_fraction, ALPHA, _MAX_ESTIMATED_RUNS)
+
+
+def _describe_needed_runs(met: Proportion, claimed_fraction: float) -> str:
+    needed = estimate_needed_runs(met, claimed_fraction)
+    if needed is None:
+        return (
+            "the fraction of runs that broke it is close to the limit; a verdict needs more than "
+            f"{_MAX_ESTIMATED_RUNS:,} runs"
+        )
+    more = needed - met.trials
+    if more > 1:
+        return f"a verdict needs about {more:,} more runs"
+    return "a verdict needs one more run"
+
+
+def _suggest_runs(bound: Bound, met: Proportion, runs: int) -> Change | None:
+    """Returns the change of `repeats` that would decide the claim; None if too many are needed. The
+    number is exact if no run violated the limit, and otherwise an estimate."""
+    needed = estimate_needed_runs(met, bound.share)
+    if needed is None:
+        return None
+    if met.successes == met.trials:
+        return Change("Add runs", {"repeats": math.ceil(needed * runs / met.trials)})
+    if needed > _MAX_ADVISED_RUNS_FOR_FRACTION:
+        return None
+    factor = more_runs_advice.RESERVE * needed / met.trials
+    return Change("Add runs", more_runs_advice.scale_settings({"repeats": runs}, factor))
+
+
+def _suggest_starts(
+    bound: Bound, met: Proportion, starts: int, runs: int, concurrent: int
+) -> Change | None:
+    """Like `_suggest_runs`, for runs that shared some `starts` of a program. Runs that are added
+    for a claim share a start only if they are concurrent."""
+    met_by_start = Proportion(met.successes * starts // met.trials, starts)
+    if not (change := _suggest_runs(bound, met_by_start, starts)):
+        return None
+    more_starts = max(1, change.settings["repeats"] - starts)
+    return Change("Add runs", {"repeats": runs + more_starts * concurrent})
+
+
+# Means
+
+
+def advise_on_mean(
+    finding: Finding, bound: Bound, cell: Arm, values: pd.Series[float], samples: int, needed: float
+) -> tuple[Finding, Change | None]:
+    """Adds to a finding that its independent `samples` are too few, and that about `needed` would
+    decide it. Also returns the change that adds them; None if they are too many."""
+    is_per_run = metrics.load(bound.metric).OF == "run"
+    runs = len(values) if is_per_run else len(cell.healthy)
+    factor = max(needed / samples, SAFETY_FACTOR_FOR_MEAN)
+    total = more_runs_advice.scale_settings({"repeats": cell.runs}, factor)
+    sample, enough = f"{runs:,} {'runs' if runs > 1 else 'run'}", f"{total['repeats']:,}"
+    change = Change("Add runs", total)
+    if samples < runs:
+        sample += f" in {samples:,} {'batches' if samples > 1 else 'batch'}"
+    if samples < runs and not fault_draws.is_program_start(cell.cells[0]):
+        sequential = more_runs_advice.scale_settings({"repeats": samples}, factor)
+        enough = f"{sequential['repeats']:,} sequential runs"
+        change = Change("Run them sequentially", {"concurrent": 1, **sequential})
+    goal = f"exclude {_name_rare_run(bound)}" if bound.keeps(values.mean()) else "refute the claim"
+    reason = f"{sample} cannot {goal}; about {enough} would"
+    finding = replace(finding, doubts=(reason,), needed_runs=total["repeats"])
+    return finding, change if change.settings["repeats"] <= _MAX_ADVISED_RUNS_FOR_MEAN else None
+
+
+def _name_rare_run(bound: Bound) -> str:
+    if bound.most is None:
+        return "a rare run with a much lower value"
+    if traits(bound.metric).kind == "time":
+        return "a rare slow run"
+    return "a rare run with a much higher value"
+
+
+def suggest_runs_from_interval(verdict: Verdict) -> Change | None:
+    """Returns the change of `repeats` that is likely to narrow the interval of a mean enough for a
+    verdict; None if the mean is too close to its limit."""
+    if verdict.needs:
+        return Change("Add runs", {"repeats": verdict.needs["repeats"]})
+    interval = Interval(verdict.low, verdict.high)
+    factor = more_runs_advice.choose_factor(
+        verdict.runs, verdict.more_runs, interval, verdict.margin
+    )
+    settings = more_runs_advice.scale_settings({"repeats": verdict.runs}, factor)
+    return Change("Add runs", settings) if settings else None
+
+
+# All tests
+
+
+def explain_early_end(
+    bound: Bound, rows: pd.DataFrame, count: int, total: int, tables: RunTables
+) -> Flaw:
+    """Returns the flaw that `count` of `total` runs ended too early for a verdict. Its remedy makes
+    the runs in `rows` longer. For a limit on a time, they need to last just past that limit."""
+    run = cell_conditions.read_conditions(tables)[rows["cell"].iloc[0]].run
+    longest_rounds = rows["run"].map(outcomes.count_watched_rounds(tables)).max()
+    rounds = 4 * math.ceil(max(run.horizon_rounds, longest_rounds))
+    limit = (bound.least if bound.most is None else bound.most) or 0
+    if traits(bound.metric).is_infinite_if_missed and not bound.mean and math.isfinite(limit):
+        limit_rounds = limit
+        if metrics.load(bound.metric).UNIT == "seconds":
+            limit_rounds = limit / rows["round_s"].min()
+        if limit_rounds >= rounds / 4:
+            rounds = math.floor(limit_rounds) + 1
+    settings: dict[str, float] = {"horizon_rounds": rounds}
+    if rows["run"].map(outcomes.ended_before_horizon(tables)).any():
+        settings = {"linger_rounds": rounds // 2, **settings}
+    if run.duration_s:
+        settings = {"duration_s": 2 * run.duration_s}
+    names = " and ".join(settings)
+    reason = f"{count} of {total} runs ended too early for a verdict; raise {names}"
+    return Flaw(reason, remedy=Change("Let them run longer", settings))
+
+
+def warn_of_percent_as_fraction(bound: Bound) -> Iterator[str]:
+    """Yields a note if the limit on a fraction looks like a percentage without its sign."""
+    if bound.least is None:
+        limit, looks_like_percent = bound.most, 1 <= (bound.most or 0) <= 100
+    else:
+        limit, looks_like_percent = bound.least, bound.least > 1
+    if not looks_like_percent or bound.formula:
+        return
+    if traits(bound.metric).is_share and traits(bound.metric).range[1] == 1:
+        yield f"this metric is a fraction from 0 to 1; if you meant a percentage, write {limit:g}%"

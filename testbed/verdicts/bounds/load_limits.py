@@ -1,0 +1,104 @@
+"""Tests a limit on a mean load, such as `core_packets_per_round <= 40`, with Student's t-test.
+
+Each sample is already a mean over many rounds or runs, so it is close to normally distributed.
+"""
+
+import math
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any
+
+from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries.load import between_groups, independent_runs, loads
+from testbed.analysis.stats import estimates
+from testbed.experiment.expect.bound import Bound
+from testbed.experiment.probes.recurring_timers import fit_periods
+from testbed.records.tables import RunTables
+from testbed.verdicts import load_samples
+from testbed.verdicts.bounds import means, reliability, samples
+from testbed.verdicts.bounds.remedies import Change
+from testbed.verdicts.selection import Arm
+from testbed.verdicts.verdict import Finding
+
+
+def evaluate_load(
+    bound: Bound, cell: Arm, tables: RunTables, statistics: Mapping[str, Any]
+) -> tuple[Finding, Change | None]:
+    """Returns the result of the test, and a change to the experiment if more runs alone would not
+    decide it. A claim that begins with "mean" is tested on the results table's `statistics`."""
+    finding = means.start_finding(bound, cell, tables)
+    values: list[float] = []
+    place, candidates = "", 1
+    if bound.mean:
+        count = statistics.get("draws", statistics.get("n", 0))
+    else:
+        values, place, candidates = _collect_samples(bound.metric, cell, tables)
+        count = len(values)
+    if not count:
+        return means.explain_missing_mean(finding, bound, tables)
+    if count < 2:
+        reason = "the load was measured only once; lower run.concurrent, or add repeats or rounds"
+        change = Change("Run them sequentially", {"concurrent": 1, "repeats": max(cell.runs, 10)})
+        return replace(finding, blocks=(reason,)), change
+
+    if not bound.mean:
+        mean = estimates.mean(values)
+    elif statistics["mean"] is None:  # `means.check_unfinished_values` gives the reason
+        return replace(finding, blocks=()), None
+    else:
+        standard_error = statistics["sd"] / math.sqrt(count)
+        mean = estimates.Estimate(statistics["mean"], standard_error, count - 1)
+    index = samples.get_cell_index(cell)
+    mean = between_groups.add_idle_error(mean, bound.metric, tables, index)
+    p_support, p_refute = _compute_p_values(bound, mean, candidates)
+
+    conditions = cell_conditions.read_conditions(tables)[index]
+    length = {}
+    if conditions.run.kind == "saturated":
+        # The advice is a multiple of these rounds, so they must cover whole periods of each timer.
+        rounds = fit_periods(conditions.run.rounds, conditions.timers, cell.rows["round_s"].min())
+        length = {"rounds": rounds, "repeats": cell.runs}
+    notes = finding.notes
+    if count > len(cell.healthy):
+        notes += (load_samples.SINGLE_RUN,)
+    refutation = f"the mean was {mean.value:.4g}"
+    if not bound.mean:
+        refutation = f"{place} carried {mean.value:.4g} {finding.unit}"
+    finding = replace(
+        finding,
+        measured=mean,
+        length=length,
+        p_support=p_support,
+        p_refute=p_refute,
+        blocks=(),
+        notes=notes,
+        refutation=refutation,
+    )
+    return finding, None
+
+
+def _compute_p_values(
+    bound: Bound, mean: estimates.Estimate, candidates: int
+) -> tuple[float, float]:
+    """Returns the p-values of support and of refutation, for the highest of `candidates` means."""
+    if mean.se == 0:  # this includes a constant load that equals the limit
+        return (0.0, 1.0) if bound.keeps(mean.value) else (1.0, 0.0)
+    low, high = means.get_allowed_range(bound)
+    # The highest of many means tends to be too high, so `p_above` needs Bonferroni's correction.
+    p_support = max(min(1.0, candidates * mean.p_above(low)), mean.p_below(high))
+    p_refute = min(1.0, 2 * mean.p_below(low), 2 * candidates * mean.p_above(high))
+    return p_support, p_refute
+
+
+def _collect_samples(metric: str, cell: Arm, tables: RunTables) -> tuple[list[float], str, int]:
+    """Returns the samples of a load, the name of the measured core, link or router, and the number
+    of candidates among which it was the busiest (1 unless the metric is `busiest_*`)."""
+    if not metric.startswith("busiest"):
+        batches = reliability.select_batches(cell, tables)
+        place = "the links between groups" if metric.startswith("between_groups") else "the core"
+        return [*independent_runs.make_samples(tables, batches.index, batches[metric])], place, 1
+    busiest = loads.find_busiest(tables, "link" if "link" in metric else "router")
+    busiest = busiest[busiest.index.isin(cell.rows["cell"])]
+    rates = {row: rate for by_row in busiest["rates"] for row, rate in by_row.items()}
+    values = [*independent_runs.make_samples(tables, [*rates], [*rates.values()])]
+    return values, next(iter(busiest["label"]), ""), max(busiest["among"], default=1)

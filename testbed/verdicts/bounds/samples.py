@@ -1,0 +1,93 @@
+"""Selects the sample of runs for each verdict on a numeric limit.
+
+Cells with equal conditions are pooled, except for a mean, because each cell has its own interval in
+the results table. A script can save several kinds of run under equal conditions, such as single
+multicasts and streams, and these are never pooled.
+"""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from testbed.analysis import metrics
+from testbed.analysis.metrics.registry import traits
+from testbed.analysis.queries import cell_choice
+from testbed.experiment.expect.bound import Bound
+from testbed.records.tables import RunTables
+from testbed.verdicts.bounds import cell_obstacles
+from testbed.verdicts.bounds.censoring import EARLY_SENDS
+from testbed.verdicts.selection import Arm, arm_rows, group_into_arms
+
+
+def list_cells(tables: RunTables) -> list[Arm]:
+    """Returns the runs of each protocol, size and set of conditions."""
+    runs = arm_rows(metrics.per_run(tables), tables, 0)
+    cells = []
+    for protocol in runs["protocol"].unique():
+        for arm in group_into_arms([runs], protocol):
+            cells += [arm.at_size(nodes) for nodes in arm.sizes]
+    return cells
+
+
+def get_cell_index(sample: Arm) -> int:
+    """Returns the index of a sample's first cell. Any others have equal conditions."""
+    return int(sample.rows["cell"].iloc[0])
+
+
+def select_samples(bound: Bound, cells: Sequence[Arm], tables: RunTables) -> dict[int, Arm]:
+    """Returns the runs of each verdict on a bound, by the index of their first cell. `cells` comes
+    from `list_cells`."""
+    samples = {}
+    for cell in cells:
+        for sample in _split_by_kind(bound, cell, tables):
+            samples[get_cell_index(sample)] = sample
+    return samples
+
+
+def _split_by_kind(bound: Bound, arm: Arm, tables: RunTables) -> list[Arm]:
+    """Returns the parts of an arm of one size that each get a verdict. If a script mixed several
+    kinds of run, only the kinds that measure the bound's metric get one."""
+    kind = arm.rows["conditions"].map(lambda cell: cell.run.kind)
+    groups = (rows for _, rows in arm.rows.groupby("cell" if bound.mean else kind))
+    parts = [replace(arm, rows=rows, cells=(rows["conditions"].iloc[0],)) for rows in groups]
+    baseline = cell_obstacles.get_extra_protocol(tables)
+    parts = [part for part in parts if cell_choice.is_about(bound, part.cells[0], baseline)]
+    with_metric = [part for part in parts if _has_metric(bound, part, tables)]
+    is_load = traits(bound.metric).kind in ("rate", "peak") and bound.metric != EARLY_SENDS
+    if is_load and "saturated" in map(_get_kind, with_metric):
+        # A script sends one rumor to set up its saturated runs, and that run is not a measurement.
+        with_metric = [
+            part for part in with_metric if _get_kind(part) != "dissemination" or len(part.rows) > 1
+        ]
+    if kinds := {*map(_get_kind, with_metric)}:
+        parts = [part for part in parts if _get_kind(part) in kinds]
+    if kind.nunique() == 1:
+        return parts
+    names: list[str] = [name for name in ("kind", "sources") if name in arm.conditions]
+    if len(parts) > 1 and not bound.mean:  # verdicts on means have a fixed set of columns
+        names.append("kind")
+    return [_add_settings_to_conditions(part, names) for part in parts]
+
+
+def _add_settings_to_conditions(part: Arm, names: list[str]) -> Arm:
+    settings = {name: f"{name} {part.cells[0].settings[name]}" for name in names}
+    return replace(part, conditions=part.conditions | settings)
+
+
+def _get_kind(part: Arm) -> str:
+    return part.cells[0].run.kind
+
+
+def _has_metric(bound: Bound, part: Arm, tables: RunTables) -> bool:
+    rows, is_void = part.rows, False
+    if bound.metric not in rows:  # the routers count it
+        batches = metrics.per_batch(tables)
+        rows = batches[batches["cell"].isin(rows["cell"])]
+        is_void = bool(rows["voided"].any())  # void batches may lack values, but get a verdict
+    is_empty = bound.metric not in rows or rows[bound.metric].isna().all()
+    if (is_empty and not is_void) or cell_obstacles.find_missing_metric(bound, part.cells[0]):
+        return False
+    # In a saturated run, every host has the message from the start.
+    metric = traits(bound.metric)
+    is_delivery = metric.kind in ("run_share", "delivery_share") or metric.counts_hosts
+    needs_spread = bound.metric == "traffic_to_last" or (is_delivery and not bound.mean)
+    return not (needs_spread and _get_kind(part) == "saturated")
