@@ -364,8 +364,8 @@ def read_host_counters(node: HostProgram) -> dict[str, int]:
     """Returns a host's counters of IP, UDP and TCP, and as "lo" its packets on loopback. Empty if
     its program is not running."""
     with suppress(OSError):
-        if node.life is not None:
-            folder = Path(f"/proc/{node.life.pid}/net")
+        if node.incarnation is not None:
+            folder = Path(f"/proc/{node.incarnation.pid}/net")
             read = snmp.parse((folder / "snmp").read_text() + (folder / "netstat").read_text())
             looped = re.findall(r"^ *lo: *\d+ +(\d+)", (folder / "dev").read_text(), re.M)
             return read["Ip"] | read["IpExt"] | read["Udp"] | read["Tcp"] | {"lo": int(looped[0])}

@@ -65,10 +65,10 @@ class Commands:
     ) -> None:
         """Runs a command on a host, and calls `then` when it has ended. `hear` gets its output as
         it comes. The command is killed after a timeout, unless `hear` or `patient` is given."""
-        assert node.life is not None
+        assert node.incarnation is not None
         terminal = hear is not None and node.wants_terminal
         env = node.environment()
-        pid, output = host_sandbox.run(node.life.pid, node.place, words, env, terminal)
+        pid, output = host_sandbox.run(node.incarnation.pid, node.place, words, env, terminal)
         node.lacks_terminal |= terminal and not os.isatty(output)
         os.set_blocking(output, False)
         printed = bytearray()

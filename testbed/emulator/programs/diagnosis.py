@@ -84,7 +84,7 @@ class Diagnosis:
         """Reports if a host has timed out while getting ready, and the awaited pattern has matched
         on no host."""
         if node.up:
-            is_unmatched = not any(each.known or each.steps for each in self._nodes)
+            is_unmatched = not any(each.known or each.setup_commands for each in self._nodes)
         else:
             is_unmatched = "ready" in self._program.patterns and not any(n.up for n in self._nodes)
         if is_unmatched:
@@ -96,7 +96,7 @@ class Diagnosis:
         cause = self._evidence.find_network_cause() if self._is_needed else None
         return node.explain_not_ready(others) + (f" (likely cause: {cause.text})" if cause else "")
 
-    def note_answer(self, id: str) -> None:
+    def note_polled_delivery(self, id: str) -> None:
         if self._is_needed and self._awaited:
             self._is_answered |= id == self._runs.get_program_id(self._awaited)
 
@@ -117,7 +117,7 @@ class Diagnosis:
         """Returns whether so many deliveries are most of all, and too many for chance."""
         return deliveries >= FEWEST_BLOCKS and 2 * deliveries > self._deliveries
 
-    def look(self, now_ns: int) -> None:
+    def check_progress(self, now_ns: int) -> None:
         """Samples some packets, and checks for problems once a second. The driver calls it many
         times a second."""
         if self._is_needed:
@@ -157,10 +157,10 @@ class Diagnosis:
             self._awaited = None
 
     def _check_start(self, now_ns: int) -> None:
-        started = [node for node in self._nodes if node.life]
-        if not started or any(node.known or (node.up and node.steps) for node in started):
+        started = [node for node in self._nodes if node.incarnation]
+        if not started or any(node.known or (node.up and node.setup_commands) for node in started):
             return
-        if now_ns - max(node.since_ns for node in started) < SLOW_NS:  # ports may still open
+        if now_ns - max(node.started_ns for node in started) < SLOW_NS:  # ports may still open
             return
         node = next((each for each in started if not each.ready), None)
         if node is None:
@@ -244,7 +244,7 @@ class Diagnosis:
 
     def _has_had_time_to_start(self, now_ns: int) -> bool:
         """Returns whether the time to get ready is over on every host."""
-        last_start_ns = max(node.since_ns for node in self._nodes)
+        last_start_ns = max(node.started_ns for node in self._nodes)
         return now_ns - last_start_ns > self._program.ready_limit_s(len(self._nodes)) * 1e9
 
     def _warn(self, topic: str, text: str) -> None:

@@ -92,29 +92,31 @@ class MaelstromNode(HostProgram):
 
     def start(self, now_ns: int, first: HostProgram | None = None) -> None:
         super().start(now_ns, first)
-        assert self.life is not None
+        assert self.incarnation is not None
         self._messages = Lines(LONGEST_MESSAGE)
         self._line_is_open = False
         """Whether the last message is complete, but has no line end yet."""
         self._printed: deque[str] = deque(maxlen=LAST_LINES)
-        self._bridge = Bridge(self._cluster, self.number, self.life.stdin, self.records, self.log)
+        self._bridge = Bridge(
+            self._cluster, self.number, self.incarnation.stdin, self.records, self.log
+        )
 
     def sources(self) -> Mapping[int, Callable[[int], Iterator[ProgramEvent]]]:
         return {**super().sources(), self._bridge.fileno(): self._deliver_messages}
 
     def hear(self, now_ns: int) -> Iterator[ProgramEvent]:
-        assert self.life is not None
-        self._route_output(pseudo_terminal.read(self.life.stdout), now_ns)
+        assert self.incarnation is not None
+        self._route_output(pseudo_terminal.read(self.incarnation.stdout), now_ns)
         if not self.up and "init" in self._bridge.client.done:
             yield ProgramEvent("ready", "")
 
     def _route_output(self, data: bytes, now_ns: int) -> None:
-        if self.why:
+        if self.kill_reason:
             return
         lines = self._messages.take(data)
         self._printed.extend(lines)
         if self._line_is_open and data.lstrip(b" \t\r").startswith(b"{"):
-            self.why = NO_LINE_END
+            self.kill_reason = NO_LINE_END
             return
         if data:
             self._line_is_open = len(lines) > data.count(b"\n")
@@ -124,7 +126,7 @@ class MaelstromNode(HostProgram):
             for line in filter(None, map(str.strip, lines)):
                 self._bridge.hear(line, now_ns)
         except ProtocolError as error:
-            self.why = str(error)
+            self.kill_reason = str(error)
 
     def tell(self, values: Mapping[str, object]) -> str:
         self._bridge.client.broadcast(str(values["id"]), monotonic_ns())
@@ -142,7 +144,7 @@ class MaelstromNode(HostProgram):
         sent, self._bridge.sent = self._bridge.sent, 0
         return sent
 
-    def look(self, others: int) -> bool:
+    def check_ready(self, others: int) -> bool:
         self.ready = self.up and "topology" in self._bridge.client.done
         return self.ready
 
@@ -155,8 +157,8 @@ class MaelstromNode(HostProgram):
         return super().last_words if self.recent else "its standard error is empty"
 
     def end(self) -> tuple[list[ProgramEvent], str]:
-        assert self.life is not None
-        while data := pseudo_terminal.read(self.life.stdout):
+        assert self.incarnation is not None
+        while data := pseudo_terminal.read(self.incarnation.stdout):
             self._route_output(data, monotonic_ns())
         if lines := [line[:LINE_LETTERS] for line in (*self._printed, *self._messages.end())]:
             self.log("\n".join(["the last lines of its standard output:", *lines]))

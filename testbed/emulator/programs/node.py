@@ -24,11 +24,11 @@ from testbed.emulator.programs.output_parser import (
     Lines,
     OutputParser,
     ProgramEvent,
+    ResponseFilter,
     find_nearest_line,
     find_uncaught_error,
     make_printable,
 )
-from testbed.emulator.programs.polling import Answers
 from testbed.emulator.programs.sent_bytes import SentBytes
 from testbed.experiment.programs.description import NEW_START, Program
 from testbed.experiment.programs.plain_text import find_matches
@@ -122,27 +122,27 @@ class HostProgram:
         )
         self.values = _compute_placeholders(program, group, number, self.place.folder, seed)
         self.state = NodeState()
-        self.life: RunningProgram | None = None
+        self.incarnation: RunningProgram | None = None
         self.up = False
         """Whether the program has reported that it is ready, or has opened its ports."""
         self.ready = False
         """Whether the program is up and, if it reports members, knows all others."""
         self.known: set[int] = set()
-        self.convicted: set[int] = set()
+        self.suspected: set[int] = set()
         """The hosts that the program takes for dead."""
         self.unknown_name = ""
         """The first name in its reports that is no host's."""
         self.sent_bytes = SentBytes()
-        self.since_ns = self.payload_bytes = 0
-        self.why = ""
+        self.started_ns = self.payload_bytes = 0
+        self.kill_reason = ""
         """The testbed's reason for ending the program, or ""."""
-        self.gone = ""
+        self.crash_description = ""
         """How the program ended, if that was unexpected and it was not started again."""
-        self.starts_anew = False
+        self.needs_reset = False
         """Whether its next start must be independent of the earlier ones."""
-        self.steps = self._list_steps()
+        self.setup_commands = self._list_steps()
         """The commands that the host still has to run when all programs are up."""
-        self.stumbled = ""
+        self.setup_error = ""
         """How the first of them ended, if it failed the last time."""
         self.unsent = bytearray()
         """The bytes for which its standard input has no room yet."""
@@ -159,7 +159,7 @@ class HostProgram:
         self._heard_ns = 0
         self.group = group
         self._lines, self._errors, self._beside = Lines(), Lines(), Lines()
-        self.answers = Answers()
+        self.responses = ResponseFilter()
         self._ear = OutputParser({**program.patterns, **program.events})
         self._log = HostLog(logs / f"{self.name}.log")
         self.recent: deque[str] = deque(maxlen=RECENT_LINES)
@@ -175,7 +175,7 @@ class HostProgram:
         """Starts the program. `first` is a node to join, if there is one. The caller must be in the
         host's network namespace.
         """
-        if self.starts_anew:
+        if self.needs_reset:
             self._forget_earlier_starts()
         self.values["first"] = (first or self).values["address"]
         if "first_port" not in self.program.options:
@@ -191,7 +191,7 @@ class HostProgram:
         words += self.program.filled([*roles, *(self.program.join if first else ())], self.values)
         stop = signal.Signals[self.program.stop]
         self.sent_bytes.resume()
-        self.life = host_sandbox.start(
+        self.incarnation = host_sandbox.start(
             self.place,
             words,
             self.environment(),
@@ -199,28 +199,28 @@ class HostProgram:
             terminal=self.wants_terminal,
             interactive=self.program.interactive,
         )
-        self.lacks_terminal = self.wants_terminal and not os.isatty(self.life.stdout)
-        for descriptor in self.life.pipes:
+        self.lacks_terminal = self.wants_terminal and not os.isatty(self.incarnation.stdout)
+        for descriptor in self.incarnation.pipes:
             os.set_blocking(descriptor, False)
         # A line may hold a payload, also in hexadecimal.
         longest = LONGEST + 2 * self.payload_bytes
         self._lines, self._errors, self._beside = Lines(longest), Lines(longest), Lines(longest)
-        self.answers = Answers()
+        self.responses = ResponseFilter()
         self.up = self.ready = False
-        self.known, self.convicted = set(), set()
+        self.known, self.suspected = set(), set()
         self.unsent.clear()
         if answers := self.program.first_input.format_map(self.values):
             self.unsent += answers.removesuffix("\n").encode() + b"\n"
             self.flush_stdin()
-        self.why = self.gone = ""
-        self.since_ns = now_ns
+        self.kill_reason = self.crash_description = ""
+        self.started_ns = now_ns
 
     def _forget_earlier_starts(self) -> None:
         """Gives the host an empty folder, a new seed and its setup commands again."""
         shutil.rmtree(self.place.folder, ignore_errors=True)
         if "seed" not in self.program.options:
             self.values["seed"] = random.Random(str(self.values["seed"])).getrandbits(31)
-        self.steps, self.starts_anew = self._list_steps(), False
+        self.setup_commands, self.needs_reset = self._list_steps(), False
         self._log.mark(NEW_START)
 
     def _list_steps(self) -> list[list[str]]:
@@ -243,13 +243,13 @@ class HostProgram:
     @property
     def runs(self) -> bool:
         """Whether the host's sandbox is set up, and its program is running."""
-        return self.life is not None and bool(list_children(self.life.pid))
+        return self.incarnation is not None and bool(list_children(self.incarnation.pid))
 
     def sources(self) -> Mapping[int, Callable[[int], Iterator[ProgramEvent]]]:
         """Returns the descriptors to watch while the program runs, each mapped to the method that
         reads it."""
-        assert self.life is not None
-        return {self.life.stdout: self.hear, self.life.stderr: self._read_stderr}
+        assert self.incarnation is not None
+        return {self.incarnation.stdout: self.hear, self.incarnation.stderr: self._read_stderr}
 
     def tell(self, values: Mapping[str, object]) -> str:
         """Writes the command to multicast to the program's standard input. `values` fill the
@@ -263,9 +263,9 @@ class HostProgram:
     def flush_stdin(self) -> bool:
         """Writes as much of `unsent` as the program's standard input takes. Returns whether that
         input is still open."""
-        assert self.life is not None
+        assert self.incarnation is not None
         try:
-            del self.unsent[: os.write(self.life.stdin, self.unsent)]
+            del self.unsent[: os.write(self.incarnation.stdin, self.unsent)]
         except BlockingIOError:
             pass
         except BrokenPipeError:
@@ -288,8 +288,8 @@ class HostProgram:
 
     def hear(self, now_ns: int) -> Iterator[ProgramEvent]:
         """Reads the program's standard output so far, and yields the events in it."""
-        assert self.life is not None
-        data = pseudo_terminal.read(self.life.stdout)
+        assert self.incarnation is not None
+        data = pseudo_terminal.read(self.incarnation.stdout)
         if self.wants_terminal and pseudo_terminal.is_echo(data, self._unechoed):
             # Each letter counts once, because a log may repeat the id in many separate writes.
             self._unechoed = self._unechoed.partition(data)[2]
@@ -305,8 +305,8 @@ class HostProgram:
         yield from self._parse_output(self._lines.take(data), data, now_ns)
 
     def _read_stderr(self, now_ns: int) -> Iterator[ProgramEvent]:
-        assert self.life is not None
-        data = pseudo_terminal.read(self.life.stderr)
+        assert self.incarnation is not None
+        data = pseudo_terminal.read(self.incarnation.stderr)
         if self.wants_terminal:  # a terminal is slower, so earlier lines may still wait there
             yield from self.hear(now_ns)
         yield from self._parse_output(self._errors.take(data), data, now_ns, "errors")
@@ -316,12 +316,12 @@ class HostProgram:
         alongside the program."""
         yield from self._parse_output(self._beside.take(data), data, now_ns, "beside")
 
-    def parse_answer(self, answer: str) -> list[ProgramEvent]:
+    def parse_response(self, answer: str) -> list[ProgramEvent]:
         """Returns the events in the program's answer to a poll (`ask`) that its previous answer
         lacked. The first answer is logged, to help with writing patterns."""
-        if self.answers.none:
+        if not self.responses.has_responded:
             self._log.keep("answer", f"(first answer)\n{answer}\n".encode())
-        return self.answers.find_new_events(
+        return self.responses.find_new_events(
             event for line in answer.split("\n") for event in self._ear.parse_line(line)
         )
 
@@ -350,25 +350,25 @@ class HostProgram:
     def end(self) -> tuple[list[ProgramEvent], str]:
         """Closes the pipes of a program that has ended. Returns the events in its last output, and
         a sentence on how it ended."""
-        assert self.life is not None
+        assert self.incarnation is not None
         events: list[ProgramEvent] = []
         for source, lines, name in (
-            (self.life.stdout, self._lines, "output"),
-            (self.life.stderr, self._errors, "errors"),
+            (self.incarnation.stdout, self._lines, "output"),
+            (self.incarnation.stderr, self._errors, "errors"),
         ):
             while data := pseudo_terminal.read(source):
                 events += self._parse_output(lines.take(data), data, 0, name)
             events += self._parse_output(lines.end(), b"", 0)
         try:
-            report = os.read(self.life.status, 1000)
+            report = os.read(self.incarnation.status, 1000)
         except BlockingIOError:
             report = b""
         ending = Ending(*json.loads(report)) if report else None
         self._log.end()
         self.sent_bytes.suspend()
-        for descriptor in self.life.pipes:
+        for descriptor in self.incarnation.pipes:
             os.close(descriptor)
-        self.life = None
+        self.incarnation = None
         self.up = self.ready = False
         return events, self._describe_ending(ending)
 
@@ -378,13 +378,13 @@ class HostProgram:
         last = next(filter(None, map(make_printable, reversed(self.recent))), "")
         return f"its last output: {last!r}" if last else "it had printed nothing"
 
-    def look(self, others: int) -> bool:
+    def check_ready(self, others: int) -> bool:
         """Updates and returns whether the program is ready. `others` is the number of hosts that it
         must know."""
         if not self.up and "ready" not in self.program.patterns:
             self.up = not self.closed_ports()
         knows_all = not self.tells_members or len(self.known) >= others
-        self.ready = self.up and not self.steps and knows_all
+        self.ready = self.up and not self.setup_commands and knows_all
         return self.ready
 
     @property
@@ -394,10 +394,10 @@ class HostProgram:
 
     def explain_not_ready(self, others: int) -> str:
         """Says why a program is not ready. `others` is the number of hosts that it should know."""
-        if self.up and self.steps:
+        if self.up and self.setup_commands:
             words = (
-                f"{self.steps[0][0]} {self.stumbled}"
-                if self.stumbled
+                f"{self.setup_commands[0][0]} {self.setup_error}"
+                if self.setup_error
                 else ("other hosts were not up yet")
             )
             return f"its once_up step has not completed: {words}"
@@ -433,9 +433,9 @@ class HostProgram:
     def has_unread_order(self) -> bool:
         """Whether a command to multicast waits unread in the program's standard input. False while
         a command does not fit there, which voids the run instead."""
-        if self.life is None or self.program.multicast or self.unsent:
+        if self.incarnation is None or self.program.multicast or self.unsent:
             return False
-        return pseudo_terminal.has_unread(self.life.stdin)
+        return pseudo_terminal.has_unread(self.incarnation.stdin)
 
     def describe_missing_id(self) -> str:
         """Returns the error text for a program that has printed no id for its multicast."""
@@ -456,7 +456,9 @@ class HostProgram:
         """Returns the addresses and ports that are open on its host: for "udp", "tcp" or both."""
         if not protocol:
             return self.sockets("udp") | self.sockets("tcp")
-        return open_ports.list_sockets(self.life.pid, protocol) if self.life else set()
+        return (
+            open_ports.list_sockets(self.incarnation.pid, protocol) if self.incarnation else set()
+        )
 
     def describe_open_ports(self) -> str:
         """Returns a phrase that names up to four open ports, such as "UDP port 7946 open"."""
@@ -503,14 +505,16 @@ class HostProgram:
         self._bytes += data
         if now_ns and (self._count > MOST_LINES or self._bytes > MOST_MB * 1_000_000):
             limit = f"{MOST_LINES:,} lines or {MOST_MB} MB in a second"
-            self.why = self.why or f"flooded its output: it printed more than {limit}"
+            self.kill_reason = (
+                self.kill_reason or f"flooded its output: it printed more than {limit}"
+            )
             return True
         return False
 
     def _describe_ending(self, ending: Ending | None) -> str:
         who = f"{self.program.name} on {self.name}"
-        if self.why:
-            return f"{who} {self.why}, and was terminated; {self.last_words}"
+        if self.kill_reason:
+            return f"{who} {self.kill_reason}, and was terminated; {self.last_words}"
         if ending is None:
             return f"{who} was killed; {self.last_words}"
         status, left = ending

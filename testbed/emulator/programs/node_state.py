@@ -68,9 +68,9 @@ class NodeState:
     """Whether a fault has paused the program. A queued one then does not start."""
     namespace: int = -1
     """While it is queued, a descriptor of its host's network namespace."""
-    is_in_step: bool = False
+    is_in_setup: bool = False
     """Whether its host runs a step of `once_up`, or waits to try that again."""
-    owes_answer: bool = False
+    has_pending_poll: bool = False
     """Whether the last question of `ask` is still open."""
     rejoined_ns: int = 0
     """When its host last ran the command `rejoin`."""

@@ -7,7 +7,7 @@ All other lines are just log.
 
 import json
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from testbed.experiment.programs.plain_text import list_text_variants, strip_terminal_codes
@@ -37,6 +37,22 @@ class ProgramEvent(NamedTuple):
 
     kind: str
     what: str
+
+
+class ResponseFilter:
+    """Filters the responses of one program to polls, so that a repeated event counts only once."""
+
+    def __init__(self) -> None:
+        self._previous_events: frozenset[ProgramEvent] = frozenset()
+        self.has_responded = False
+
+    def find_new_events(self, events: Iterable[ProgramEvent]) -> list[ProgramEvent]:
+        """Returns the events of a response that the previous response lacked, in their order."""
+        distinct_events = dict.fromkeys(events)
+        new_events = [event for event in distinct_events if event not in self._previous_events]
+        self._previous_events = frozenset(distinct_events)
+        self.has_responded = True
+        return new_events
 
 
 class Lines:

@@ -42,19 +42,29 @@ class StartOrder:
     def choose_node_to_join(self, now_ns: int) -> HostProgram | None:
         """Returns the node to join, if there is one. After a fault, that may be any host."""
         starting = self._list_starting(now_ns)
-        started = (node for node in self._nodes if node.life and node not in starting)
+        started = (node for node in self._nodes if node.incarnation and node not in starting)
         return min(started, key=lambda node: not node.up, default=None)
 
     def _list_not_up(self) -> list[HostProgram]:
-        return [node for node in self._nodes if node.life and not node.up]
+        return [node for node in self._nodes if node.incarnation and not node.up]
 
     def _list_starting(self, now_ns: int) -> list[HostProgram]:
         """Returns the starting programs that delay the start of further ones."""
         nodes = self._list_not_up()
         if any(self._waits_for_peers(node, now_ns) for node in nodes):
-            return [node for node in nodes if now_ns - node.since_ns < SHORT_NS]
+            return [node for node in nodes if now_ns - node.started_ns < SHORT_NS]
         return nodes
 
     def _waits_for_peers(self, node: HostProgram, now_ns: int) -> bool:
-        open_ns = now_ns - max(node.since_ns, self._closed_ns.get(node.number, 0))
-        return open_ns >= self._grace_ns or now_ns - node.since_ns >= self._longest_ns
+        open_ns = now_ns - max(node.started_ns, self._closed_ns.get(node.number, 0))
+        return open_ns >= self._grace_ns or now_ns - node.started_ns >= self._longest_ns
+
+
+def list_queued(nodes: Sequence[HostProgram]) -> list[HostProgram]:
+    """Returns the programs that are about to start. One that a fault has paused must wait."""
+    return [node for node in nodes if node.state.may_start]
+
+
+def are_all_up(nodes: Sequence[HostProgram]) -> bool:
+    """Returns whether no program is about to start, and every running one is up."""
+    return not list_queued(nodes) and all(node.up for node in nodes if node.incarnation is not None)

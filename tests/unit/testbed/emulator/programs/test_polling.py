@@ -1,4 +1,4 @@
-"""Answers of programs: how they are fetched, and what in them is news."""
+"""Polls of programs: how responses are fetched, and which of their events are new."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from select import select
 
 import pytest
 
-from testbed.emulator.programs.output_parser import ProgramEvent
-from testbed.emulator.programs.polling import Answers, Get
+from testbed.emulator.programs.output_parser import ProgramEvent, ResponseFilter
+from testbed.emulator.programs.polling import HttpRequest
 
 LONG = "x" * 300_000
 
@@ -37,7 +37,7 @@ def port() -> Iterator[int]:
 
 
 def asked(address: str) -> str:
-    request = Get(address)
+    request = HttpRequest(address)
     answer = None
     while answer is None:
         assert select([request], [], [], 5)[0]
@@ -59,8 +59,8 @@ def test_a_program_that_does_not_listen_yet_has_no_answer(port: int) -> None:
 
 def test_only_events_absent_from_the_previous_answer_are_new() -> None:
     one, two = ProgramEvent("joined", "h1"), ProgramEvent("joined", "h2")
-    answers = Answers()
-    assert answers.none
+    answers = ResponseFilter()
+    assert not answers.has_responded
     assert [
         answers.find_new_events(said) for said in ([one, one], [one, two], [two], [one, two])
     ] == [
