@@ -38,7 +38,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 from agents import registry
 from agents.api import Actions, Deliver, Message, Send
 from agents.wire import HEADER_BYTES
-from testbed.simulator.events.engine import SimulatedNode, Simulation
+from testbed.simulator.events.engine import Simulation
+from testbed.simulator.events.node import SimulatedNode
 from testbed.simulator.events.trace_recorder import (
     DELIVER,
     DUPLICATE,

@@ -47,9 +47,8 @@ def failing(tables):
     ),
     "testbed/analysis/metrics/misspelt.py": "def compute(:\n",
 }
-CASE = """                case "reboot":
-                    for node in {}:
-                        {}
+CASE = """            case "reboot":
+                {}
 """
 INSERTED = {
     "testbed/experiment/faults/kinds.py": (
@@ -57,12 +56,12 @@ INSERTED = {
         '    "reboot": Kind(("reboot",), (*WHEN, *_NODES)),\n',
     ),
     "testbed/simulator/events/fault_injector.py": (
-        "            match step.do:\n",
-        CASE.format("nodes", "simulation.crash(node); simulation.restart(node)"),
+        "        match step.do:\n",
+        CASE.format("simulation.crash(node); simulation.restart(node)"),
     ),
     "testbed/emulator/hosts/fault_injector.py": (
-        "            match step.do:\n",
-        CASE.format("numbers", "self._kill([node]); self._restart([node])"),
+        "        match step.do:\n",
+        CASE.format("self._kill(numbers); self._restart(numbers)"),
     ),
 }
 """Text that is put behind another one."""

@@ -170,52 +170,63 @@ class FaultInjector:
             began_ns = self._session.now_ns()
             changed = self.state.apply(step)
             numbers = tuple(key for key in changed if isinstance(key, int))
-            match step.do:
-                case _ if step.effect and not changed:
-                    pass  # another fault has the same effect already
-                case "kill":
-                    self._kill(numbers)
-                case "restart":
-                    self._restart(numbers)
-                case "pause":
-                    self._pause(numbers)
-                case "resume":
-                    self._resume(numbers)
-                case "drop" | "forward":
-                    self._session.set_dropping(numbers, step.do == "drop")
-                case "clock":
-                    self._step_clocks(numbers, self._faults[step.fault].seconds or 0.0)
-                case "down" | "up":
-                    self._switch_host_links(numbers, up=step.do == "up")
-                    for name in (key for key in changed if isinstance(key, str)):
-                        self._switch_router_link(name, up=step.do == "up")
-                    self._session.detours.switch(*self.state.links(self._graph))
-                case "reroute":
-                    self._session.detours.switch(*self.state.links(self._graph))
-                case "cut" | "join" | "lossy" | "clear":
-                    for fault in numbers:
-                        self._session.rules.switch(fault, step.do in ("cut", "lossy"))
-                case "leave":
-                    self._parting |= set(numbers)
-                    self._session.leave(numbers)
-                case "flip":
-                    self._session.flip(numbers, int(self._faults[step.fault].bit or 0))
-                case "weather":
-                    self._session.impair(self._weathers[step.fault].take(numbers[0]))
-                case _:
-                    raise ValueError(f"{__name__} has no case for the step {step.do!r}")
+            router_links = [key for key in changed if isinstance(key, str)]
+            if changed or not step.effect:  # otherwise another fault has this effect already
+                self._execute_step(step, numbers, router_links)
             if self._session.skipping:  # the next step may change the routers at once
                 self._session.await_commands()
-            took_ns = self._session.now_ns() - began_ns
-            of_path = step.effect is not None and step.effect.on == "path"
-            nodes = step.nodes if of_path else numbers
-            row = {"do": step.do, "nodes": list(nodes), "fault": step.fault, "took_ns": took_ns}
-            self._done.append((began_ns, row))
-            if self.start_ns and not self.lateness_error:  # steps before the start are never late
-                what = f"step {step.do} of fault {step.fault}"
-                self.lateness_error = health.describe_if_late(
-                    what, self.seconds() - step.at_s, self._scale_s, at=""
-                )
+            self._record_step(step, numbers, began_ns)
+
+    def _execute_step(
+        self, step: Step, numbers: Sequence[int], router_links: Sequence[str]
+    ) -> None:
+        """Carries out one step. `numbers` identifies what it changes: usually nodes, but the fault
+        for a partition or loss, and the entry of the profile for a "weather" step."""
+        match step.do:
+            case "kill":
+                self._kill(numbers)
+            case "restart":
+                self._restart(numbers)
+            case "pause":
+                self._pause(numbers)
+            case "resume":
+                self._resume(numbers)
+            case "drop" | "forward":
+                self._session.set_dropping(numbers, step.do == "drop")
+            case "clock":
+                self._step_clocks(numbers, self._faults[step.fault].seconds or 0.0)
+            case "down" | "up":
+                self._switch_host_links(numbers, up=step.do == "up")
+                for name in router_links:
+                    self._switch_router_link(name, up=step.do == "up")
+                self._session.detours.switch(*self.state.links(self._graph))
+            case "reroute":
+                self._session.detours.switch(*self.state.links(self._graph))
+            case "cut" | "join" | "lossy" | "clear":
+                for fault in numbers:
+                    self._session.rules.switch(fault, step.do in ("cut", "lossy"))
+            case "leave":
+                self._parting |= set(numbers)
+                self._session.leave(numbers)
+            case "flip":
+                self._session.flip(numbers, int(self._faults[step.fault].bit or 0))
+            case "weather":
+                self._session.impair(self._weathers[step.fault].take(numbers[0]))
+            case _:
+                raise ValueError(f"{__name__} has no case for the step {step.do!r}")
+
+    def _record_step(self, step: Step, numbers: Sequence[int], began_ns: int) -> None:
+        """Adds a step to `executed_steps`, and checks whether it was on time."""
+        took_ns = self._session.now_ns() - began_ns
+        of_path = step.effect is not None and step.effect.on == "path"
+        nodes = step.nodes if of_path else numbers
+        row = {"do": step.do, "nodes": list(nodes), "fault": step.fault, "took_ns": took_ns}
+        self._done.append((began_ns, row))
+        if self.start_ns and not self.lateness_error:  # steps before the start are never late
+            what = f"step {step.do} of fault {step.fault}"
+            self.lateness_error = health.describe_if_late(
+                what, self.seconds() - step.at_s, self._scale_s, at=""
+            )
 
     def _step_clocks(self, nodes: Sequence[int], seconds: float) -> None:
         stepped = {node: self._ahead_s.get(node, 0.0) + seconds for node in nodes}

@@ -188,12 +188,7 @@ class _Search:
                     self._search_expression(part, file, values, start)
         match node:
             case ast.For() | ast.AsyncFor() | ast.While() if running is not node.orelse:
-                self._search_optional_block(node.body, file, values)
-                is_endless = isinstance(node, ast.While) and self._evaluate(node.test, values)
-                exits = ast.Break | ast.Return | ast.Raise
-                if is_endless and not any(isinstance(each, exits) for each in ast.walk(node)):
-                    raise _Finished
-                self._search_optional_block(node.orelse, file, values)
+                self._search_loop(node, file, values)
                 return True
             case ast.Try() | ast.TryStar() if running is not node.finalbody:
                 if not running:
@@ -215,6 +210,17 @@ class _Search:
         for block in blocks:
             self._search_optional_block(block, file, values)
         return not isinstance(node, ast.Return | ast.Raise | ast.Break | ast.Continue)
+
+    def _search_loop(
+        self, node: ast.For | ast.AsyncFor | ast.While, file: str, values: _Values
+    ) -> None:
+        """Searches the body of a loop. An endless loop ends the whole search."""
+        self._search_optional_block(node.body, file, values)
+        is_endless = isinstance(node, ast.While) and self._evaluate(node.test, values)
+        exits = ast.Break | ast.Return | ast.Raise
+        if is_endless and not any(isinstance(each, exits) for each in ast.walk(node)):
+            raise _Finished
+        self._search_optional_block(node.orelse, file, values)
 
     def _search_expression(
         self, node: ast.AST, file: str, values: _Values, start: _Position | None

@@ -53,8 +53,12 @@ class DatagramTransport:
         self.arrived: deque[tuple[NodeId, NodeId, Message]] = deque()
         """Receiver, sender and message of the arrivals at this instant."""
         self.reaches: Callable[[NodeId, NodeId], bool] | None = None
+        """Tests whether a packet from one node can reach another; if not, it is lost at the last
+        hop."""
         self.forwards: Forwards | None = None
+        """Tests whether a router forwards a packet, or one copy of a multicast."""
         self.unplugged: set[NodeId] = set()
+        """The nodes whose link is down, so that their packets reach no router."""
         self.size_of = partial(_count_wire_bytes, payload_bytes, plugin.protocol.ENCODES)
         """The bytes of all datagrams of a message."""
         if payload_bytes > large_messages.MAX_SMALL:

@@ -1,32 +1,31 @@
-"""Runs the protocol objects of the agents in simulated time. A run repeats bit for bit.
+"""Runs the protocol objects of the agents in simulated time. Runs are deterministic.
 
 Protocol objects, seeds, timing modes and records are the same as in the UDP driver
-(`agents.runtime.protocol_run`). So a node draws the same targets and phases here as on a host, if
-the run has the same seed. A transport carries the messages over the links of the graph. The
-promises of `agents.api` hold here too.
+(`agents.runtime.protocol_run`). So a node draws the same targets and phases here as in emulation,
+if the run has the same seed. A transport carries the messages over the links of the graph. The
+guarantees of `agents.api` apply here too.
 
-At one instant, wake-ups come before messages, as in the UDP driver. So with `timing = "sync"` all
-rounds of an instant begin before its first message is heard. Wake-ups of one instant have the order
-in which they were set. Messages have the order of their arrival, and then of their sending. A node
-that crashes loses its timers, messages that it has not heard yet, and all values that it did not
-`Store`. Packets that it has sent are still delivered. When a paused node continues, it handles
-everything that was due meanwhile, wake-ups first.
+A *wake-up* is a node's round or timer that is due. At one instant, wake-ups come before messages,
+as in the UDP driver. So with `timing = "sync"` all rounds of an instant begin before its first
+message is received. Wake-ups of one instant have the order in which they were set. Messages have
+the order of their arrival, and then of their sending. A node that crashes loses its timers,
+messages that it has not handled yet, and all values that it did not `Store`. Packets that it has
+sent are still delivered. When a paused node continues, it handles everything that was due
+meanwhile, wake-ups first.
 
-Left out: computing time of the nodes other than `check_ms`, and sockets that overflow.
+The model omits socket overflows, and the nodes' CPU time other than `check_ms`.
 """
 
 from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
-from functools import partial
 from heapq import heappop, heappush, heapreplace
 from itertools import count
 from math import inf
-from random import Random
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any
 
-from agents import edge_list, streams
+from agents import streams
 from agents.api import (
     Action,
     Actions,
@@ -43,28 +42,22 @@ from agents.api import (
     Send,
     SetTimer,
     Store,
-    View,
 )
-from agents.options import make
-from agents.receipts import Receipts
 from agents.registry import Plugin
 from agents.runtime import endless, error_location, protocol_run
 from agents.runtime.protocol_run import EVERYBODYS, ProtocolError
-from agents.seeds import derive
-from agents.timing import Timing
 from agents.wire import Reason
 from testbed.errors import TestbedError
 from testbed.experiment.plan.void_reasons import FAILED, VoidReason
 from testbed.simulator.events import trace_recorder
 from testbed.simulator.events.datagrams import DatagramTransport
 from testbed.simulator.events.hops import Crossing
-from testbed.simulator.events.multicast_paths import Forwards
+from testbed.simulator.events.multicast_schedule import MulticastSchedule
 from testbed.simulator.events.node import (
-    ClockOffsetWrapper,
     SimulatedNode,
-    SynchronousWrapper,
     Wake,
 )
+from testbed.simulator.events.node_factory import NodeFactory
 from testbed.simulator.events.tcp import TcpTransport
 from testbed.simulator.events.trace_recorder import (
     BLOCK,
@@ -88,19 +81,12 @@ from testbed.simulator.events.unicast_paths import Network, Paths
 if TYPE_CHECKING:
     from testbed.simulator.events.meter import Meter
 
-Reach = Callable[[NodeId, NodeId], bool]
-"""Whether a datagram from one node can reach another."""
+_SINGLE_MULTICAST = {EVERYBODYS}
+"""The value of `node.settled` once a node has delivered the only multicast of a run, or declared it
+lost. All nodes share this set."""
 
-UNUSED = Random(0)
-"""The random source of timings that draw nothing."""
-
-ONE = {EVERYBODYS}
-"""The settled multicasts of a node if the run has only one."""
-
-_CHECKED = -1
-"""The wake-up at which a node has checked a message."""
-
-STANDSTILL = endless.EVENTS_A_NODE
+_CHECK_TIMER = -1
+"""The name of the timer that fires when a received message has waited for `check_ms`."""
 
 
 class StandstillError(TestbedError):
@@ -114,13 +100,16 @@ class Simulation:
     the others `interval_s` apart. With "all", every node holds one multicast from the start.
     `infected` counts the nodes that have delivered a multicast, `failures` lists the errors of
     protocols. `overlay` is the text of an edge list. A received payload waits for `check_ms`.
-    `checked` says whether a delivery needs its payload. `transport` is "udp" or "tcp". With the
-    `clock` "skip", links draw as those of hosts do, so the run must be one that hosts can skip.
-    `max_events` replaces the usual limit on the events of one instant.
+    With `checked`, a node may deliver only payloads that it has received. `transport` is "udp" or
+    "tcp". With the `clock` "skip", links lose and delay the same datagrams as an emulation in
+    virtual time, so the run must be one that virtual time supports. `max_events` replaces the usual
+    limit on the events of one instant.
 
-    Faults set `reaches`, `forwards`, `unplugged` and `watch`. `watch` is called at each node's
-    first delivery, and may set `missing`, the number of nodes that `until_all` waits for. A
-    `meter` is read whenever it is due, before the events and faults of that instant.
+    `unsettled` counts the nodes that have not yet delivered or declared lost every multicast.
+    Faults set `watch`, and `reaches`, `forwards` and `unplugged` of the attribute `transport`.
+    `watch` is called at each node's first delivery, and may set `missing`, the number of nodes that
+    `until_all` waits for. A `meter` is read whenever it is due, before the events and faults of
+    that instant.
     """
 
     def __init__(
@@ -146,8 +135,23 @@ class Simulation:
         clock: str = "real",
         max_events: int = 0,
     ) -> None:
-        self._options = make(plugin.protocol.Options, options)
-        plugin.protocol.check(self._options, network.nodes)
+        self._schedule = MulticastSchedule(
+            sources, messages, interval_s, warm_up_s, payloads, payload_bytes
+        )
+        self._multicast_count = self._schedule.total
+        self._check_ns = round(check_ms * 1e6)
+        self._node_factory = NodeFactory(
+            network,
+            plugin,
+            options,
+            self._schedule,
+            seed=seed,
+            timing=timing,
+            round_s=round_s,
+            overlay=overlay,
+            verifies_deliveries=checked,
+            messages_take_time=network.slow or self._check_ns > 0 or transport == "tcp",
+        )
         self.network = network
         self.recorder = record or Recorder()
         self._write = self.recorder.flat.extend
@@ -155,75 +159,30 @@ class Simulation:
         self.infected = 0
         self.failures: list[str] = []
         self.paths = Paths(network, seed, hashed=clock == "skip")
-        shared = self, self.paths, plugin, payload_bytes, self.recorder
+        transport_arguments = self, self.paths, plugin, payload_bytes, self.recorder
         if transport == "udp":
-            self._transport = DatagramTransport(*shared)
+            self.transport = DatagramTransport(*transport_arguments)
         elif transport == "tcp":
-            self._transport = TcpTransport(*shared, streams.due_ns(0, interval_s, warm_up_s))
+            self.transport = TcpTransport(*transport_arguments, self._schedule.due_ns(0))
         else:
             raise TestbedError(f'transport={transport!r}: choose "udp" or "tcp"')
-        self._arrived, self._steps = self._transport.arrived, self._transport.steps
-        self._check_ns = round(check_ms * 1e6)
-        self._messages_take_time = network.slow or self._check_ns > 0 or transport == "tcp"
+        self._arrived, self._steps = self.transport.arrived, self.transport.steps
         self.watch: Callable[[NodeId], None] | None = None
         self.meter: Meter | None = None
         self._plugin = plugin
-        self._seed = seed
-        self._timing = timing, round_s
-        self._all_are_sources = sources == "all"
-        self._multicasts_of = {} if isinstance(sources, str) else dict.fromkeys(sources, messages)
-        """The number of multicasts of each source."""
-        self._expected = sum(self._multicasts_of.values())
-        self._payloads_to_verify = self._expected if checked else 0
-        self._interval_s = interval_s
-        self._warm_up_s = warm_up_s
-        self._payload_bytes = payload_bytes
-        self._payload = partial(streams.payload, payloads, payload_bytes)
-        self._fixed_parts = streams.list_fixed_payload_parts(payloads, payload_bytes)
-        self._overlay = edge_list.parse(overlay, network.nodes) if overlay else None
         self._started = False
-        self._now = 0.0
+        self._now_s = 0.0
         self._serials = count()
-        self._calls: list[tuple[int, int, Callable[[], None]]] = []
+        self._scheduled_calls: list[tuple[int, int, Callable[[], None]]] = []
         self._stored: dict[NodeId, dict[str, bytes]] = {}
-        self._ahead_s: dict[NodeId, float] = {}
-        """Seconds by which the clock of a node is ahead, if a fault has changed it."""
         self._will_return: dict[NodeId, bool] = {}
         self._exempt: set[NodeId] = set()
-        self._busy: NodeId = 0
+        self._last_busy_node: NodeId = 0
         """The node that last kept the run from being quiet. It probably still does."""
-        self._wakes: list[Wake] = []
-        self._limit = max_events or STANDSTILL * (network.nodes + 1000)
-        self.nodes = [self._create_node(me, 0) for me in range(network.nodes)]
+        self._timer_heap: list[Wake] = []
+        self._max_events = max_events or endless.max_events(network.nodes)
+        self.nodes = [self._node_factory.create(me) for me in range(network.nodes)]
         self.missing = self.unsettled = network.nodes
-
-    @property
-    def reaches(self) -> Reach | None:
-        """The test whether a packet from one node can reach another; if not, it is lost at the last
-        hop."""
-        return self._transport.reaches
-
-    @reaches.setter
-    def reaches(self, reaches: Reach | None) -> None:
-        self._transport.reaches = reaches
-
-    @property
-    def forwards(self) -> Forwards | None:
-        """The test whether a router forwards a packet, or one copy of a multicast."""
-        return self._transport.forwards
-
-    @forwards.setter
-    def forwards(self, forwards: Forwards | None) -> None:
-        self._transport.forwards = forwards
-
-    @property
-    def unplugged(self) -> set[NodeId]:
-        """The nodes whose link is down, so that their packets reach no router."""
-        return self._transport.unplugged
-
-    @unplugged.setter
-    def unplugged(self, unplugged: set[NodeId]) -> None:
-        self._transport.unplugged = unplugged
 
     def at(self, time_ns: int, call: Callable[[], None]) -> None:
         """Schedules a call at a given time, before all other events of that instant. Calls of one
@@ -236,7 +195,7 @@ class Simulation:
                 f"{time_ns} ns is in the past (the current time is {self.now_ns} ns); use a later "
                 "time"
             )
-        heappush(self._calls, (time_ns, next(self._serials), call))
+        heappush(self._scheduled_calls, (time_ns, next(self._serials), call))
 
     def advance(
         self, until_ns: int, *, until_all: bool = False, until_settled: bool = False
@@ -256,94 +215,99 @@ class Simulation:
 
     def _run_calls_and_events(self, until_ns: int, until_all: bool, until_settled: bool) -> bool:
         """Like `_run_events_until`, but also makes the calls that `at` has scheduled."""
-        while self._calls and self._calls[0][0] <= until_ns:
-            if self._run_events_until(self._calls[0][0] - 1, until_all, until_settled):
+        while self._scheduled_calls and self._scheduled_calls[0][0] <= until_ns:
+            if self._run_events_until(self._scheduled_calls[0][0] - 1, until_all, until_settled):
                 return True
-            self.now_ns, _, call = heappop(self._calls)
-            self._now = self.now_ns / 1e9
+            self.now_ns, _, call = heappop(self._scheduled_calls)
+            self._now_s = self.now_ns / 1e9
             call()
         return self._run_events_until(until_ns, until_all, until_settled)
 
     def _run_events_until(self, until_ns: int, until_all: bool, until_settled: bool) -> bool:
         """Handles the events up to `until_ns`. Returns true if `until_all` or `until_settled` ended
         the run before."""
-        wakes, flights, arrived = self._wakes, self._transport.flights, self._arrived
-        flat, full, steps = self.recorder.flat, BLOCK * WIDTH, self._steps
+        timers, flights, arrived = self._timer_heap, self.transport.flights, self._arrived
+        flat, block_size, steps = self.recorder.flat, BLOCK * WIDTH, self._steps
         if until_ns >= self.now_ns:
             self._run_instant()
         while not ((until_all and not self.missing) or (until_settled and not self.unsettled)):
-            next_ns = wakes[0][0] if wakes else until_ns + 1
+            next_ns = timers[0][0] if timers else until_ns + 1
             if flights and flights[0][0] < next_ns:
                 next_ns = flights[0][0]
             if steps and steps[0][0] <= next_ns and steps[0][0] <= until_ns:
-                self._transport.step()
+                self.transport.step()
                 if arrived:  # over links that take no time
                     self._run_instant()
                 continue
             if next_ns > until_ns:
                 self.now_ns = max(self.now_ns, until_ns)
-                self._now = self.now_ns / 1e9
+                self._now_s = self.now_ns / 1e9
                 return False
             self.now_ns = next_ns
-            self._now = next_ns / 1e9
+            self._now_s = next_ns / 1e9
             while flights and flights[0][0] == next_ns:
                 arrived.append(heappop(flights)[2:])
             if not arrived:
-                self._handle_wakeup(wakes[0])  # mostly a round is the only event of its instant
-            if arrived or (wakes and wakes[0][0] <= next_ns):
+                self._handle_wakeup(timers[0])  # mostly a round is the only event of its instant
+            if arrived or (timers and timers[0][0] <= next_ns):
                 self._run_instant()
-            if len(flat) > full:
+            if len(flat) > block_size:
                 self.recorder.pack()
         return True
 
     def advance_until_quiet(self, until_ns: int, waits: Callable[[], bool] = bool) -> bool:
-        """Runs until no node will send again and nothing else `waits`, at most up to `until_ns`.
-        Returns whether the run is quiet then."""
-        flights, steps = self._transport.flights, self._steps
-        most = endless.max_in_flight(self._plugin.protocol, len(flights) + len(steps))
-        while self._transport.busy or self._has_busy_node() or waits():
-            if self.now_ns >= until_ns or len(flights) + len(steps) > most:
+        """Runs until no node will send again and the callback `waits` returns false, at most up to
+        `until_ns`. Returns whether the run is quiet then."""
+        flights, steps = self.transport.flights, self._steps
+        max_packets = endless.max_in_flight(self._plugin.protocol, len(flights) + len(steps))
+        while self.transport.busy or self._has_busy_node() or waits():
+            if self.now_ns >= until_ns or len(flights) + len(steps) > max_packets:
                 return False
-            due = (queue[0][0] for queue in (self._wakes, flights, steps, self._calls) if queue)
+            due = (
+                queue[0][0]
+                for queue in (self._timer_heap, flights, steps, self._scheduled_calls)
+                if queue
+            )
             self.advance(max(self.now_ns, min(until_ns, min(due, default=until_ns))))
         return True
 
     def _has_busy_node(self) -> bool:
+        """Returns whether any node will send again even if it receives nothing."""
         for _ in self.nodes:
-            node = self.nodes[self._busy]
+            node = self.nodes[self._last_busy_node]
             try:
                 if not node.over and (node.timers or node.protocol.is_gossiping()):
                     return True
             except Exception as error:
                 self._fail_node(node, error)
-            self._busy = (self._busy + 1) % len(self.nodes)
+            self._last_busy_node = (self._last_busy_node + 1) % len(self.nodes)
         return False
 
     def pending(self) -> str:
         """Returns what could still make a node act: "events" (a packet or a timer), "rounds" (only
         its rounds or a fault), or "nothing"."""
         running = [node for node in self.nodes if not node.over]
-        if self._transport.busy or any(node.timers for node in running):
+        if self.transport.busy or any(node.timers for node in running):
             return "events"
         handlers = (getattr(node.protocol.on_round, "__func__", None) for node in running)
-        gossips = any(handler is not Protocol.on_round for handler in handlers)
-        return "rounds" if gossips or self._calls else "nothing"
+        has_rounds = any(handler is not Protocol.on_round for handler in handlers)
+        return "rounds" if has_rounds or self._scheduled_calls else "nothing"
 
     def transferring(self) -> bool:
         """Returns whether TCP still brings data to a node that lacks a multicast, and has made
         progress in the second half of the run so far."""
-        receivers = self._transport.receivers_since(self.now_ns // 2)
-        return any(len(self.nodes[me].settled or ()) < self._expected for me in receivers)
+        receivers = self.transport.receivers_since(self.now_ns // 2)
+        return any(len(self.nodes[me].settled or ()) < self._multicast_count for me in receivers)
 
     def drain(self, within_s: float = inf) -> None:
         """Lets the packets in queues cross their routers, so that they are counted like datagrams
         that meet no queue. Call it only at the end of a run; no node receives them.
         Packets that still wait after `within_s` are not counted."""
-        self._transport.drain(self.now_ns + within_s * 1e9)
+        self.transport.drain(self.now_ns + within_s * 1e9)
 
     def stop(self) -> None:
         """Ends the run at every node that is up. Paused nodes continue first."""
-        self._transport.stop()
+        self.transport.stop()
         for node in self.nodes:
             self.resume(node.me)
             if not node.over:
@@ -363,20 +327,20 @@ class Simulation:
 
     def _run_instant(self) -> None:
         """Handles all events of this instant, including events that they cause without delay."""
-        wakes, arrived, now_ns = self._wakes, self._arrived, self.now_ns
-        for _ in range(self._limit):
-            if wakes and wakes[0][0] <= now_ns:
-                self._handle_wakeup(wakes[0])
+        timers, arrived, now_ns = self._timer_heap, self._arrived, self.now_ns
+        for _ in range(self._max_events):
+            if timers and timers[0][0] <= now_ns:
+                self._handle_wakeup(timers[0])
             elif arrived:
                 self._receive_message(*arrived.popleft())
             elif (steps := self._steps) and steps[0][0] <= now_ns:
                 while steps and steps[0][0] <= now_ns:
-                    self._transport.step()
+                    self.transport.step()
             else:
                 return
         raise StandstillError(
-            f"protocol {self._plugin.name}: time is stuck after {self._limit} events at "
-            f"{self._now} s; does a timer keep rescheduling itself in the past, or does every "
+            f"protocol {self._plugin.name}: time is stuck after {self._max_events} events at "
+            f"{self._now_s} s; does a timer keep rescheduling itself in the past, or does every "
             "message trigger another?"
         )
 
@@ -385,7 +349,7 @@ class Simulation:
         payload check."""
         due_ns, serial, node, name = wake
         if node.over:
-            heappop(self._wakes)
+            heappop(self._timer_heap)
             if node.held is not None:
                 node.held.append(wake)
             return
@@ -393,19 +357,21 @@ class Simulation:
             if name is None:
                 timing = node.timing
                 k = timing.begin()
-                heapreplace(self._wakes, (round(timing.due * 1e9), next(self._serials), node, None))
+                heapreplace(
+                    self._timer_heap, (round(timing.due * 1e9), next(self._serials), node, None)
+                )
                 late_ns = self.now_ns - due_ns  # only after a pause
                 fields = EventFields(value=float(late_ns)) if late_ns else NOTHING
                 self._write((self.now_ns, node.me, TICK, -1, k, fields))
-                actions = node.protocol.on_round(k, self._now)
+                actions = node.protocol.on_round(k, self._now_s)
             else:
-                heappop(self._wakes)
+                heappop(self._timer_heap)
                 if node.timers is None or node.timers.get(name) != serial:
                     return  # replaced or cancelled
                 del node.timers[name]
                 if isinstance(name, str):
-                    actions = node.protocol.on_timer(name, self._now)
-                elif name == _CHECKED:
+                    actions = node.protocol.on_timer(name, self._now_s)
+                elif name == _CHECK_TIMER:
                     self._end_check(node)
                     return
                 else:
@@ -428,7 +394,7 @@ class Simulation:
                 return
             reason = Reason.other_run if node.over else Reason.radio_off
             fields = EventFields(
-                message.TYPE, bytes=self._transport.size_of(message), reason=int(reason)
+                message.TYPE, bytes=self.transport.size_of(message), reason=int(reason)
             )
             peer = -1 if node.over else sender
             self._write((self.now_ns, to, DROP, peer, 0, fields))
@@ -436,13 +402,13 @@ class Simulation:
         if self._check_ns and not checked and sender != to and node.receipts.has_payload(message):
             self._begin_check(node, sender, message)
             return
-        again = (message.origin, message.sequence) in node.delivered
-        kind = DUPLICATE if again else RECEIVE
+        is_duplicate = (message.origin, message.sequence) in node.delivered
+        kind = DUPLICATE if is_duplicate else RECEIVE
         self._write((self.now_ns, to, kind, sender, 0, message))
         try:
             if node.receipts.searching:
                 node.receipts.receive(message)
-            actions = node.protocol.on_message(message, sender, self._now)
+            actions = node.protocol.on_message(message, sender, self._now_s)
             if actions:
                 self._perform_actions(node, actions, sender, message)
         except Exception as error:
@@ -452,10 +418,10 @@ class Simulation:
         end_ns = self.now_ns + self._check_ns
         if not node.checking:
             node.checking = deque()
-            self._set_timer(node, _CHECKED, end_ns)
+            self._set_timer(node, _CHECK_TIMER, end_ns)
         node.checking.append((end_ns, sender, message))
         try:
-            self._perform_actions(node, node.protocol.on_arrival(message, sender, self._now))
+            self._perform_actions(node, node.protocol.on_arrival(message, sender, self._now_s))
         except Exception as error:
             self._fail_node(node, error)
 
@@ -463,7 +429,7 @@ class Simulation:
         assert node.checking
         _, sender, message = node.checking.popleft()
         if node.checking:
-            self._set_timer(node, _CHECKED, node.checking[0][0])
+            self._set_timer(node, _CHECK_TIMER, node.checking[0][0])
         self._receive_message(node.me, sender, message, checked=True)
 
     def _perform_actions(
@@ -476,9 +442,9 @@ class Simulation:
         for action in node.receipts.withhold(actions) if node.drops else actions:
             if isinstance(action, Send):
                 if isinstance(action.to, int):
-                    self._transport.send(node, action.to, action.message, self.now_ns)
+                    self.transport.send(node, action.to, action.message, self.now_ns)
                 else:
-                    self._transport.send_to_group(node, action, self.now_ns)
+                    self.transport.send_to_group(node, action, self.now_ns)
             elif isinstance(action, Deliver):
                 self._deliver(node, action, sender, cause)
             else:
@@ -501,7 +467,7 @@ class Simulation:
         elif isinstance(action, Radio):
             node.listening = action.on
         elif isinstance(action, Broadcast):
-            self._transport.send_to_group(node, action, self.now_ns)
+            self.transport.send_to_group(node, action, self.now_ns)
         elif isinstance(action, Store):
             self._stored.setdefault(node.me, {})[action.key] = action.value
         else:
@@ -511,7 +477,7 @@ class Simulation:
         if node.timers is None:
             node.timers = {}
         serial = node.timers[name] = next(self._serials)
-        heappush(self._wakes, (due_ns, serial, node, name))
+        heappush(self._timer_heap, (due_ns, serial, node, name))
 
     def _deliver(
         self, node: SimulatedNode, action: Deliver, sender: NodeId, cause: Message | None
@@ -519,11 +485,11 @@ class Simulation:
         id, hop = action.id, action.hop
         if id in node.delivered:
             raise ProtocolError(f"{id} is delivered twice")
-        if unfounded := node.receipts.deliver(id):
-            raise ProtocolError(unfounded)
+        if error := node.receipts.deliver(id):
+            raise ProtocolError(error)
         if hop is None and cause is not None and cause.id == id:
             hop = cause.hop + 1
-        parent = -1 if hop is None else sender  # -1, too, where no message was the cause
+        parent = -1 if hop is None else sender  # `sender` is -1 if no message caused this
         fields = EventFields(origin=id.origin, sequence=id.sequence, hop=hop or 0, parent=parent)
         self._record_event(node, DELIVER, fields)
         self._mark_settled(node, id)
@@ -537,21 +503,23 @@ class Simulation:
             self.missing -= 1
             if self.watch is not None:
                 self.watch(node.me)
-        if node.timing.infect(self._now):
+        if node.timing.infect(self._now_s):
             self._schedule_round(node)
 
     def _mark_settled(self, node: SimulatedNode, id: MessageId) -> None:
         if node.me in self._exempt:
             return
-        if self._expected == 1:  # most runs have one multicast, and need no set for each node
+        if (
+            self._multicast_count == 1
+        ):  # most runs have one multicast, and need no set for each node
             if node.settled is None:
-                node.settled = ONE
+                node.settled = _SINGLE_MULTICAST
                 self.unsettled -= 1
-        elif self._expected:
+        elif self._multicast_count:
             settled = node.settled = node.settled or set()
             before = len(settled)
             settled.add(id)
-            if before < len(settled) == self._expected:
+            if before < len(settled) == self._multicast_count:
                 self.unsettled -= 1
 
     def _fail_node(self, node: SimulatedNode, error: Exception) -> None:
@@ -566,7 +534,7 @@ class Simulation:
     def _schedule_round(self, node: SimulatedNode) -> None:
         if node.timing.due < inf:
             due_ns = round(node.timing.due * 1e9)
-            heappush(self._wakes, (due_ns, next(self._serials), node, None))
+            heappush(self._timer_heap, (due_ns, next(self._serials), node, None))
 
     def _record_event(
         self, node: SimulatedNode, kind: int, fields: EventFields = NOTHING, k: int | None = None
@@ -574,7 +542,7 @@ class Simulation:
         own_round = node.timing.k if k is None else k
         self._write((self.now_ns, node.me, kind, -1, own_round, fields))
 
-    # The life of a node
+    # Faults of nodes
 
     def crash(self, me: NodeId, *, returns: bool = True) -> None:
         """Crashes a node. With `returns` false, the run does not wait for it any more.
@@ -585,14 +553,14 @@ class Simulation:
         node.over = node.down = True
         node.held = None
         self._will_return[me] = returns
-        self._transport.crash(me)
+        self.transport.crash(me)
         if not returns:
             self._adjust_awaited(node, -1)
 
     def exempt(self, me: NodeId) -> None:
         """Stops waiting for a node to deliver or give up the multicasts of a stream. It is for
         nodes that the run still waits for, so not after `crash(returns=False)`."""
-        if me not in self._exempt and len(self.nodes[me].settled or ()) < self._expected:
+        if me not in self._exempt and len(self.nodes[me].settled or ()) < self._multicast_count:
             self._exempt.add(me)
             self.unsettled -= 1
 
@@ -610,15 +578,12 @@ class Simulation:
         old = self.nodes[me]
         if not old.down:
             raise TestbedError(f"node {me} is up; crash it before it can restart")
-        node = self.nodes[me] = self._create_node(me, old.life + 1)
+        node = self.nodes[me] = self._node_factory.create(me, old.life + 1)
         node.reached, node.settled, node.drops = old.reached, old.settled, old.drops
         if not self._will_return.pop(me):
             self._adjust_awaited(node, 1)
-        self._set_clock(node)
-        node.timing.resume(self._now)
-        node.begun = streams.count_due_multicasts(
-            self.now_ns, self._interval_s, self._multicasts_of.get(me, 0), self._warm_up_s
-        )
+        node.timing.resume(self._now_s)
+        node.begun = self._schedule.count_due(me, self.now_ns)
         self._start_node(node)
 
     def pause(self, me: NodeId) -> None:
@@ -638,15 +603,14 @@ class Simulation:
         node.over = False
         for each in held:
             if isinstance(each[2], SimulatedNode):
-                heappush(self._wakes, each)
+                heappush(self._timer_heap, each)
             else:
                 self._arrived.append(each[2:])
 
     def clock_step(self, me: NodeId, seconds: float) -> None:
         """Changes the clock that a node's protocol sees, also after a restart. Positive seconds go
         forwards."""
-        self._ahead_s[me] = self._ahead_s.get(me, 0.0) + seconds
-        self._set_clock(self.nodes[me])
+        self._node_factory.step_clock(self.nodes[me], seconds)
 
     def flip(self, me: NodeId, bit: int) -> None:
         """Flips a bit of a node's data, unless the node is down."""
@@ -663,16 +627,10 @@ class Simulation:
         node = self.nodes[me]
         if not node.over:
             try:
-                self._perform_actions(node, node.protocol.on_leave(self._now))
+                self._perform_actions(node, node.protocol.on_leave(self._now_s))
             except Exception as error:
                 self._fail_node(node, error)
             node.over = True
-
-    def _set_clock(self, node: SimulatedNode) -> None:
-        if node.me in self._ahead_s:
-            protocol = node.protocol
-            inner = protocol.inner if isinstance(protocol, ClockOffsetWrapper) else protocol
-            node.protocol = cast(Protocol, ClockOffsetWrapper(inner, self._ahead_s[node.me]))
 
     def _require_up(self, me: NodeId, verb: str) -> SimulatedNode:
         node = self.nodes[me]
@@ -684,36 +642,14 @@ class Simulation:
         """Adds a node to the nodes that the run waits for (1), or removes it (-1)."""
         if not node.reached:
             self.missing += number
-        if len(node.settled or ()) < self._expected:
+        if len(node.settled or ()) < self._multicast_count:
             self.unsettled += number
-
-    def _create_node(self, me: NodeId, life: int) -> SimulatedNode:
-        timing, round_s = self._timing
-        drawn = timing in ("free", "poisson")
-        name = f" {life}" if life else ""
-        known, listed = self.network.views[me], self._overlay[me] if self._overlay else None
-        view = View(
-            me, known.groups, known.subnets, self._seed, listed, round_s, self._payload_bytes
-        )
-        node = SimulatedNode(
-            me,
-            self.network.graph.sender_group[me] * self.network.columns,
-            self._plugin.protocol(view, self._options, derive(self._seed, me, "targets" + name)),
-            Timing(timing, round_s, derive(self._seed, me, "phase" + name) if drawn else UNUSED),
-        )
-        node.life = life
-        node.receipts = Receipts(
-            self._plugin.protocol, me, self._fixed_parts, self._payloads_to_verify
-        )
-        if self._messages_take_time and node.timing.stands_still(node.protocol):
-            node.protocol = cast(Protocol, SynchronousWrapper(node.protocol, node.timing))
-        return node
 
     def _start_node(self, node: SimulatedNode) -> None:
         """Calls the protocol at the start or restart of a node."""
         self._record_event(node, START, k=node.life)
         self._schedule_round(node)
-        protocol, now = node.protocol, self._now
+        protocol, now = node.protocol, self._now_s
         try:
             if node.life:
                 stored = self._stored.get(node.me, {}).items()
@@ -721,9 +657,10 @@ class Simulation:
                 for key, value in stored:
                     protocol.on_stored(key, value)
             actions = [*protocol.on_start(now)]
-            if not node.life and self._all_are_sources:
-                actions += protocol.hold(EVERYBODYS, self._payload(0, EVERYBODYS.origin), now)
-            elif not node.life and node.me in self._multicasts_of and not self._warm_up_s:
+            if not node.life and self._schedule.is_held_by_all:
+                payload = self._schedule.make_payload(0, EVERYBODYS.origin)
+                actions += protocol.hold(EVERYBODYS, payload, now)
+            elif not node.life and self._schedule.sends_at_start(node.me):
                 actions += self._begin_multicast(node)
             self._perform_actions(node, actions)
             self._schedule_multicast(node)
@@ -732,12 +669,12 @@ class Simulation:
 
     def _begin_multicast(self, node: SimulatedNode) -> Actions:
         node.begun += 1
-        actions = node.protocol.multicast(self._payload(node.begun - 1, node.me), self._now)
+        payload = self._schedule.make_payload(node.begun - 1, node.me)
+        actions = node.protocol.multicast(payload, self._now_s)
         origin, sequence = streams.find_multicast_id(node.me, actions)
         self._record_event(node, MULTICAST, EventFields(origin=origin, sequence=sequence))
         return actions
 
     def _schedule_multicast(self, node: SimulatedNode) -> None:
-        if node.begun < self._multicasts_of.get(node.me, 0):
-            due_ns = streams.due_ns(node.begun, self._interval_s, self._warm_up_s)
-            self._set_timer(node, protocol_run.MULTICAST, due_ns)
+        if node.begun < self._schedule.counts.get(node.me, 0):
+            self._set_timer(node, protocol_run.MULTICAST, self._schedule.due_ns(node.begun))

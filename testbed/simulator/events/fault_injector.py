@@ -1,8 +1,8 @@
 """Carries out a timeline of faults in a simulated run. Each step happens exactly at its time.
 
-Differences from hosts in real time: a simulated host does not notice if its link is down; on real
-hosts its sends fail. The queue of a slow node never overflows. All routers change their routes at
-once.
+It differs from emulation in three ways. A simulated host does not notice that its link is down,
+whereas an emulated host's sends fail. The queue of a slow node never overflows. All routers change
+their routes at once.
 """
 
 from collections.abc import Sequence, Set
@@ -18,8 +18,9 @@ from testbed.simulator.events.engine import Simulation
 class SimulatedFaultInjector:
     """The faults of one simulated run, whose timeline begins at `start_ns`.
 
-    Nodes that `source` cannot reach are not correct. If the protocol `forgets`, a restarted node
-    must be reached again.
+    A run waits only for the *correct* nodes: those that have not failed, and that `source` can
+    reach. With `forgets`, the protocol loses the multicast in a restart, so the node must receive
+    it again.
     """
 
     def __init__(
@@ -43,21 +44,22 @@ class SimulatedFaultInjector:
         self._ever_reached: set[NodeId] = set()
         self._reached: set[NodeId] = set()
         self._correct: Set[NodeId] = frozenset()
-        self._left: set[NodeId] = set()
+        self._unreached: set[NodeId] = set()
         """The correct nodes that the multicast has not reached."""
-        self._touched: list[NodeId] = []
-        """The nodes that steps have hit since `_left` was last updated."""
+        self._changed_nodes: list[NodeId] = []
+        """The nodes that steps have affected since `_unreached` was last updated."""
         self._maybe_failed: set[NodeId] = set()
-        """The nodes that steps have hit, until no node will come back."""
+        """The nodes that steps have affected. Once no more nodes will recover, the run stops
+        waiting for those of them that have failed."""
         self._interrupted = False
         self._losses = {
-            place: Loss(fault, timeline.targets[place], seed, place)
-            for place, fault in enumerate(faults)
+            index: _FaultLoss(fault, timeline.targets[index], seed, index)
+            for index, fault in enumerate(faults)
             if fault.loss_ratio is not None
         }
-        self._weathers = {
-            place: Weather(simulation.network.graph, fault.profile)
-            for place, fault in enumerate(faults)
+        self._link_profiles = {
+            index: Weather(simulation.network.graph, fault.profile)
+            for index, fault in enumerate(faults)
             if fault.profile is not None
         }
 
@@ -108,17 +110,18 @@ class SimulatedFaultInjector:
         self._schedule_next_step()
 
     def _on_first_delivery(self, node: NodeId) -> None:
-        """Counts a node as reached, which may trigger faults that wait for a share of reached
+        """Counts a node as reached, which may trigger faults that wait for a fraction of reached
         nodes."""
         self._reached.add(node)
         self._ever_reached.add(node)
-        self._left.discard(node)
+        self._unreached.discard(node)
         before_s = self._playback.next_s
         fraction = len(self._ever_reached) / self.state.nodes
         self._playback.reached(fraction, self._get_timeline_seconds())
         self._update_missing_count()
         if self._playback.next_s < before_s:
-            # The simulation looks for scheduled calls only between its strides, so end this one.
+            # A step is now due earlier than scheduled. Makes `advance` return, so that `play_on`
+            # can schedule it.
             self._interrupted = True
             self._simulation.missing = 0
 
@@ -130,67 +133,70 @@ class SimulatedFaultInjector:
     def _update_missing_count(self) -> None:
         correct = self.state.correct(self._source)
         if correct is not self._correct:
-            self._correct, self._left = correct, set(correct - self._reached)
+            self._correct, self._unreached = correct, set(correct - self._reached)
         else:
-            for node in self._touched:
+            for node in self._changed_nodes:
                 if node in correct and node not in self._reached:
-                    self._left.add(node)
+                    self._unreached.add(node)
                 else:
-                    self._left.discard(node)
-        self._touched.clear()
-        self._simulation.missing = len(self._left) + self._playback.returning
+                    self._unreached.discard(node)
+        self._changed_nodes.clear()
+        self._simulation.missing = len(self._unreached) + self._playback.returning
 
     def _apply_steps(self, steps: Sequence[Step]) -> None:
         simulation = self._simulation
         for step in steps:
-            changed = self.state.apply(step)
-            nodes = [key for key in changed if isinstance(key, int)]
-            if step.effect and step.effect.on == "agent":
-                self._touched += step.nodes or range(self.state.nodes)
-                self._maybe_failed.update(step.nodes)
-            match step.do:
-                case "kill":
-                    for node in nodes:
-                        simulation.crash(node)
-                case "restart":
-                    for node in nodes:
-                        self._restart_node(node)
-                case "pause":
-                    for node in nodes:
-                        simulation.pause(node)
-                case "resume":
-                    for node in nodes:
-                        simulation.resume(node)
-                case "drop" | "forward":
-                    for node in nodes:
-                        simulation.nodes[node].drops = step.do == "drop"
-                case "clock":
-                    for node in nodes:
-                        simulation.clock_step(node, self._faults[step.fault].seconds or 0.0)
-                case "leave":
-                    for node in nodes:
-                        simulation.leave(node)
-                case "flip":
-                    for node in nodes:
-                        simulation.flip(node, int(self._faults[step.fault].bit or 0))
-                case "weather":
-                    for port, impairment in self._weathers[step.fault].take(nodes[0]).items():
-                        simulation.paths.impair(port, impairment)
-                case "down" | "up" | "reroute":
-                    simulation.unplugged = self.state.down
-                    if step.do == "reroute" or len(nodes) < len(changed):
-                        simulation.paths.switch(*self.state.links(simulation.network.graph))
-                case "cut" | "join" | "lossy" | "clear":
-                    pass  # `_can_reach` and `_escapes_loss` ask the state
-                case _:
-                    raise ValueError(f"{__name__} has no case for the step {step.do!r}")
+            self._apply_step(step)
         state = self.state
-        if not self._playback.returning:  # as on hosts, a stream then ends without failed nodes
+        if not self._playback.returning:  # as in emulation, a stream then ignores failed nodes
             for node in filter(state.has_failed, self._maybe_failed):
                 simulation.exempt(node)
             self._maybe_failed.clear()
-        simulation.reaches = None if state.quiet else self._can_reach
-        simulation.forwards = self._escapes_loss if state.lossy else None
+        simulation.transport.reaches = None if state.quiet else self._can_reach
+        simulation.transport.forwards = self._escapes_loss if state.lossy else None
+
+    def _apply_step(self, step: Step) -> None:
+        simulation = self._simulation
+        changed = self.state.apply(step)
+        numbers = [key for key in changed if isinstance(key, int)]
+        if step.effect and step.effect.on == "agent":
+            self._changed_nodes += step.nodes or range(self.state.nodes)
+            self._maybe_failed.update(step.nodes)
+        if step.do == "weather":
+            for port, impairment in self._link_profiles[step.fault].take(numbers[0]).items():
+                simulation.paths.impair(port, impairment)
+        elif step.do in ("down", "up", "reroute"):
+            simulation.transport.unplugged = self.state.down
+            changes_router_links = len(numbers) < len(changed)  # their keys are names
+            if step.do == "reroute" or changes_router_links:
+                simulation.paths.switch(*self.state.links(simulation.network.graph))
+        elif step.do in ("cut", "join", "lossy", "clear"):
+            pass  # `_can_reach` and `_escapes_loss` read these from the state
+        else:
+            for node in numbers:
+                self._apply_to_node(step, node)
+
+    def _apply_to_node(self, step: Step, node: NodeId) -> None:
+        simulation = self._simulation
+        match step.do:
+            case "kill":
+                simulation.crash(node)
+            case "restart":
+                self._restart_node(node)
+            case "pause":
+                simulation.pause(node)
+            case "resume":
+                simulation.resume(node)
+            case "drop" | "forward":
+                simulation.nodes[node].drops = step.do == "drop"
+            case "clock":
+                simulation.clock_step(node, self._faults[step.fault].seconds or 0.0)
+            case "leave":
+                simulation.leave(node)
+            case "flip":
+                simulation.flip(node, int(self._faults[step.fault].bit or 0))
+            case _:
+                raise ValueError(f"{__name__} has no case for the step {step.do!r}")
 
     def _restart_node(self, node: NodeId) -> None:
         if self._forgets and node in self._reached:
@@ -201,22 +207,22 @@ class SimulatedFaultInjector:
     def _can_reach(self, sender: NodeId, receiver: NodeId) -> bool:
         return not self.state.parted(sender, receiver) and self._escapes_loss(receiver)
 
-    def _escapes_loss(self, where: NodeId | str) -> bool:
+    def _escapes_loss(self, location: NodeId | str) -> bool:
         """Draws whether a datagram to a node, or at a router, escapes the loss of all active
         faults."""
-        return not any(self._losses[place].hits(where) for place in self.state.lossy)
+        return not any(self._losses[index].drops_at(location) for index in self.state.lossy)
 
 
-class Loss:
+class _FaultLoss:
     """The additional loss of one fault, towards some nodes or at a router."""
 
-    def __init__(self, fault: Fault, targets: Sequence[int], seed: int, place: int) -> None:
-        self._where: frozenset[NodeId | str] = frozenset(
+    def __init__(self, fault: Fault, targets: Sequence[int], seed: int, index: int) -> None:
+        self._locations: frozenset[NodeId | str] = frozenset(
             targets if fault.router is None else (fault.router,)
         )
         self._ratio = fault.loss_ratio or 0.0
-        self._random = derive(seed, "fault loss", place).random
+        self._random = derive(seed, "fault loss", index).random
 
-    def hits(self, where: NodeId | str) -> bool:
+    def drops_at(self, location: NodeId | str) -> bool:
         """Draws whether this fault drops a datagram to a node, or at a router."""
-        return where in self._where and self._random() < self._ratio
+        return location in self._locations and self._random() < self._ratio

@@ -1,4 +1,4 @@
-"""One simulated node: the driver's data about it, and its clock."""
+"""The state of one simulated node, and wrappers that change the time that its protocol sees."""
 
 from collections import deque
 from collections.abc import Sequence, Set
@@ -40,7 +40,7 @@ class SimulatedNode:
     )
 
     receipts: Receipts
-    """The engine sets it when the node starts."""
+    """`NodeFactory` sets it."""
 
     def __init__(self, me: NodeId, row: int, protocol: Protocol, timing: Timing) -> None:
         self.me = me

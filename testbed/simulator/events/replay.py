@@ -42,8 +42,8 @@ def replay(
 
     With `lateness`, rounds begin and datagrams arrive as late as on hosts.
     """
-    transport = _RecordedTransport(simulation._transport, recording, lateness)
-    simulation._transport = cast(DatagramTransport, transport)
+    transport = _RecordedTransport(simulation.transport, recording, lateness)
+    simulation.transport = cast(DatagramTransport, transport)
     for node in simulation.nodes if lateness else ():
         node.timing = cast(Timing, _LateTiming(node, recording))
     for me in recording.dead:

@@ -154,7 +154,7 @@ def test_one_bad_packet_loses_a_large_message(link: str) -> None:
 def test_faults_hit_single_packets() -> None:
     for name in ("reaches", "forwards"):
         run, fates = start(net(), payload_bytes=50 * PIECE, messages=2), iter([True, False])
-        setattr(run, name, lambda *where, fates=fates: next(fates, True))
+        setattr(run.transport, name, lambda *where, fates=fates: next(fates, True))
         assert events(run, "deliver")["sequence"].tolist() == [2]
 
 
@@ -180,7 +180,7 @@ def test_a_queue_that_never_fills_changes_nothing(name: str) -> None:
 
 def test_an_echo_over_queues_that_take_no_time_is_a_standstill() -> None:
     run = start(net(access="queue_packets=5"), Echo)
-    run._limit = 100
+    run._max_events = 100
     with pytest.raises(StandstillError):
         run.advance(1)
 

@@ -204,7 +204,7 @@ def test_a_scheduled_callback_runs_before_other_events_of_its_instant() -> None:
 def test_a_partition_blocks_unicasts_multicasts_and_broadcasts() -> None:
     said: list[Action] = [Send(1, Word(0, 1)), Send("all", Word(0, 2)), Broadcast(Word(0, 3))]
     simulation = make(chatter({(0, "round"): said}))
-    simulation.reaches = lambda sender, to: to != 1
+    simulation.transport.reaches = lambda sender, to: to != 1
     simulation.advance(3 * SECOND // 2)
     heard = [[call[0] for call in calls(simulation, me)].count("message") for me in range(4)]
     assert heard == [0, 0, 2, 2]

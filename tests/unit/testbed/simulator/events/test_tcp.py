@@ -29,7 +29,7 @@ def transfer(segments: int, access: str = RTT_100_MS, **run: Any) -> Simulation:
 def lose(run: Simulation, *numbers: int) -> Simulation:
     """Loses these transmissions of the sender, counted from 1."""
     sent = count(1)
-    run.reaches = lambda sender, _: sender == 0 or next(sent) not in numbers
+    run.transport.reaches = lambda sender, _: sender == 0 or next(sent) not in numbers
     return run
 
 
@@ -175,10 +175,10 @@ def test_a_crash_resets_the_connection_and_the_next_message_opens_one(node: int)
 @pytest.mark.parametrize(("seconds", "messages"), [(60, 1), (2000, 0)])
 def test_a_message_outlasts_an_outage_until_tcp_gives_up(seconds: int, messages: int) -> None:
     run = transfer(1)
-    run.unplugged = {1}
+    run.transport.unplugged = {1}
     run.advance(seconds * SECOND)
     assert run.pending() == ("events" if messages else "nothing")
-    run.unplugged = set()
+    run.transport.unplugged = set()
     assert len(arrivals_ms(run, 4000)) == messages
 
 
