@@ -14,7 +14,7 @@ from itertools import chain
 from agents.options import suggest_names
 from testbed import spelling
 from testbed.analysis.queries import cell_choice, cell_conditions
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.errors import Notice, UsageError
 from testbed.evaluation.effects.axes import group_by
 from testbed.evaluation.expect import unequal_sides

@@ -10,7 +10,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from testbed import spelling
-from testbed.analysis.queries.cell_conditions import Conditions, describe_loss
+from testbed.analysis.queries.conditions import Conditions
+from testbed.analysis.queries.loss_text import describe_loss
 from testbed.analysis.queries.networks import UNIMPAIRED
 from testbed.experiment.settings import MOST_PAYLOAD
 from topologies.graph import PERFECT, Impairment
@@ -173,7 +174,7 @@ def rounds_needed(cell: Conditions) -> float:
     nodes and r = 2, that is 11.3 rounds. Faults are taken to kill half of the nodes, and choice by
     topology to take that time once for each level of groups.
     """
-    arrives = (1 - cell.path_loss[1]) ** cell.packets_a_message / (2 if cell.faults else 1)
+    arrives = (1 - cell.path_loss[1]) ** cell.packets_per_message / (2 if cell.faults else 1)
     rate, log = arrives * cell.options.get("fan_out", 2), math.log(cell.nodes)
     if rate <= 0:
         return math.inf
@@ -299,7 +300,7 @@ NO_LOSS = Assumption(
 )
 NO_LOSS_ON_LINKS = Assumption(
     "links are lossless",
-    lambda cell: not (cell.path_loss[1] or cell._further_link_losses),
+    lambda cell: not (cell.path_loss[1] or cell.other_link_losses),
     _describe_loss,
     broken_by=_LOSSES,
 )
@@ -307,7 +308,7 @@ NO_LOSS_ON_LINKS = Assumption(
 UNIFORM_LOSS = Assumption(
     "every path loses a fraction loss_ratio of its packets, each independently",
     lambda cell: (
-        cell.uniform_loss == cell.loss_ratio and not (cell.has_bursts or cell._further_link_losses)
+        cell.uniform_loss == cell.loss_ratio and not (cell.has_bursts or cell.other_link_losses)
     ),
     _describe_loss,
     broken_by=_LOSSES,
@@ -315,13 +316,13 @@ UNIFORM_LOSS = Assumption(
 """It says nothing of faults and queues."""
 LOSS_AFTER_CORE = Assumption(
     "packets are lost only on the link into their receiver",
-    lambda cell: cell.loses_only_at_receivers and not cell._further_link_losses,
+    lambda cell: cell.loses_only_at_receivers and not cell.other_link_losses,
     _describe_loss,
 )
 """So routers count all packets, and no two receivers of a multicast share a loss."""
 NO_CORRUPTION = Assumption(
     "links corrupt no packets, and lose them only by loss_ratio",
-    lambda cell: not (cell.corrupts or cell._further_link_losses),
+    lambda cell: not (cell.corrupts or cell.other_link_losses),
     broken_by=tuple(
         each for each in impairment_effects.list_fields("corrupts", "loses") if each != "loss_ratio"
     ),

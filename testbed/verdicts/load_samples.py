@@ -16,7 +16,7 @@ from numpy.typing import ArrayLike
 
 from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.queries.load import independent_runs, load_trend
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate

@@ -3,7 +3,8 @@
 import math
 from collections.abc import Mapping
 
-from testbed.analysis.queries.cell_conditions import Conditions, describe_loss
+from testbed.analysis.queries.conditions import Conditions
+from testbed.analysis.queries.loss_text import describe_loss
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
 from testbed.analysis.stats.growth_classes import Growth
@@ -26,7 +27,7 @@ NOT_LINEAR = "the runs do not show that a straight line fits the loads"
 INDEPENDENT_LOSS = assume.Assumption(
     "links before a router lose packets independently",
     lambda cell: (
-        not cell._further_link_losses and (cell.loses_only_at_receivers or not cell.has_bursts)
+        not cell.other_link_losses and (cell.loses_only_at_receivers or not cell.has_bursts)
     ),
     lambda cell: describe_loss([cell]),
 )

@@ -19,7 +19,7 @@ from numpy.typing import NDArray
 
 from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions, faults
-from testbed.analysis.queries.cell_conditions import Conditions, find_differences
+from testbed.analysis.queries.conditions import WINDOW, Conditions, find_differences
 from testbed.analysis.queries.run_counts import count_runs
 from testbed.analysis.queries.spread import compute_infection_curves
 from testbed.analysis.stats import estimates
@@ -195,7 +195,7 @@ def _list_free_settings(*arms: Arm) -> set[str]:
     `Arm.matches`. These are all but `network`, a script's label, and the settings of `[run]` that
     change the course of a run."""
     cells = [cell for arm in arms for cell in arm.cells]
-    run = {each.name for each in fields(RunSettings)} - {*cell_conditions.WINDOW}
+    run = {each.name for each in fields(RunSettings)} - {*WINDOW}
     if hold(INSTANT, cells):  # times are compared in rounds
         run.remove("round_s")
     labels = {"label" for cell in cells if cell.label is not None}
@@ -205,7 +205,7 @@ def _list_free_settings(*arms: Arm) -> set[str]:
 def group_comparable_arms(arms: Sequence[Arm], but: Collection[str]) -> list[list[Arm]]:
     """Groups the arms that differ only in the settings `but`, in their sizes, and in how long their
     runs were observed."""
-    free = (*but, *cell_conditions.WINDOW)
+    free = (*but, *WINDOW)
     groups: list[list[Arm]] = []
     for arm in arms:
         for group in groups:

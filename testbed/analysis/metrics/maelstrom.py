@@ -17,7 +17,7 @@ import pandas as pd
 from testbed.analysis.metrics import metric
 from testbed.analysis.queries import cell_conditions, notes, program_runs, streams
 from testbed.analysis.queries.by_run import count_per_run, get_run_column
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.queries.spread import select_correct_nodes
 from testbed.experiment.programs.note_names import ACKNOWLEDGED, FORGOTTEN, TRANSIT
 from testbed.records.tables import RunTables, cached_frame

@@ -2,8 +2,9 @@
 
 Start with these three modules:
 
-- `cell_conditions` describes a cell: its settings, and the resulting loss, delay and subnets. Runs
-  are grouped by this record, and each `Assumption` of a claim or plot is tested against it.
+- `conditions` describes a cell: its settings, and the resulting loss, delay and subnets. Runs are
+  grouped by this record, and each `Assumption` of a claim or plot is tested against it.
+  `cell_conditions` reads it from a result.
 - `outcomes` describes a run: the hosts that were reached, missed, dead or cut off, why the run
   ended, and the period over which rates are measured. It is computed, so it works for old results.
 - `load.independent_runs` provides one load sample per run to tables, bounds and `compare`. Runs

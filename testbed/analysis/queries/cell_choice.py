@@ -13,7 +13,7 @@ from itertools import product
 from pathlib import PurePath
 from typing import Any
 
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.experiment.expect import formulas
 from testbed.experiment.expect.bound import QUOTED_VALUE, Bound, set_limit
 

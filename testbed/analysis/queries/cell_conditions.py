@@ -1,453 +1,24 @@
-"""The conditions of each cell, as one typed record: everything that its results depend on.
+"""Reads the `Conditions` of each cell from a result's manifest and tables."""
 
-Claims, plots and summaries read a cell's settings from this record, not from the manifest. It has
-the settings as they were given, and their combined effect: `path_loss`, for example, covers every
-way to configure loss. Runs may be pooled only if their conditions are equal.
-"""
-
-import hashlib
 import json
-import math
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, fields, replace
-from functools import cached_property
+from collections.abc import Iterator, Mapping
+from dataclasses import fields, replace
 from typing import Any
 from weakref import WeakKeyDictionary
 
 import pandas as pd
 
-from agents.large_messages import MAX_SMALL, packets, wire_bytes
 from testbed.analysis.queries import faults as stored_faults
-from testbed.analysis.queries import networks
-from testbed.analysis.queries.load.link_utilization import LinkUse, measure_link_use
-from testbed.experiment import dead_ratio_fault
-from testbed.experiment.faults import KINDS, Fault
-from testbed.experiment.probes import steady_state
-from testbed.experiment.probes.recurring_timers import Timer, read_timers
+from testbed.analysis.queries.conditions import ENGINES_WITHOUT_NETWORK, Conditions
+from testbed.analysis.queries.load.link_utilization import measure_link_use
+from testbed.experiment.faults import KINDS
+from testbed.experiment.probes.recurring_timers import read_timers
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
-from topologies.graph import PERFECT, Graph, GraphError, Impairment, sizes
-from topologies.links import impairment_effects, rule_version
-from topologies.links.impairment_field import Effect
-from topologies.model.core_setting import split_core
+from topologies.graph import GraphError
 
-EFFORT = ("repeats", "rounds", "datagrams_per_s", "agents", "max_horizon_rounds")
-"""The settings of `[run]` that affect only how much is measured, and by which processes. They are
-not part of a cell's conditions."""
-WINDOW = ("warmup_rounds", "horizon_rounds", "linger_rounds")
-"""The settings of `[run]` that decide how long a run is observed. They do not change what happens
-in it."""
-
-_ROUND_BASED_PROTOCOLS = ("push", "pull", "push_pull", "topology_aware", "subnet_first", "rumor")
-"""Protocols that act once a round and have no timers, so that a round may have any length."""
-ENGINES_WITHOUT_NETWORK = ("rounds", "counts")
-"""The engines that have no network. Their groups may be too large to build one."""
-_CHOSEN_CORE_MARKER = ', "core_is_chosen": true'
-"""The part of a network's JSON that says that its core was chosen automatically. It is ignored when
-networks are compared."""
 _IP_PROTOCOL_TCP = 6
-_MAX_VALUE_CHARS = 40
-"""The maximum length of a value in `settings`. A longer one is shortened, and gets a hash."""
-
-
-@dataclass(frozen=True, eq=False)
-class Conditions:
-    """The conditions of one cell. Two are equal if `find_differences` finds none."""
-
-    protocol: str = "push"
-    options: Mapping[str, Any] = field(default_factory=dict)
-    """All options of the protocol, also `fan_out`, `replacement` and `retention`."""
-    topology: str = "two_subnets"
-    parameters: Mapping[str, Any] = field(default_factory=dict)
-    nodes: int = 2
-    loss_ratio: float = 0.0
-    """The setting `loss_ratio`. The resulting loss between two hosts is `path_loss`."""
-    timing: str = "free"
-    run: RunSettings = field(default_factory=RunSettings)
-    faults: tuple[Fault, ...] = ()
-    network: str = ""
-    """The network as a text, if it came from a file."""
-    overlay: str = ""
-    evidence: str = "emulated"
-    engine: str = ""
-    """The round-based model that produced the runs; empty if the protocol's own code ran."""
-    impairment_rule: int = rule_version.LATEST
-    has_old_core_rule: bool = False
-    rounds_s: tuple[float, ...] = ()
-    """The round lengths that the cell's runs used; empty for an external program without a gossip
-    period."""
-    link_use: LinkUse | None = None
-    """How close the runs came to the links' rate and queue limits; None if that is not known."""
-    protocol_source: str = ""
-    """The name of a shipped protocol, or the path of a file; empty if that is not known."""
-    dead_ratio: float | None = None
-    """The setting `dead_ratio`, if it was given. Unless it is 0, one of `faults` has this share."""
-    counting_returns: frozenset[str] | None = None
-    """The routers whose returns to the core were subtracted from its load; None means all. Older
-    results have none, and the switches of a live `Topo` cannot count them."""
-    timers: tuple[Timer, ...] = ()
-    """The protocol's known recurring timers, with the slowest first. Older results have none."""
-    early_loads: Sequence[str] = ()
-    """The kinds of place with a load that saturated runs miss. Older results have none."""
-    label: str | float | None = None
-    """The name that a script has given to these conditions."""
-    is_live: bool = False
-    """Whether a script or the prompt made the runs."""
-    result: str = ""
-    """The name or time of the cell's result, if a plot must tell several results apart."""
-    sent_tcp: bool | None = None
-    """Whether routers counted TCP packets of an external program; None if they counted nothing."""
-
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, Conditions) and not find_differences([self, other])
-
-    def __hash__(self) -> int:
-        return hash((self.protocol, self.topology, self.nodes, self.loss_ratio, self.evidence))
-
-    # The settings
-
-    @cached_property
-    def settings(self) -> Mapping[str, Any]:
-        """Returns every setting under the name that users know, such as `check_ms` or `kill at_s`.
-        If a name is ambiguous, it gets a prefix, as in `topology.fan_out`."""
-        values: dict[str, Any] = {
-            "evidence": self.evidence,
-            "engine": self.engine,
-            "protocol": self.protocol,
-            "topology": self.topology,
-            "nodes": self.nodes,
-            "loss_ratio": self.loss_ratio,
-            "timing": self.timing,
-        }
-        if self.label is not None:  # otherwise a user's option of this name needs no prefix
-            values["label"] = self.label
-        run = {each.name: getattr(self.run, each.name) for each in fields(self.run)}
-        run |= {"round_s": self.run.round_s or "auto", "overlay": self.overlay}
-        run |= {"sources": "one"} if self.run.sources == "1" else {}
-        if self.evidence == "simulated":
-            run["round_s"] = self.run.planned_round_s
-        fault_fields = dict(_list_fault_fields(self))
-        reserved_names = {*values, *run, *fault_fields, *(["result"] if self.result else [])}
-        for name, value in self.options.items():
-            values[f"protocol.{name}" if name in reserved_names else name] = value
-        for name, value in {**networks.UNIMPAIRED, **self.parameters}.items():
-            if name in run and value == run[name]:  # a saved script repeats these as parameters
-                continue
-            values[
-                f"topology.{name}" if name in reserved_names or name in self.options else name
-            ] = value
-        if "grouping" not in self.parameters:  # of the older topologies, only one has new levels
-            values["grouping"] = "subnets" if self.topology == "fat_tree" else "levels"
-        values["network"] = self.network and _make_digest(
-            self.network.replace(_CHOSEN_CORE_MARKER, "")
-        )
-        if self._has_outdated_links:
-            values["impairment_rule"] = self.impairment_rule
-        other_faults = dead_ratio_fault.list_other_faults(self.faults, self.dead_ratio)
-        values["faults"] = ", ".join(fault.kind for fault in other_faults)
-        values |= fault_fields
-        values |= {name: value for name, value in run.items() if name not in EFFORT}
-        values = {name: _normalise_value(value) for name, value in values.items()}
-        return values | ({"result": self.result} if self.result else {})  # never shortened
-
-    @property
-    def effective_settings(self) -> dict[str, Any]:
-        """Returns the `settings` that can change the result of these runs."""
-        return {name: value for name, value in self.settings.items() if self.counts(name)}
-
-    @property
-    def fault_settings(self) -> dict[str, Any]:
-        """Returns the `settings` that are fields of faults."""
-        return {name: self.settings[name] for name, _ in _list_fault_fields(self)}
-
-    def counts(self, setting: str) -> bool:
-        """Returns whether the setting of that name can change the result of this cell's runs."""
-        match setting:
-            case "round_s":
-                return self._depends_on_round_length
-            case "concurrent":  # only on hosts do runs share the links
-                return self.evidence == "emulated" and self._runs_interfere
-            case "clock":
-                return self.evidence == "emulated"
-            case "transport":
-                return not self.is_program
-            case "congestion_control":
-                return self.is_program
-            case "warmup_rounds":
-                return self.run.kind == "saturated"
-            case "horizon_rounds" | "linger_rounds":
-                return self.run.kind != "saturated" and not self.run.duration_s
-            case "interval_s":
-                return self.run.messages > 1
-        return setting in self.settings
-
-    @cached_property
-    def has_default_warm_up(self) -> bool:
-        """Returns whether the runs are saturated, and `warmup_rounds` equals the default for their
-        network, or that plus the warm-up of a protocol's timer."""
-        if self.run.kind != "saturated":
-            return False
-        rounds = (
-            1
-            if self._has_plain_links
-            else steady_state.compute_default_warm_up(self.graph, self.run)
-        )
-        of_timers = (timer.warm_up_rounds(self.run.planned_round_s) for timer in self.timers)
-        return self.run.warmup_rounds - rounds in (0, *of_timers)
-
-    @cached_property
-    def is_steady(self) -> bool:
-        """Returns whether short saturated runs are known to have the same load as long ones."""
-        protocol = self.protocol_source or self.protocol
-        graph = None if self._has_plain_links else self.graph
-        return steady_state.is_steady(protocol, self.options, self.run, graph)
-
-    @property
-    def may_have_timers(self) -> bool:
-        """Returns whether the protocol may act less often than once a round."""
-        return (self.protocol_source or self.protocol) not in _ROUND_BASED_PROTOCOLS
-
-    @property
-    def is_program(self) -> bool:
-        return not self.timing
-
-    @property
-    def skips_idle_time(self) -> bool:
-        return self.run.clock == "skip" and self.evidence == "emulated"
-
-    @property
-    def over_tcp(self) -> bool:
-        """Returns whether the simulator's model of TCP carries the messages."""
-        return self.run.transport == "tcp" and not self.is_program
-
-    @property
-    def _depends_on_round_length(self) -> bool:
-        """Returns whether the length of a round matters, because some delay, rate or timer is given
-        in seconds."""
-        timed = any(
-            getattr(fault, each.name) and each.name.endswith(("_s", "seconds", "profile"))
-            for fault in self.faults
-            for each in fields(fault)
-        )
-        return bool(
-            self.protocol not in _ROUND_BASED_PROTOCOLS
-            or self.run._waits()
-            or self.over_tcp
-            or self.run.sending_s()
-            or timed
-            or any(fault.record.turns or fault.kind == "leave" for fault in self.faults)
-            or impairment_effects.any_has_effect(self.impairments, "delays", "throttles")
-        )
-
-    # The network
-
-    @cached_property
-    def graph(self) -> Graph:
-        """Returns the network. A large one takes seconds to build, and the other properties avoid
-        that."""
-        names = ("network", "topology", "parameters", "nodes", "loss_ratio", "impairment_rule")
-        cell = {name: getattr(self, name) for name in (*names, "has_old_core_rule")}
-        return networks.rebuild_graph(cell)
-
-    @property
-    def _has_outdated_links(self) -> bool:
-        """Returns whether an older version built this network, and today's rules would build a
-        different one from the same settings, or refuse them."""
-        if self.impairment_rule == rule_version.LATEST:
-            return False
-        rows = [row for fault in self.faults for row in fault.profile or ()]
-        if self.loss_ratio and any("loss_ratio" in dict(row.fields) for row in rows):
-            return True
-        if self.network or self._has_plain_links:
-            return False
-        try:
-            return self.graph != replace(self, impairment_rule=rule_version.LATEST).graph
-        except GraphError:
-            return True
-
-    @cached_property
-    def _has_plain_links(self) -> bool:
-        return networks.has_plain_links(self.parameters, self.network)
-
-    @cached_property
-    def impairments(self) -> frozenset[Impairment]:
-        """Returns the different impairments of all links, including the hosts' links."""
-        if self._has_plain_links:
-            return frozenset({PERFECT, Impairment(loss_ratio=self.loss_ratio)})
-        return frozenset(self.graph.impairments())
-
-    @cached_property
-    def subnet_sizes(self) -> tuple[int, ...]:
-        """Returns the number of hosts in each subnet. For a round-based model, any topology but
-        `two_subnets` counts as one subnet."""
-        if self.topology == "two_subnets" and not self.network:
-            return tuple(sizes(self.nodes, self.parameters.get("hosts_per_subnet"), 2))
-        if self.engine:
-            return (self.nodes,)
-        return tuple(len(self.graph.span(subnet.name)) for subnet in self.graph.subnets)
-
-    @cached_property
-    def has_one_level(self) -> bool:
-        """Returns whether the hierarchy is flat: a node belongs only to its subnet and to the whole
-        network."""
-        if self.engine or (self.topology == "two_subnets" and not self.network):
-            return True
-        spans = [self.graph.span(subnet.name) for subnet in self.graph.subnets]
-        return all(len(self.graph.groups(span[0])) <= 2 for span in spans)
-
-    @cached_property
-    def has_central_core(self) -> bool:
-        """Returns whether one core router gets all packets between subnets, and no others."""
-        named_core, _ = split_core(self.parameters.get("core", ""))
-        if self.topology == "two_subnets" and not (self.network or named_core):
-            return True
-        if self.engine or len(self.graph.cores) != 1 or not self.graph.follows_tree:
-            return False
-        graph, (core,) = self.graph, self.graph.cores
-        subnet_routers = [subnet.router for subnet in graph.subnets]
-        if core in subnet_routers or len(subnet_routers) < 2:
-            return False
-        first_hosts = [graph.span(subnet.name)[0] for subnet in graph.subnets]
-        paths = {
-            graph.path(first, first_hosts[index - 1]) for index, first in enumerate(first_hosts)
-        }
-        core_neighbours = {path[path.index(core) - 1] for path in paths if core in path}
-        return len(core_neighbours) == len(subnet_routers)
-
-    @cached_property
-    def path_loss(self) -> tuple[float, float]:
-        """Returns the smallest and the largest share of the packets that links lose between two
-        hosts."""
-        if self._has_plain_links:
-            return self.loss_ratio, self.loss_ratio
-        return networks.compute_loss_range(self.graph)
-
-    @property
-    def uniform_loss(self) -> float | None:
-        """Returns the loss of every path; None if paths differ."""
-        low, high = self.path_loss
-        if math.isclose(low, self.loss_ratio) and math.isclose(high, self.loss_ratio):
-            return self.loss_ratio
-        return high if math.isclose(low, high) else None
-
-    @cached_property
-    def loses_only_at_receivers(self) -> bool:
-        """Returns whether packets are lost only on the last link to a host. Then routers count
-        every packet, and the receivers of a multicast lose it independently."""
-        if self._has_plain_links:
-            return True
-        directions = [host.send for host in self.graph.hosts]
-        directions += [direction for link in self.graph.links for direction in (link.up, link.down)]
-        return not any(direction.loss_ratio for direction in directions)
-
-    @cached_property
-    def reaching_core(self) -> tuple[float, ...]:
-        """Returns, for each subnet, the share of its packets to other subnets that reaches the core
-        router. This needs `has_central_core`."""
-        if self.loses_only_at_receivers:
-            return (1.0,) * len(self.subnet_sizes)
-        return networks.compute_shares_reaching_core(self.graph)
-
-    @cached_property
-    def delay_ms(self) -> tuple[float, float]:
-        """Returns the smallest and the largest one-way delay between two hosts, including jitter.
-        Queueing and `check_ms` are not included."""
-        if not impairment_effects.any_has_effect(self.impairments, "delays"):
-            return 0.0, 0.0
-        return networks.compute_delay_range_ms(self.graph)
-
-    @property
-    def longest_delay_ms(self) -> float:
-        return self.delay_ms[1]
-
-    @property
-    def has_bursts(self) -> bool:
-        return any(
-            impairment.burst_packets and impairment.loss_ratio for impairment in self.impairments
-        )
-
-    @property
-    def corrupts(self) -> bool:
-        return impairment_effects.any_has_effect(self.impairments, "corrupts")
-
-    @property
-    def duplicates(self) -> bool:
-        return impairment_effects.any_has_effect(self.impairments, "copies")
-
-    @property
-    def has_queues(self) -> bool:
-        """Returns whether any link has a rate limit or a queue limit."""
-        return impairment_effects.any_has_effect(self.impairments, *impairment_effects.QUEUES)
-
-    @property
-    def queueing_ms(self) -> float:
-        """Returns the time that links with a rate add to a message; 0 if it is not known. In
-        synchronous rounds, all messages of a round wait together."""
-        if (use := self.link_use) is None:
-            return 0.0
-        waiting_ms = 1000 * use.busy_ratio * min(self.rounds_s) if self.timing == "sync" else 0.0
-        return use.transmission_ms + waiting_ms
-
-    @property
-    def may_overflow(self) -> bool:
-        """Returns whether a full queue may have dropped a packet."""
-        limited = impairment_effects.any_has_effect(self.impairments, "overflows")
-        use = self.link_use
-        return limited and (use is None or use.may_overflow or use.busy_ratio >= 1)
-
-    @property
-    def _runs_interfere(self) -> bool:
-        """Returns whether concurrent runs on the same links change each other's result, as with
-        large messages or links that keep state."""
-        return (
-            self.run.payload_bytes > MAX_SMALL
-            or impairment_effects.any_has_effect(self.impairments, *impairment_effects.STATE)
-            or any(_has_weather_effect(fault, *impairment_effects.STATE) for fault in self.faults)
-        )
-
-    @property
-    def _further_link_losses(self) -> list[str]:
-        """Returns the causes of loss on an idle link that `path_loss` leaves out, such as
-        "corruption"."""
-        names = impairment_effects.list_used_fields(self.impairments, "loses")
-        return [impairment_effects.FIELDS[name].words for name in names if name != "loss_ratio"]
-
-    @property
-    def packets_a_message(self) -> int:
-        """Returns the number of packets in a message with one payload. If any of them is lost, so
-        is the message."""
-        return packets(wire_bytes(self.run.payload_bytes))
-
-    @property
-    def lossy_faults(self) -> tuple[Fault, ...]:
-        """Returns the faults that lose packets on their way, such as `loss`, `drop` and
-        `partition`."""
-        return tuple(
-            fault
-            for fault in self.faults
-            if not fault.record.lifts and (fault.record.of_network or "drop" in fault.record.steps)
-            if not _only_delays(fault)
-        )
-
-    def _replaces_loss(self, *, is_live: bool) -> bool:
-        """Returns whether a fault overrides `loss_ratio` instead of adding to it. It does on an
-        interactive network (`is_live`), and for a `weather` fault in results of older versions."""
-        rows = (row for fault in self.faults for row in fault.profile or ())
-        by_weather = any("loss_ratio" in dict(row.fields) for row in rows)
-        if is_live:
-            return by_weather or any(fault.kind == "loss" for fault in self.faults)
-        return by_weather and self.impairment_rule != rule_version.LATEST
-
-    @property
-    def other_losses(self) -> list[str]:
-        """Returns a phrase for each cause of loss that `path_loss` leaves out."""
-        return _list_other_losses([self])
-
-    @property
-    def loses_packets(self) -> bool:
-        """Returns whether anything may lose a packet: a link, corruption, a full queue, or a
-        fault."""
-        return bool(self.path_loss[1] or _list_other_losses([self]))
+_cache: WeakKeyDictionary[RunTables, dict[int, Conditions]] = WeakKeyDictionary()
 
 
 def read_conditions(tables: RunTables) -> Mapping[int, Conditions]:
@@ -456,15 +27,15 @@ def read_conditions(tables: RunTables) -> Mapping[int, Conditions]:
         cells = {cell["index"]: cell for cell in _read_cells_from_runs(tables)}
         for cell in tables.manifest.get("experiment", {}).get("cells", ()):
             cells[cell["index"]] = cells.get(cell["index"], {}) | cell
-        origin = tables.evidence, str(tables.manifest.get("engine", ""))
-        rounds = _collect_round_lengths(tables)
-        counting = _collect_routers_counting_returns(tables)
+        engine = str(tables.manifest.get("engine", ""))
+        round_lengths = _collect_round_lengths(tables)
+        counting_routers = _collect_routers_counting_returns(tables)
         sent_tcp = _find_cells_with_tcp(tables)
         conditions = {
             index: replace(
-                parse_conditions(cell, *origin),
-                rounds_s=rounds.get(index, ()),
-                counting_returns=counting.get(index),
+                parse_conditions(cell, tables.evidence, engine),
+                rounds_s=round_lengths.get(index, ()),
+                counting_returns=counting_routers.get(index),
                 sent_tcp=sent_tcp.get(index),
                 is_live="script" in tables.manifest,
             )
@@ -477,7 +48,7 @@ def read_conditions(tables: RunTables) -> Mapping[int, Conditions]:
 
 
 def _collect_routers_counting_returns(tables: RunTables) -> dict[int, frozenset[str]]:
-    """Returns, by cell, the routers that counted the packets which they sent back to the core."""
+    """Returns `Conditions.counting_returns` for each cell that has router counts."""
     by_cell = dict.fromkeys(tables.batches.get("cell", ()), frozenset[str]())
     if "returned_packets" in tables.routers:
         counted = tables.routers[tables.routers["returned_packets"].notna()]
@@ -502,13 +73,14 @@ def _add_link_use(cell: Conditions, tables: RunTables, index: int) -> Conditions
     try:
         if cell.is_program or cell.over_tcp or not (cell.rounds_s and cell.has_queues):
             return cell
-    except GraphError:  # a topology that is not known here
+    except GraphError:  # the cell's topology is not installed on this machine
         return cell
     return replace(cell, link_use=measure_link_use(tables, index, cell.graph))
 
 
 def _collect_round_lengths(tables: RunTables) -> dict[int, tuple[float, ...]]:
-    programs, round_lengths = tables.manifest.get("programs", {}), dict[int, tuple[float, ...]]()
+    programs = tables.manifest.get("programs", {})
+    round_lengths: dict[int, tuple[float, ...]] = {}
     columns = (tables.runs.get(name, ()) for name in ("cell", "protocol", "round_s"))
     for cell, protocol, round_s in dict.fromkeys(zip(*columns, strict=False)):
         if protocol not in programs or programs[protocol].get("period_s"):
@@ -516,18 +88,14 @@ def _collect_round_lengths(tables: RunTables) -> dict[int, tuple[float, ...]]:
     return round_lengths
 
 
-_cache: WeakKeyDictionary[RunTables, dict[int, Conditions]] = WeakKeyDictionary()
-
-
 def parse_conditions(
     cell: Mapping[str, Any], evidence: str = "emulated", engine: str = ""
 ) -> Conditions:
-    """Returns the conditions of a cell of a manifest. A setting that an older version lacks has its
-    default."""
-    run = {each.name for each in fields(RunSettings)} & cell.get("run", {}).keys()
+    """Returns the conditions of a cell of a manifest. Missing settings get their defaults."""
+    run_settings = {each.name for each in fields(RunSettings)} & cell.get("run", {}).keys()
     field_values = {each.name: cell[each.name] for each in fields(Conditions) if each.name in cell}
     field_values |= {
-        "run": RunSettings(**{name: cell["run"][name] for name in run}),
+        "run": RunSettings(**{name: cell["run"][name] for name in run_settings}),
         "faults": stored_faults.read_cell_faults(cell),
         "timers": read_timers(cell),
         "evidence": evidence,
@@ -557,92 +125,3 @@ def _read_cells_from_runs(tables: RunTables) -> Iterator[dict[str, Any]]:
                 {"kind": word} for word in present_values.get("faults", "").split() if word in KINDS
             ],
         }
-
-
-def find_differences(
-    cells: Sequence[Conditions], but: Collection[str] = ()
-) -> dict[str, list[Any]]:
-    """Returns the settings in which cells differ, except any in `but`, with each cell's value.
-    The value is None if a cell has no such setting."""
-    if len({cell.dead_ratio is None for cell in cells}) > 1:  # two spellings of one fault
-        cells = [replace(cell, dead_ratio=None) for cell in cells]
-    differing = {}
-    for name in dict.fromkeys(name for cell in cells for name in cell.settings):
-        values = [cell.settings.get(name) for cell in cells]
-        differ = name not in but and any(value != values[0] for value in values)
-        if differ and any(cell.counts(name) for cell in cells):
-            differing[name] = values
-    if "warmup_rounds" in differing and all(cell.has_default_warm_up for cell in cells):
-        del differing["warmup_rounds"]
-    return differing
-
-
-def describe_loss(cells: Sequence[Conditions], *, name_faults: bool = True) -> str:
-    """Describes the loss of some cells for a footnote, such as "loss 10%", "loss 0% to 36% between
-    hosts, in bursts" or "packets lost by the fault partition". Without `name_faults`, the last one
-    is "packets lost by faults"."""
-    low, high = min(c.path_loss[0] for c in cells), max(c.path_loss[1] for c in cells)
-    words = []
-    if high:
-        between = any(cell.uniform_loss != cell.loss_ratio for cell in cells)
-        loss_range = " to ".join(dict.fromkeys(f"{100 * end:.3g}%" for end in (low, high)))
-        words.append(f"loss {loss_range}{' between hosts' if between else ''}")
-        words += ["in bursts"] if any(cell.has_bursts for cell in cells) else []
-    if others := _list_other_losses(cells, name_faults=name_faults):
-        words.append(f"{'more ' if high else ''}packets lost by {' and '.join(others)}")
-    return ", ".join(words) or "no loss"
-
-
-def _list_other_losses(cells: Sequence[Conditions], *, name_faults: bool = True) -> list[str]:
-    """Returns a phrase for each cause of loss other than the links' loss ratio."""
-    kinds = dict.fromkeys(fault.kind for cell in cells for fault in cell.lossy_faults)
-    limited = any(cell.may_overflow and not cell.skips_idle_time for cell in cells)
-    faults = (
-        f"the fault{'s' if len(kinds) > 1 else ''} {' and '.join(kinds)}"
-        if name_faults
-        else "faults"
-    )
-    return [
-        *dict.fromkeys(words for cell in cells for words in cell._further_link_losses),
-        *(["any full queue"] if limited else []),
-        *([faults] if kinds else []),
-    ]
-
-
-def _only_delays(fault: Fault) -> bool:
-    """Returns whether a fault is of the kind `weather` (link conditions that change over time) and
-    loses no packet."""
-    return bool(fault.profile) and not _has_weather_effect(fault, "loses", "overflows")
-
-
-def _has_weather_effect(fault: Fault, *effects: Effect) -> bool:
-    names = impairment_effects.list_fields(*effects)
-    return any(value for row in fault.profile or () for name, value in row.fields if name in names)
-
-
-def _list_fault_fields(cell: Conditions) -> Iterator[tuple[str, Any]]:
-    """Yields the name and value of each field of the faults. Several faults of one kind are
-    numbered from 1. `dead_ratio` stands for all fields of its fault."""
-    if cell.dead_ratio is not None:
-        yield dead_ratio_fault.KEY, cell.dead_ratio
-    faults = dead_ratio_fault.list_other_faults(cell.faults, cell.dead_ratio)
-    kinds = [fault.kind for fault in faults]
-    for index, fault in enumerate(faults):
-        several = kinds.count(fault.kind) > 1
-        number = f" {kinds[: index + 1].count(fault.kind)}" if several else ""
-        for each in fields(fault):
-            if each.name != "kind" and (value := getattr(fault, each.name)) is not None:
-                yield f"{fault.kind}{number} {each.name}", value
-
-
-def _normalise_value(value: Any) -> Any:
-    """Returns a setting's value in a form that is hashable and short enough to print."""
-    if isinstance(value, list | tuple):
-        value = json.dumps(value, default=repr, separators=(",", ":"))
-    if isinstance(value, str) and len(value) > _MAX_VALUE_CHARS:
-        return f"{value[: _MAX_VALUE_CHARS // 2]}... {_make_digest(value)}"
-    return value
-
-
-def _make_digest(text: str) -> str:
-    return f"#{hashlib.sha256(text.encode()).hexdigest()[:6]}"

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from testbed.analysis.queries import cell_conditions
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.records.tables import RunTables
 
 

@@ -1,6 +1,6 @@
 """Names a hierarchy and the loss on each of its levels."""
 
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.spelling import join_words
 from topologies.model.link_levels import group_links_by_level
 

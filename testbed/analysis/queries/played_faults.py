@@ -12,7 +12,7 @@ import pandas as pd
 
 from testbed.analysis.queries import cell_conditions, spread, streams
 from testbed.analysis.queries.by_run import get_run_column, pack_run_and_host
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.experiment.faults.kinds import KINDS
 from testbed.experiment.faults.sampling import FaultSampler
 from testbed.experiment.faults.timeline import State, Step, Timeline

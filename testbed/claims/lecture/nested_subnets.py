@@ -10,7 +10,7 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.stats.estimates import Interval
 from testbed.analysis.theory.target_laws import NESTED
 from testbed.claims.lecture import uniform_core_load

@@ -8,7 +8,7 @@ runs refutes its prediction.
 import math
 from functools import cache
 
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
 from testbed.analysis.theory import burst_loss, chain, network_time

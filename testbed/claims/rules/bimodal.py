@@ -14,6 +14,7 @@ import pandas as pd
 from numpy.typing import NDArray
 
 from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.theory import pbcast
 from testbed.records.tables import RunTables
@@ -104,7 +105,7 @@ def _is_modelled(cell: Mapping[str, Any], protocol: str) -> bool:
     )
 
 
-def _has_equal_loss_only_at_hosts(cell: cell_conditions.Conditions) -> bool:
+def _has_equal_loss_only_at_hosts(cell: Conditions) -> bool:
     graph = cell.graph
     ends = {(host.receive.loss_ratio, host.send.loss_ratio) for host in graph.hosts}
     return len(ends) == 1 and not any(

@@ -11,7 +11,8 @@ from typing import Any
 
 import numpy as np
 
-from testbed.analysis.queries.cell_conditions import Conditions, describe_loss
+from testbed.analysis.queries.conditions import Conditions
+from testbed.analysis.queries.loss_text import describe_loss
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
 from testbed.analysis.theory.network_time import sample_infection_times

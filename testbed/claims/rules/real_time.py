@@ -12,7 +12,7 @@ from dataclasses import dataclass
 import pandas as pd
 
 from testbed.analysis.queries import cell_conditions
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions, find_differences
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate
 from testbed.records.fidelity.health import MAX_LATE_SHARE, MAX_VOIDED_SHARE
@@ -85,7 +85,7 @@ def _find_originals(
     the conditions of this cell. A `round_s` of "auto" matches the round length that it planned."""
     for each in tables:
         for index, other in cell_conditions.read_conditions(each).items():
-            differences = cell_conditions.find_differences([cell, other], ["clock"])
+            differences = find_differences([cell, other], ["clock"])
             if cell.run.round_s == other.run.planned_round_s:
                 differences.pop("round_s", None)
             if other.skips_idle_time and not differences and _is_healthy(each, index):

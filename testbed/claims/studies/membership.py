@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 import pandas as pd
 
 from testbed.analysis import metrics
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Interval
 from testbed.claims.rules import proportions

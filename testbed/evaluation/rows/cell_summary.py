@@ -25,7 +25,7 @@ from testbed.analysis.queries import (
     streams,
 )
 from testbed.analysis.queries.by_run import get_run_column, select_event_columns
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.queries.load import (
     added_load,
     between_groups,
@@ -34,6 +34,7 @@ from testbed.analysis.queries.load import (
     independent_runs,
     loads,
 )
+from testbed.analysis.queries.loss_text import list_other_losses
 from testbed.analysis.queries.networks import path_loss
 from testbed.analysis.queries.protocols import membership
 from testbed.analysis.queries.spread import select_correct_nodes
@@ -122,7 +123,7 @@ def _summarize_runs(tables: RunTables) -> list[Row]:
         _remove_false_rate_scatter(row)
         row["live"] = "script" in tables.manifest
         row |= row_settings.describe_script(conditions)
-        row["loss_is_initial"] = conditions._replaces_loss(is_live=row["live"])
+        row["loss_is_initial"] = conditions.replaces_loss(is_live=row["live"])
         row["duration_s"] = conditions.run.duration_s
         row |= _summarise_endings(tables, valid_runs, conditions)
         if abandoned := censoring.count_abandoned_runs(runs):
@@ -190,7 +191,7 @@ def _add_conditions(row: dict[str, Any], conditions: Conditions) -> None:
     row["has_period"] = bool(conditions.rounds_s)
     row["fault_kinds"] = [*dict.fromkeys(fault.kind for fault in conditions.faults)]
     row["fault_settings"] = conditions.fault_settings
-    row["other_losses"] = conditions.other_losses
+    row["other_losses"] = list_other_losses([conditions])
     if not conditions.loses_only_at_receivers:
         row["has_shared_loss"] = True
 

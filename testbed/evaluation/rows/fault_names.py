@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterable, Sequence
 
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.spelling import join_words
 from topologies.graph import GraphError
 

@@ -9,7 +9,7 @@ import textwrap
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 
 _NUMBERED = "no. "
 _DIGEST = re.compile(r"(^|\.\.\. )(?P<digest>#[0-9a-f]{6}.*)")

@@ -12,7 +12,8 @@ from typing import NamedTuple
 import numpy as np
 import pandas as pd
 
-from testbed.analysis.queries.cell_conditions import Conditions, read_conditions
+from testbed.analysis.queries.cell_conditions import read_conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.queries.load import backlog, loads
 from testbed.analysis.queries.load.link_utilization import ETHERNET_BYTES
 from testbed.records.tables import RunTables

@@ -13,7 +13,7 @@ from dataclasses import fields
 from typing import Any
 
 from agents.parts.retention import RumourOptions, round_limit
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.queries.networks import UNIMPAIRED
 from testbed.evaluation.rows import cell_row, fault_names, long_values, optional_parameters
 from testbed.evaluation.rows.cell_row import Row

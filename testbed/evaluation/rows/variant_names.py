@@ -13,7 +13,7 @@ from typing import Any
 import pandas as pd
 
 from testbed.analysis.queries import cell_conditions
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import WINDOW, Conditions, find_differences
 from testbed.evaluation.rows import fault_names, long_values, optional_parameters, row_settings
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
@@ -92,7 +92,7 @@ def _name_cells(cells: Sequence[_DirectoryCell], beside: Collection[str]) -> lis
     major = {
         setting: values
         for setting, values in differing.items()
-        if setting not in cell_conditions.WINDOW and not setting.endswith(" source")
+        if setting not in WINDOW and not setting.endswith(" source")
     }
     short, full = (
         [_format_variant(settings, position) for position in range(len(cells))]
@@ -115,9 +115,7 @@ def _find_differences(
     conditions = [cell.conditions for cell in cells]
     parameters = _list_plain_parameters(conditions)
     differing = {}
-    for setting, values in cell_conditions.find_differences(
-        conditions, (*_NEVER_NAMED, *beside)
-    ).items():
+    for setting, values in find_differences(conditions, (*_NEVER_NAMED, *beside)).items():
         if setting in _MAY_FOLLOW_SIZE:
             by_size = [cell.values_by_size(setting) for cell in cells]
             if not all(

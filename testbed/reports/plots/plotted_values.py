@@ -14,7 +14,7 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
 from testbed.analysis.queries import host_clock
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 
 _attached: WeakKeyDictionary[Figure, pd.DataFrame] = WeakKeyDictionary()
 _clocks: WeakKeyDictionary[Artist, str] = WeakKeyDictionary()

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from agents.options import describe
 from testbed.analysis.queries import cell_conditions
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions, find_differences
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
 from testbed.reports.plots.view import View
@@ -38,7 +38,7 @@ def describe_changes(
 ) -> str:
     """Returns a sentence on the changed settings that all cells share and that no footnote states
     otherwise; "" if there are none."""
-    shown = [*_IN_CONDITIONS, *but, *cell_conditions.find_differences(cells, ())]
+    shown = [*_IN_CONDITIONS, *but, *find_differences(cells, ())]
     for info in describe(RunSettings):
         if info.words and info.name not in ("round_s", "messages"):
             shown.append(info.name)

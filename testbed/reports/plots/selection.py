@@ -5,7 +5,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 import pandas as pd
 
 from testbed.analysis.queries import cell_conditions, notes
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions, find_differences
 from testbed.analysis.queries.load import cost_period
 from testbed.evaluation.rows import figures, long_values
 from testbed.records.tables import RunTables
@@ -124,9 +124,5 @@ def select_comparable(arms: Sequence[Arm], shown: Collection[str]) -> tuple[list
     """Returns the arms that differ from the first arm of the largest size only in the settings
     `shown`, each at one size. Also returns the number of cells that are left out."""
     every = split_by_size(arms)
-    kept = [
-        arm
-        for arm in every
-        if not cell_conditions.find_differences(every[0].cells + arm.cells, shown)
-    ]
+    kept = [arm for arm in every if not find_differences(every[0].cells + arm.cells, shown)]
     return kept, len(every) - len(kept)

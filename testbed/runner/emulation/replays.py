@@ -9,7 +9,7 @@ import pandas as pd
 
 from agents import registry
 from agents.large_messages import MAX_SMALL
-from testbed.analysis.queries.cell_conditions import EFFORT, WINDOW
+from testbed.analysis.queries.conditions import EFFORT, WINDOW
 from testbed.claims.studies import twins
 from testbed.experiment import Cell
 from testbed.experiment.plan.replicates import Replicate

@@ -17,7 +17,8 @@ from agents import registry
 from agents.options import OptionError
 from testbed import spelling
 from testbed.analysis.metrics.registry import restate, traits
-from testbed.analysis.queries.cell_conditions import Conditions, read_conditions
+from testbed.analysis.queries.cell_conditions import read_conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.errors import UsageError
 from testbed.evaluation.stored import stored_claims
 from testbed.experiment import Cell, Experiment

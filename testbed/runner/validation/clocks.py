@@ -89,7 +89,7 @@ def make_real_time_check(experiments: Sequence[Experiment]) -> Experiment | None
     copies: dict[int, Cell] = {}
     for cell in chosen.values():
         index = next(each for each in count(cell.index) if each not in copies)
-        has_seconds = parse_conditions(asdict(cell)).counts(
+        has_seconds = parse_conditions(asdict(cell)).is_affected_by(
             "round_s"
         )  # then "auto" would change results
         run = replace(

@@ -22,6 +22,7 @@ import numpy as np
 from testbed import spelling
 from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions, outcomes
+from testbed.analysis.queries.conditions import Conditions, find_differences
 from testbed.analysis.queries.load import between_groups, independent_runs
 from testbed.analysis.stats import estimates
 from testbed.analysis.stats.estimates import Estimate, Interval
@@ -417,7 +418,7 @@ def _collect_cell_settings(*groups: Group) -> list[dict[int, Cell]]:
     # A user's topology may have a parameter of this name that is no text.
     if all(isinstance(each, str) for each in cores) and any(split_core(each)[0] for each in cores):
         sides = [{index: _spell_out_core(cell) for index, cell in side.items()} for side in sides]
-    differ = cell_conditions.find_differences([cell for side in sides for cell in side.values()])
+    differ = find_differences([cell for side in sides for cell in side.values()])
     names = dict.fromkeys([*differ, "nodes"])
     return [
         {
@@ -428,7 +429,7 @@ def _collect_cell_settings(*groups: Group) -> list[dict[int, Cell]]:
     ]
 
 
-def _spell_out_core(cell: cell_conditions.Conditions) -> cell_conditions.Conditions:
+def _spell_out_core(cell: Conditions) -> Conditions:
     """Returns the same cell with the routers of its default core written out."""
     named, impairments = split_core(cell.parameters.get("core", ""))
     if named or cell.engine:

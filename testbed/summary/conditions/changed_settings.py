@@ -10,7 +10,8 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from agents.options import describe
-from testbed.analysis.queries.cell_conditions import EFFORT, Conditions, parse_conditions
+from testbed.analysis.queries.cell_conditions import parse_conditions
+from testbed.analysis.queries.conditions import EFFORT, Conditions
 from testbed.evaluation.rows import row_settings
 from testbed.evaluation.rows.cell_row import Row
 from testbed.experiment.settings import RunSettings
@@ -174,5 +175,5 @@ def _compare_run_settings(cell: Conditions) -> Iterator[tuple[str, Any]]:
     for info in describe(RunSettings):
         value = getattr(cell.run, info.name)
         is_changed = value not in (info.default, None)  # None stands for "auto"
-        if is_changed and info.name not in chosen and cell.counts(info.name):
+        if is_changed and info.name not in chosen and cell.is_affected_by(info.name):
             yield info.name, value

@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from testbed.analysis.queries import cell_conditions
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.evaluation.rows.fault_names import (
     MAX_VALUES,
     format_numbers,

@@ -4,7 +4,8 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from testbed.analysis.queries.cell_conditions import Conditions, read_conditions
+from testbed.analysis.queries.cell_conditions import read_conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.records.tables import RunTables
 from testbed.summary.long_note import LongNote
 

@@ -12,7 +12,8 @@ from typing import Any
 from numpy import format_float_positional
 
 from testbed.analysis.queries import cell_conditions, networks
-from testbed.analysis.queries.cell_conditions import ENGINES_WITHOUT_NETWORK, parse_conditions
+from testbed.analysis.queries.cell_conditions import parse_conditions
+from testbed.analysis.queries.conditions import ENGINES_WITHOUT_NETWORK
 from testbed.experiment.cells import build_graph
 from testbed.experiment.probes.path_ranges import (
     DELAY_MS,

@@ -9,7 +9,7 @@ import pandas as pd
 from testbed.analysis import metrics
 from testbed.analysis.metrics.registry import traits
 from testbed.analysis.queries import cell_conditions, fault_draws, outcomes
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.stats.estimates import Interval, Proportion
 from testbed.experiment.expect.bound import Bound, count_needed_runs
 from testbed.records.tables import RunTables

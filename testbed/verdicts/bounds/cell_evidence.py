@@ -13,6 +13,7 @@ import pandas as pd
 from testbed.analysis import metrics
 from testbed.analysis.metrics.registry import traits
 from testbed.analysis.queries import cell_choice, cell_conditions, host_clock, outcomes
+from testbed.analysis.queries.conditions import Conditions
 from testbed.experiment.expect.bound import has_numeric_limit, read_bounds
 from testbed.records.tables import RunTables
 from testbed.verdicts.bounds import cell_obstacles, claim_scope, reliability, remedies
@@ -112,7 +113,7 @@ def _is_stuck(tables: RunTables, runs: pd.DataFrame, timer_rounds: float) -> boo
     return len(idle) > 0 and bool(((idle >= min_idle_rounds) & (idle >= observed / 2)).all())
 
 
-def _has_instant_hops(cell: cell_conditions.Conditions) -> bool:
+def _has_instant_hops(cell: Conditions) -> bool:
     """Whether a hop can have no delay, check time or queue. Even a chain of all hosts then takes no
     time, apart from CPU time."""
     return not (cell.delay_ms[0] or cell.run.check_ms or cell.has_queues)

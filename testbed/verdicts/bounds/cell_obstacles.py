@@ -11,7 +11,7 @@ import pandas as pd
 from testbed.analysis import metrics
 from testbed.analysis.metrics.registry import traits
 from testbed.analysis.queries import cell_choice, cell_conditions, spread, streams
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.experiment.expect.bound import Bound, format_expect_argument
 from testbed.experiment.expect.formulas import FormulaError
 from testbed.experiment.expect.metric_traits import CORE_TOTALS

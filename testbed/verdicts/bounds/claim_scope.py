@@ -7,7 +7,7 @@ import pandas as pd
 from testbed.analysis import metrics
 from testbed.analysis.metrics.registry import display, traits
 from testbed.analysis.queries import cell_conditions, outcomes
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.queries.load import cost_period
 from testbed.experiment.expect.bound import Bound, has_numeric_limit, to_fields
 from testbed.records.tables import RunTables

@@ -15,7 +15,7 @@ import pandas as pd
 from testbed.analysis import metrics, omitted_delay
 from testbed.analysis.metrics.registry import display, traits
 from testbed.analysis.queries import fault_draws, outcomes
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.queries.load import between_groups, cost_period
 from testbed.analysis.stats import betting
 from testbed.analysis.stats.estimates import Estimate, Floats, Interval

@@ -13,6 +13,7 @@ import pandas as pd
 from testbed.analysis import metrics
 from testbed.analysis.metrics.registry import traits
 from testbed.analysis.queries import cell_conditions, outcomes
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.queries.load import (
     backlog,
     cost_period,
@@ -122,7 +123,7 @@ def check_receivers(cell: Arm) -> Flaw | None:
     return None
 
 
-def count_timer_rounds(cell: cell_conditions.Conditions, runs: pd.DataFrame) -> int:
+def count_timer_rounds(cell: Conditions, runs: pd.DataFrame) -> int:
     """Returns the period of the protocol's slowest timer in whole rounds; 0 if it has no timer."""
     periods = (timer.period_rounds(runs["round_s"].min()) for timer in cell.timers)
     return math.ceil(max(periods, default=0))

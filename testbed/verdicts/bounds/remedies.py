@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import pandas as pd
 
 from testbed.analysis import metrics
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.experiment.expect.bound import Bound, format_expect_argument, has_numeric_limit
 from testbed.experiment.plan import void_reasons
 

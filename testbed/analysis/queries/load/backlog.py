@@ -18,7 +18,7 @@ from testbed.analysis.queries.by_run import (
     look_up_runs,
     select_event_columns,
 )
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.queries.load import tcp_counts
 from testbed.analysis.queries.load.link_utilization import ETHERNET_BYTES, IP_AND_UDP_BYTES
 from testbed.records.tables import RunTables, cached_frame

@@ -12,7 +12,7 @@ import pandas as pd
 
 from testbed.analysis.queries import cell_conditions, program_runs
 from testbed.analysis.queries.by_run import get_run_column, look_up_runs, select_event_columns
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.queries.load import added_load, loads
 from testbed.analysis.stats.estimates import Estimate, combine
 from testbed.records.tables import RunTables, cached_frame

@@ -11,7 +11,7 @@ import pandas as pd
 
 from testbed.analysis.queries import outcomes
 from testbed.analysis.queries.by_run import get_run_column
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.records.tables import RunTables
 
 LAST_DELIVERY, RUN_END = "until the last host had it", "until the runs ended"

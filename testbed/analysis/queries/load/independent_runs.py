@@ -106,7 +106,9 @@ def list_interval_omissions(tables: RunTables, cell: int, batches: pd.DataFrame)
         "slow_timers": is_biased or (is_unsteady and _is_too_short(tables, cell, batches)),
         shared_draw: fault_draws.count_shared(tables, valid_runs),
         "field": conditions.topology == "random_geometric" and conditions.run.repeats != 1,
-        "links": is_concurrent and conditions.counts("concurrent") and conditions.has_bursts,
+        "links": is_concurrent
+        and conditions.is_affected_by("concurrent")
+        and conditions.has_bursts,
     }
     return [name for name, applies in is_omitted.items() if applies]
 

@@ -10,7 +10,7 @@ from weakref import WeakKeyDictionary
 
 from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.evaluation.rows import cell_summary, fault_names, long_values, optional_parameters
 from testbed.evaluation.rows.cell_row import Row
 from testbed.records.tables import RunTables

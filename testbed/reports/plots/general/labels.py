@@ -322,7 +322,7 @@ def find_paired_settings(cells: Sequence[PlotCell], layout: Layout) -> list[str]
         name
         for name in find_varied_settings(cells)
         if layout.kind == "lines" and name not in layout.x and hasattr(RunSettings, name)
-        if any(cell.conditions.counts(name) for cell in cells)
+        if any(cell.conditions.is_affected_by(name) for cell in cells)
         if count_combinations(cells, [*line_settings, name])
         > count_combinations(cells, line_settings)
     ]
@@ -359,7 +359,7 @@ def describe_conditions(cells: Sequence[PlotCell], layout: Layout) -> str:
         f"{describe_setting(name)[0]} ({_describe_range(cells, name)})"
         for name in find_multivalued_settings(cells)
         if name not in (*shown_settings, "network", REPETITION)
-        if "." in name or any(cell.conditions.counts(name) for cell in cells)
+        if "." in name or any(cell.conditions.is_affected_by(name) for cell in cells)
     ]
     unshown_sentence = (
         f" The points also differ in {join_words(unshown_settings)}." if unshown_settings else ""

@@ -3,7 +3,7 @@
 import math
 from collections.abc import Callable
 
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.theory.final_size import infect_and_die_residue
 from testbed.analysis.theory.network_load import ExpectedLoad, network_load
 from testbed.analysis.theory.target_laws import UNIFORM

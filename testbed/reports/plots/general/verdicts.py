@@ -9,7 +9,7 @@ from itertools import zip_longest
 from typing import NamedTuple
 
 from testbed.analysis.queries import cell_choice
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.evaluation.effects import cheapest_cell, row_results
 from testbed.evaluation.effects.axes import Grid, group_by
 from testbed.evaluation.expect import user_claims

@@ -14,7 +14,7 @@ from statistics import fmean
 
 from matplotlib.figure import Figure
 
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.theory import k_ary_tree
 from testbed.claims.rules import proportions
 from testbed.evaluation.rows import row_settings

@@ -10,7 +10,9 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from testbed.analysis.queries import cell_conditions, outcomes
+from testbed.analysis.queries import outcomes
+from testbed.analysis.queries.conditions import find_differences
+from testbed.analysis.queries.loss_text import describe_loss
 from testbed.analysis.theory.branching import infect_and_die_extinction
 from testbed.claims.lecture import die_out
 from testbed.evaluation.rows import long_values
@@ -92,7 +94,7 @@ def _describe_condition(arm: Arm) -> str:
     if arm.faults == die_out.CRASHES:
         return f"fan-out {c['fan_out']}: 20% of live hosts\nare killed per round"
     if c["retention"] == "infect_and_die" and not arm.faults:
-        loss = theme.wrap(cell_conditions.describe_loss(arm.cells), 30)
+        loss = theme.wrap(describe_loss(arm.cells), 30)
         return f"fan-out {c['fan_out']}: one round each,\n{loss}"
     return ""
 
@@ -103,7 +105,7 @@ def _make_panel_title(arm: Arm, arms: Sequence[Arm]) -> str:
     alike = [
         each.cells[0] for each in arms if _describe_condition(each) == _describe_condition(arm)
     ]
-    differing = cell_conditions.find_differences(alike)
+    differing = find_differences(alike)
     values = long_values.list_settings(alike)[alike.index(arm.cells[0])]
     settings = [theme.wrap(format_setting(name, values.get(name)), 30) for name in differing]
     return "\n".join([_describe_condition(arm), *settings])

@@ -10,8 +10,7 @@ from dataclasses import replace
 import pandas as pd
 from matplotlib.figure import Figure
 
-from testbed.analysis.queries import cell_conditions
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions, find_differences
 from testbed.analysis.stats.estimates import Proportion
 from testbed.evaluation.rows import cell_row, figures
 from testbed.evaluation.rows.cell_summary import LEVEL
@@ -73,7 +72,9 @@ def _describe_sufficient_fan_outs(cells: Sequence[general.PlotCell]) -> str:
     cells = make_comparable(cells)
     others = [name for name in layout.find_varied_settings(cells) if name != "fan_out"]
     others = [
-        n for n in others if n not in ("concurrent", "round_s") or cells[0].conditions.counts(n)
+        n
+        for n in others
+        if n not in ("concurrent", "round_s") or cells[0].conditions.is_affected_by(n)
     ]
     lines = group_cells(cells, others).values()
     if len(lines) > _MOST_ANSWERS:
@@ -109,7 +110,7 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
     """Returns one row for each point, with its prediction if there is one."""
     cells = _select_cells(tables)
     columns = ["evidence", "nodes", "loss_ratio", "fan_out"]
-    varied = cell_conditions.find_differences([cell.conditions for cell in cells], columns)
+    varied = find_differences([cell.conditions for cell in cells], columns)
     rows = []
     for place, cell in enumerate(cells):
         if "residue" not in cell.row:  # all its runs are void

@@ -7,7 +7,7 @@ import numpy as np
 from matplotlib.figure import Figure
 
 from agents.parts.retention import round_limit
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.records.tables import RunTables
 from testbed.reports.plots import general, selection
 from testbed.reports.plots.general.predictions import MAX_NODES

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from matplotlib.figure import Figure
 
 from testbed.analysis import metrics
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.queries.protocols import rmtp_statuses
 from testbed.records.tables import RunTables
 from testbed.reports.plots import general

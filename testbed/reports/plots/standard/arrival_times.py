@@ -14,7 +14,7 @@ from matplotlib.figure import Figure
 from numpy.typing import NDArray
 
 from testbed.analysis.queries import arrival_times, cell_conditions
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions, find_differences
 from testbed.evaluation.rows import cell_row, cell_summary, equal_terms, figures, long_values
 from testbed.evaluation.rows.cell_row import Row
 from testbed.evaluation.rows.row_settings import format_setting
@@ -187,10 +187,7 @@ def _collect_curves(tables: Sequence[RunTables]) -> tuple[list[Curve], list[Cond
     for curve, cell in pairs:
         alike = [each for other, each in pairs if other.name == curve.name]
         settings = long_values.list_settings(alike)[alike.index(cell)]
-        more = [
-            format_setting(key, settings.get(key))
-            for key in cell_conditions.find_differences(alike)
-        ]
+        more = [format_setting(key, settings.get(key)) for key in find_differences(alike)]
         curves.append(curve._replace(name=", ".join([curve.name, *more])))
     return curves, [cell for _, cell in pairs]
 

@@ -21,7 +21,7 @@ from matplotlib.patheffects import withStroke
 
 from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions, host_clock
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.queries.load import loads
 from testbed.evaluation.rows import row_settings, variant_names
 from testbed.records.tables import RunTables

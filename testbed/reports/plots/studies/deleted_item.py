@@ -9,7 +9,7 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.queries.protocols import replica_agreement
 from testbed.claims.rules import proportions
 from testbed.claims.studies.clearinghouse import PROTOCOL

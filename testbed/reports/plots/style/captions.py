@@ -6,7 +6,8 @@ from typing import Any
 import numpy as np
 from matplotlib.figure import Figure
 
-from testbed.analysis.queries.cell_conditions import Conditions, describe_loss
+from testbed.analysis.queries.conditions import Conditions
+from testbed.analysis.queries.loss_text import describe_loss
 from testbed.evaluation.rows import long_values, row_settings
 from testbed.evaluation.rows.equal_terms import describe_round_lengths
 from testbed.experiment.settings import RunSettings
@@ -145,7 +146,7 @@ def _describe_network(cells: Sequence[Conditions], in_bytes: bool) -> Iterator[s
     if rates := [each.rate_mbit for cell in limited for each in cell.impairments if each.rate_mbit]:
         yield f"slowest link {min(rates):g} Mbit/s"
     size, *other_sizes = {cell.run.payload_bytes for cell in cells}
-    if not other_sizes and (in_bytes or rates or cells[0].packets_a_message > 1):
+    if not other_sizes and (in_bytes or rates or cells[0].packets_per_message > 1):
         yield f"payloads of {size:,} bytes"
 
 

@@ -6,7 +6,7 @@ from typing import Any
 from matplotlib.axes import Axes
 
 from testbed.analysis.queries import cell_conditions
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.records.tables import RunTables
 from testbed.reports.plots.style import theme
 

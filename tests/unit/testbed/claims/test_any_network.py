@@ -17,6 +17,7 @@ import testbed
 from agents import registry
 from testbed import claims
 from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.queries.load import loads
 from testbed.analysis.stats import estimates
 from testbed.analysis.theory.network_load import network_load
@@ -224,7 +225,7 @@ def test_eight_subnets_raise_the_bounds_of_the_time_but_pass_no_power_law(
     power: float, verdict: str
 ) -> None:
     cells = tuple(
-        cell_conditions.Conditions("topology_aware", {}, "star", {"subnets": 8}, nodes)
+        Conditions("topology_aware", {}, "star", {"subnets": 8}, nodes)
         for nodes in (8, 16, 32, 64, 256)
     )
     runs = [

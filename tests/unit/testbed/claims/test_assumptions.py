@@ -15,7 +15,7 @@ import pytest
 import testbed
 from testbed import claims, experiment
 from testbed.analysis.queries import cell_conditions
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.claims.rules.three_levels import SPREAD
 from testbed.experiment.faults import Fault
 from testbed.progress import Progress

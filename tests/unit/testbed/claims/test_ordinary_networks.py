@@ -10,7 +10,7 @@ import pytest
 
 from testbed import claims
 from testbed.analysis.queries import cell_conditions
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.stats import estimates
 from testbed.analysis.theory.network_time import sample_infection_times
 from testbed.analysis.theory.target_laws import UNIFORM
@@ -144,7 +144,7 @@ def test_a_failed_assumption_names_the_setting_to_remove(assumption, given, reme
 def test_no_time_is_predicted_under_a_new_kind_of_loss(monkeypatch):
     cell = Conditions(nodes=8)
     assert assume.hold(assume.SPREADS_TO_ALL, [cell])
-    monkeypatch.setattr(Conditions, "_further_link_losses", ["fading"])
+    monkeypatch.setattr(Conditions, "other_link_losses", ["fading"])
     assert "lose them only by loss_ratio" in assume.unmet(assume.SPREADS_TO_ALL, [cell])
 
 

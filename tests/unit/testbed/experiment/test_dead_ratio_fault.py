@@ -10,7 +10,8 @@ import pytest
 
 import testbed
 from testbed import experiment
-from testbed.analysis.queries.cell_conditions import find_differences, parse_conditions
+from testbed.analysis.queries.cell_conditions import parse_conditions
+from testbed.analysis.queries.conditions import find_differences
 from testbed.errors import Notice, UsageError
 from testbed.experiment import faults
 from testbed.experiment.faults.sampling import FaultSampler

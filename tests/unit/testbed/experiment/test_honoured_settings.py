@@ -8,7 +8,7 @@ import pytest
 from agents.options import describe, option
 from agents.runtime.protocol_run import RunSpec
 from testbed import experiment
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.errors import Notice, UsageError
 from testbed.experiment import engine_support
 from testbed.experiment.plan.replicates import replicates

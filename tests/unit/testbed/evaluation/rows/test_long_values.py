@@ -4,7 +4,7 @@ import pytest
 from matplotlib.text import Text
 
 import testbed
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.evaluation.rows import long_values, row_settings
 from testbed.reports.plots.standard import network_map, overview
 from testbed.verdicts.conditions import format_parameters

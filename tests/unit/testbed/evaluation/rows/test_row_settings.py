@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.evaluation.rows import cell_summary, row_settings
 from testbed.experiment.faults import Fault
 from testbed.experiment.settings import RunSettings

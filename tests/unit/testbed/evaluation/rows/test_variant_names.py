@@ -10,6 +10,7 @@ import pytest
 
 from agents.options import OptionInfo, describe
 from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries.conditions import EFFORT
 from testbed.evaluation.rows import variant_names
 from testbed.experiment.settings import RunSettings
 from testbed.records.tables import RunTables
@@ -126,7 +127,7 @@ SITUATIONS: list[dict[str, Any]] = [
 @pytest.mark.long
 @pytest.mark.parametrize(
     "info",
-    [each for each in describe(RunSettings) if each.name not in cell_conditions.EFFORT],
+    [each for each in describe(RunSettings) if each.name not in EFFORT],
     ids=lambda info: info.name,
 )
 def test_two_values_of_a_relevant_setting_give_two_arms_and_two_variants(
@@ -142,7 +143,10 @@ def test_two_values_of_a_relevant_setting_give_two_arms_and_two_variants(
             for edges in [value if info.name == "overlay" else ""]
         ]
         counted.append(
-            any(cell_conditions.read_conditions(each)[0].counts(info.name) for each in tables)
+            any(
+                cell_conditions.read_conditions(each)[0].is_affected_by(info.name)
+                for each in tables
+            )
         )
         frames = [each.runs[each.runs["cell"] == 0] for each in tables]
         variants = {

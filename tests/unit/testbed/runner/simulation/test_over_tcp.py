@@ -10,6 +10,7 @@ import pytest
 from testbed import experiment
 from testbed.analysis import metrics
 from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries.conditions import find_differences
 from testbed.analysis.queries.load import loads
 from testbed.claims.lecture import push_load
 from testbed.errors import Notice, UsageError
@@ -101,6 +102,4 @@ def test_an_old_run_of_a_program_is_not_taken_for_cubic(tmp_path: Path) -> None:
         manifest = {"format": 2, "programs": {"serf": {}}, "experiment": {"cells": [cell]}}
         upgrade.upgrade_document(manifest, tmp_path)
         cells.append(cell_conditions.read_conditions(replace(tables, manifest=manifest))[0])
-    assert cell_conditions.find_differences(cells) == {
-        "congestion_control": ["unrecorded", "cubic"]
-    }
+    assert find_differences(cells) == {"congestion_control": ["unrecorded", "cubic"]}

@@ -16,7 +16,7 @@ from scipy.stats import t as student
 
 import testbed
 from testbed.analysis.queries import notes
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.analysis.queries.protocols import membership
 from testbed.cli import main
 from testbed.evaluation.rows import cell_summary, figures
@@ -702,7 +702,7 @@ def test_runs_that_end_before_their_fault_say_so(tmp_path: Path) -> None:
 def test_a_loss_that_did_not_last_is_called_initial(field: str, is_live: bool, start: str) -> None:
     weather = Fault("weather", at_s=1.0, profile=(Row(0.0, "access_down", ((field, 0.0),)),))
     cell = Conditions(loss_ratio=1.0, faults=(weather,))
-    stated = {"loss_ratio": 1.0, "loss_is_initial": cell._replaces_loss(is_live=is_live)}
+    stated = {"loss_ratio": 1.0, "loss_is_initial": cell.replaces_loss(is_live=is_live)}
     assert headline.make_headline([row("push", rounds_to_all=3) | stated]).startswith(start)
 
 

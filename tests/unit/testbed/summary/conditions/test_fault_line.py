@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.evaluation.rows import fault_names
 from testbed.experiment.faults import KINDS, Fault
 from testbed.experiment.faults.weather import Row

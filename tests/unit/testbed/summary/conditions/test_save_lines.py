@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import testbed
-from testbed.analysis.queries.cell_conditions import Conditions
+from testbed.analysis.queries.conditions import Conditions
 from testbed.errors import UsageError
 from testbed.evaluation.effects import groups
 from testbed.evaluation.rows import cell_summary, row_settings

@@ -9,6 +9,7 @@ import scipy.stats
 import testbed
 from testbed import experiment
 from testbed.analysis.queries import cell_conditions
+from testbed.analysis.queries.conditions import Conditions, find_differences
 from testbed.analysis.queries.load import independent_runs
 from testbed.claims.lecture import topology_aware
 from testbed.errors import Notice
@@ -119,7 +120,7 @@ def test_a_saturated_count_is_not_the_load_while_spreading(tmp_path: Path) -> No
 
 
 def test_each_cell_has_its_own_warm_up_which_is_no_varied_setting() -> None:
-    def load(*settings: str) -> list[cell_conditions.Conditions]:
+    def load(*settings: str) -> list[Conditions]:
         settings += ("nodes=16", "protocol=push", "round_s=0.5", "core_delay_ms=10,600")
         cells = experiment.load("core_load", settings=settings).cells
         return [cell_conditions.parse_conditions(asdict(cell)) for cell in cells]
@@ -130,7 +131,7 @@ def test_each_cell_has_its_own_warm_up_which_is_no_varied_setting() -> None:
     for other, setting in (near, "core_delay_ms"), (load("warmup_rounds=1")[1], "warmup_rounds"):
         rows = [*map(row_settings.make_naming_row, (other, far))]
         assert row_settings.list_differing(row_settings.find_varied(rows)) == [setting]
-        assert [*cell_conditions.find_differences([other, far])] == [setting]
+        assert [*find_differences([other, far])] == [setting]
 
 
 @pytest.mark.thorough
