@@ -56,8 +56,14 @@ _MENTIONS = {
     "rate": r"bandwidth|capacity|throughput|goodput|\bbw\b|bps\b|bit/s|\b[kmgt]bit\b"
     r"|\b(max|min|peak|avg|mean|nominal|(up|down)(link)?|tx|rx|data|bit|line) ?(rate|speed)$",
 }
+_SUCCESS = re.compile(
+    r"\b(pdr|prr|(delivery|reception|success) (ratio|rate|prob\w*|percent|pct))\b"
+)
+"""Names of the fraction of packets that arrive."""
 _UNRELATED = re.compile(r"\b(cost|std\w*|sd|dev|var|variance|variation|db|[kmg]?hz)\b")
 """Words of costs, spreads and signals."""
+_OTHER_UNIT = re.compile(r" (usd|eur|gbp|k?m|met(er|re)s|ft|miles|days|hours)$")
+"""With a unit of money, length or calendar time, a number describes no packets."""
 _COUNT_OR_LABEL = re.compile(r"\b(count|num|n|id|class|type)\b")
 _NO_RATE = re.compile(r"\b(traffic|load|demand|used|usage|util\w*|queue|buffer|storage|size)\b")
 """Words of traffic and of memory, which have the units of a link's rate."""
@@ -140,6 +146,8 @@ def _is_unrelated(words: list[str], quantity: str) -> bool:
     text = " ".join(words)
     if quantity == "rate" and _NO_RATE.search(text):
         return True
+    if quantity != "length" and _OTHER_UNIT.search(text) and " per " not in text:
+        return True
     if _COUNT_OR_LABEL.search(text) and _FRACTIONS.keys().isdisjoint(words):
         return True
     return is_remark(text) or bool(_UNRELATED.search(text))
@@ -178,6 +186,11 @@ def check_unread(values: Iterable[tuple[str, str]], given: Collection[str]) -> N
     """Rejects a number whose heading mentions a loss, delay or rate that the file lacks otherwise.
     `values` are the (heading, value) that are not read, and `given` are the fields that are."""
     for heading, value in values:
+        if "loss_ratio" not in given and _is_partial_delivery(heading, value):
+            raise GraphError(
+                f"{heading} = {value!r}: if this is the fraction of packets that arrive, replace "
+                "it with loss_ratio, the fraction that is lost; otherwise remove it"
+            )
         quantity = find_mentioned_quantity(heading)
         if quantity is None or not is_nonzero(value) or is_attenuation(heading, value):
             continue
@@ -191,6 +204,12 @@ def check_unread(values: Iterable[tuple[str, str]], given: Collection[str]) -> N
                 f"{heading} = {value!r}: cannot tell whether this is the link's {quantity}; if it "
                 f"is, rename it to {names}, and otherwise remove it"
             )
+
+
+def _is_partial_delivery(heading: str, value: str) -> bool:
+    """Returns whether a value says that only some packets arrive."""
+    is_named = _SUCCESS.search(" ".join(_split_words(_normalize(heading))))
+    return bool(is_named) and is_nonzero(value) and not re.fullmatch(r"(1|100)(\.0*)? ?%?", value)
 
 
 def is_attenuation(heading: str, value: str) -> bool:

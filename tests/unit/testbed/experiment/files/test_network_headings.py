@@ -84,6 +84,13 @@ def test_a_number_that_may_be_a_links_quantity_is_not_dropped(
     assert not read(suffix, text.replace(name, renamed))[0].link("a", "b").up.perfect
 
 
+@pytest.mark.parametrize("suffix", FORMATS)
+@pytest.mark.parametrize("name", ["delivery_ratio", "PDR", "success_rate"])
+def test_a_delivery_ratio_is_not_dropped(read, suffix, name):
+    with pytest.raises(GraphError, match=rf"{name} = '0.8': .* replace it with loss_ratio"):
+        read(suffix, write_links(suffix, ("a", "b", {"delay_ms": 1, name: 0.8})))
+
+
 @pytest.mark.parametrize(
     ("suffix", "text", "name"),
     [
@@ -111,6 +118,7 @@ def test_a_quantity_is_not_dropped_in_other_places_either(read, suffix, text, na
         ({}, {"path_loss": 80, "path_loss_exponent": 2.7, "fiber_loss_db_per_km": 0.2}),
         ({}, {"traffic_mbps": 40, "queue_capacity": 64, "ecmp_bwd": 16.5}),
         ({}, {"delay_stddev_ms": 2, "throughput": "high", "drop_rate": 0}),
+        ({}, {"drop_cable_m": 30, "revenue_loss_usd": 3000, "repair_delay_days": 2, "pdr": 1}),
     ],
     ids=lambda attributes: next(iter(attributes), "nothing"),
 )
