@@ -80,7 +80,7 @@ class Conditions:
     protocol_source: str = ""
     """The name of a built-in protocol, or the path of a file; empty if that is not known."""
     dead_ratio: float | None = None
-    """The setting `dead_ratio`, if it was given. Unless it is 0, one of `faults` kills the hosts."""
+    """The setting `dead_ratio`, if given. Unless it is 0, one of `faults` kills the hosts."""
     counting_returns: frozenset[str] | None = None
     """The routers that counted the packets which they sent back into the core, so that its load
     includes these packets only once; None means all routers. Older results have no such counts,
