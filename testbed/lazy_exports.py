@@ -12,7 +12,7 @@ from testbed.install import commit
 __version__: str
 """The version of the package, as `testbed --version` prints it."""
 
-_MODULES = {"Network": "network", "Gossip": "gossip", "Spread": "gossip"}
+_MODULES = {"Network": "network", "Gossip": "gossip", "Spread": "spread"}
 
 
 def __getattr__(name: str) -> Any:

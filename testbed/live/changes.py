@@ -1,8 +1,8 @@
-"""Notices what the user changes in a running network, by whichever command.
+"""Detects the user's changes to a running network, whichever command made them.
 
 The kernel reports changes of links, addresses, routes, queues and nftables over netlink. The loss
-and delay of links are compared with those before. Left out: sysctls, the older iptables, and the
-flows of Open vSwitch.
+and delay of links are compared with their previous values. Changes of sysctls, legacy iptables
+rules and Open vSwitch flows are not detected.
 """
 
 import errno
@@ -24,16 +24,16 @@ from testbed.emulator.network import Network
 from testbed.emulator.network.links import channel_of
 from testbed.emulator.network.nodes import netns_of
 from testbed.errors import TestbedError
+from testbed.live.impairments import Direction
 from topologies.graph import PERFECT, Impairment
 
-Impairments = Mapping[tuple[str, str], Impairment]
-"""By the sending and the receiving node of a link."""
+Impairments = Mapping[Direction, Impairment]
 
 # From <linux/rtnetlink.h>, <linux/netfilter/nfnetlink.h> and nf_tables.h.
 NETLINK_NETFILTER = 12
-_GROUP_OF_LINKS = 0x1
-_GROUPS_OF_PATHS = 0x8 | 0x10 | 0x40 | 0x80  # tc, and the addresses, routes and rules of IPv4
-_GROUP_OF_NFTABLES = 0x40
+_LINK_GROUP = 0x1
+_ROUTING_GROUPS = 0x8 | 0x10 | 0x40 | 0x80  # tc, and the addresses, routes and rules of IPv4
+_NFTABLES_GROUP = 0x40
 _LINKS, _ROUTES, _QUEUES, _FIREWALL = "links", "routes or addresses", "tc queues", "firewall rules"
 _SUBJECTS = {
     **dict.fromkeys((16, 17), _LINKS),
@@ -41,39 +41,49 @@ _SUBJECTS = {
     **dict.fromkeys((36, 37, 40, 41, 44, 45), _QUEUES),
     **dict.fromkeys(range(0xA00, 0xA0F), _FIREWALL),
 }
-"""By the type of a message."""
-_ROUTE_TYPES, _PROTOCOL_AT, _BY_KERNEL = (24, 25), 21, 2
-"""The kernel's own routes come and go with their interfaces."""
-_OWN_TABLES = b"testbed_"
-_AFTER_LINK_S = 1.0
-"""Routes that are set so soon after a link has come up are taken for those that it had."""
+"""What a netlink message is about, by the message's type."""
+_ROUTE_TYPES = 24, 25  # RTM_NEWROUTE and RTM_DELROUTE
+_ROUTE_PROTOCOL_OFFSET = 21  # the position of rtm_protocol in such a message
+_RTPROT_KERNEL = 2
+"""Marks the routes that the kernel itself adds and removes with an interface."""
+_TESTBED_TABLE_PREFIX = b"testbed_"
+_ROUTE_RESTORE_S = 1.0
+"""Routes that are added within this time after a link comes up count as its restored routes, and
+not as a change."""
 
 
 @dataclass(frozen=True)
 class Change:
+    """A fault that the user has injected, or another change of the running network."""
+
     kind: str
-    """A kind of fault: kill, restart, partition, heal, link_down, link_up or weather. Empty for a
-    change that no fault describes."""
-    words: str
+    """The kind of fault: kill, restart, partition, heal, link_down, link_up or weather (new link
+    impairments). Empty for a change that no fault describes."""
+    description: str
+    """A phrase for plots and messages, such as "link r0-r1 down"."""
     nodes: tuple[int, ...] = ()
+    """The nodes that were killed or restarted."""
     sides: tuple[tuple[int, ...], ...] = ()
+    """The nodes on each side of a partition."""
     link: tuple[str, ...] = ()
-    """The nodes at its two ends."""
+    """The names of the two ends of a link that went down or came up."""
     impairments: Impairments = field(default_factory=dict)
-    """The new ones."""
-    is_of_queues: bool = False
-    """Whether `tc` has changed queues."""
+    """The new impairments of the directions that have changed."""
+    is_queue_change: bool = False
+    """Whether the user has changed queues with `tc`."""
     time_ns: int = field(default_factory=time.monotonic_ns)
 
 
 class ChangeListener:
+    """Subscribes to the netlink notifications of all nodes, and converts them into changes."""
+
     def __init__(self, net: Network, impairments: Callable[[], Impairments]) -> None:
         self._read_impairments, self._impairments = impairments, impairments()
         self._down: set[Any] = set()
-        """Interfaces."""
+        """The interfaces that are down."""
         self._ends: defaultdict[Any, dict[Any, tuple[Any, Any]]] = defaultdict(dict)
-        """By node and interface, both interfaces of its link. Those of deleted links stay."""
-        self._link_up_s = -_AFTER_LINK_S
+        """Both interfaces of each link, by node and interface. Deleted links keep their entries."""
+        self._link_up_s = -_ROUTE_RESTORE_S
         nodes = [*net.hosts, *net.routers, *net.switches]
         _raise_open_file_limit(len(nodes))
         with ExitStack() as stack:
@@ -85,50 +95,53 @@ class ChangeListener:
             self.close = stack.pop_all().close
 
     def _subscribe(self, node: Any, stack: ExitStack) -> None:
-        groups = {socket.NETLINK_ROUTE: _GROUP_OF_LINKS}
+        groups = {socket.NETLINK_ROUTE: _LINK_GROUP}
         if node.inNamespace:  # otherwise it has the routes and rules of the machine
-            groups[socket.NETLINK_ROUTE] |= _GROUPS_OF_PATHS
-            groups[NETLINK_NETFILTER] = _GROUP_OF_NFTABLES
+            groups[socket.NETLINK_ROUTE] |= _ROUTING_GROUPS
+            groups[NETLINK_NETFILTER] = _NFTABLES_GROUP
         with os.fdopen(netns := netns_of(node)), in_netns(netns):
             for protocol, mask in groups.items():
                 channel = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, protocol)
                 stack.enter_context(channel).bind((0, mask))
                 self._selector.register(channel, selectors.EVENT_READ, (node, channel))
 
-    def read_reported_changes(self, *, own_queues: bool = False) -> Iterator[Change]:
-        """Yields the changes that the kernel has reported since the last call. With `own_queues`,
-        the testbed has just changed queues itself."""
+    def read_reported_changes(self, *, by_testbed: bool = False) -> Iterator[Change]:
+        """Yields the changes that the kernel has reported since the last call. `by_testbed` means
+        that the testbed itself has just changed queues, so reports about queues are ignored."""
         ready = (key.data for key, _ in self._selector.select(0))
         reports = [(node, {*_read_report_subjects(channel)}) for node, channel in ready]
         for node, subjects in reports:
             if _LINKS in subjects:
                 yield from self._read_link_changes(node)
-        expected = {_LINKS, _QUEUES} if own_queues else {_LINKS}
-        if time.monotonic() - self._link_up_s < _AFTER_LINK_S:
+        expected = {_LINKS, _QUEUES} if by_testbed else {_LINKS}
+        if time.monotonic() - self._link_up_s < _ROUTE_RESTORE_S:
             expected.add(_ROUTES)
         for node, subjects in reports:
-            # A link may have gone down and come up again since the last call.
-            bounced = _LINKS in subjects and self._down.isdisjoint(self._ends[node])
-            for subject in sorted(subjects - expected - ({_ROUTES} if bounced else set())):
-                yield Change("", f"new {subject} at {node}", is_of_queues=subject == _QUEUES)
+            # A link may have gone down and come up since the last call, which resets its routes.
+            if _LINKS in subjects and self._down.isdisjoint(self._ends[node]):
+                subjects.discard(_ROUTES)
+            for subject in sorted(subjects - expected):
+                yield Change("", f"new {subject} at {node}", is_queue_change=subject == _QUEUES)
 
     def read_impairment_changes(self) -> Iterator[Change]:
         """Yields the change of loss, delay or rate since the last call, if there is one."""
         before, self._impairments = self._impairments, self._read_impairments()
-        now = self._impairments.items()
-        if new := {way: each for way, each in now if each != before.get(way, PERFECT)}:
-            losses = {
-                each.loss_ratio
-                for way, each in new.items()
-                if each.loss_ratio != before.get(way, PERFECT).loss_ratio
-            }
-            words = f"loss {100 * max(losses):g}%" if len(losses) == 1 else "links changed"
-            yield Change("weather", words, impairments=new)
+        changed, new_losses = {}, set()
+        for direction, impairment in self._impairments.items():
+            previous = before.get(direction, PERFECT)
+            if impairment != previous:
+                changed[direction] = impairment
+            if impairment.loss_ratio != previous.loss_ratio:
+                new_losses.add(impairment.loss_ratio)
+        if changed:
+            text = f"loss {100 * max(new_losses):g}%" if len(new_losses) == 1 else "links changed"
+            yield Change("weather", text, impairments=changed)
 
     def _read_link_changes(self, node: Any) -> Iterator[Change]:
         """Yields a change for each link of a node that went down or up since the last call."""
         up: set[str] = set()
-        with suppress(OSError, TestbedError), channel_of(node) as channel:  # it may be deleted
+        # The node may have been deleted.
+        with suppress(OSError, TestbedError), channel_of(node) as channel:
             up = {info.name for info in rtnetlink.list_links(channel) if info.up}
         for intf in [*node.intfs.values()]:
             if (link := intf.link) and getattr(link, "intf1", None) and link.intf2:
@@ -148,7 +161,7 @@ class ChangeListener:
 
 def _raise_open_file_limit(nodes: int) -> None:
     """Raises the limit of open files by three for each node: two netlink sockets, and one for
-    partitions. Outside a lab, the limit only suffices for the network itself."""
+    partitions. Outside a lab (a private set of namespaces), the limit covers only the network."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, soft + 3 * nodes), hard))
 
@@ -167,6 +180,6 @@ def _read_report_subjects(channel: socket.socket) -> Iterator[str]:
             yield _LINKS  # reports were lost, so the links must be read again
         else:
             (kind,) = struct.unpack_from("=H", message, 4)
-            by_kernel = kind in _ROUTE_TYPES and message[_PROTOCOL_AT] == _BY_KERNEL
-            if kind in _SUBJECTS and not by_kernel and _OWN_TABLES not in message:
+            by_kernel = kind in _ROUTE_TYPES and message[_ROUTE_PROTOCOL_OFFSET] == _RTPROT_KERNEL
+            if kind in _SUBJECTS and not by_kernel and _TESTBED_TABLE_PREFIX not in message:
                 yield _SUBJECTS[kind]

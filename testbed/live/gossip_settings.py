@@ -1,40 +1,47 @@
-"""Checks the arguments of `start_gossip`, with the domains that experiments have."""
+"""Checks the arguments of live gossip. `start_gossip` accepts the same values as an experiment."""
 
+import math
 import random
-import warnings
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass
+from numbers import Real
 from typing import Any
 
 from agents.options import describe, make, option, suggest_names
-from testbed.errors import Notice, UsageError
+from testbed.errors import UsageError
 from testbed.experiment.defaults import warn_of_misfits
 from testbed.experiment.plan.orders import Order
 from testbed.experiment.programs import catalog
 from testbed.experiment.programs.description import check_commands
 from testbed.experiment.settings import Grid, RunSettings
+from testbed.live import notices
 
-COMMON = ("round_s", "timing", "payload_bytes", "seed", "core")
-"""The settings of every protocol."""
+COMMON_SETTINGS = ("round_s", "timing", "payload_bytes", "seed", "core")
+"""The settings that all protocols accept."""
 
-_ROUND_S = 0.2
-_ROUND_A_HOST_S = 0.001
-"""The default round grows with the network, so that two processors keep up."""
+_DEFAULT_ROUND_S = 0.2
+_ROUND_PER_HOST_S = 0.001
+"""The default round grows with the network, so that two CPU cores can keep up."""
 
 
 @dataclass(frozen=True)
-class _Own:
-    round_s: float = option(_ROUND_S, unit="s", low=0.01, high=3600)
+class _LiveSettings:
+    """The settings whose allowed values are specific to live gossip."""
+
+    round_s: float = option(_DEFAULT_ROUND_S, unit="s", low=0.01, high=3600)
     seed: int = option(0, low=0)
 
 
 def list_setting_names(protocol: str) -> list[str]:
-    return [*(info.name for info in describe(catalog.load(protocol).protocol.Options)), *COMMON]
+    return [
+        *(info.name for info in describe(catalog.load(protocol).protocol.Options)),
+        *COMMON_SETTINGS,
+    ]
 
 
 def make_order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
     """Checks the settings, and returns the agents' `Order` for every multicast, still without a run
-    number and a source. Values may be texts. Raises `UsageError` or `OptionError`."""
+    number and a source. Values may be strings. Raises `UsageError` or `OptionError`."""
     catalog.forget_edited()
     plugin, program = catalog.load(protocol), catalog.find(protocol)
     if key := min(settings.keys() - list_setting_names(protocol), default=""):
@@ -53,16 +60,16 @@ def make_order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
     for key in {"fan_out", "neighbours"} & defaults.keys() - options.keys():
         if isinstance(defaults[key], int) and defaults[key] >= nodes:
             options[key] = nodes - 1
-            lowered = f"{key} is lowered to {nodes - 1}, because there are {nodes} hosts"
-            warnings.warn(lowered, Notice, stacklevel=4)
-    checked = make(plugin.protocol.Options, options)
-    plugin.protocol.check(checked, nodes)
-    round_s = max(_ROUND_S, _ROUND_A_HOST_S * nodes)
-    own = make(
-        _Own, {"round_s": round_s, "seed": random.getrandbits(32)} | select_given("round_s", "seed")
-    )
+            notices.warn(f"{key} is lowered to {nodes - 1}, because there are {nodes} hosts")
+    checked_options = make(plugin.protocol.Options, options)
+    plugin.protocol.check(checked_options, nodes)
+    live_defaults = {
+        "round_s": max(_DEFAULT_ROUND_S, _ROUND_PER_HOST_S * nodes),
+        "seed": random.getrandbits(32),
+    }
+    live = make(_LiveSettings, live_defaults | select_given("round_s", "seed"))
     run = make(RunSettings, select_given("payload_bytes"))
-    round_s, source = own.round_s, str(plugin.path)
+    round_s, source = live.round_s, str(plugin.path)
     warn_of_misfits(plugin, options, round_s)
     if program is not None:
         check_commands(program)
@@ -72,16 +79,24 @@ def make_order(protocol: str, nodes: int, settings: Mapping[str, Any]) -> Order:
             )
         program.check_payload(run.payload_bytes)
         unused = program.unused_payload(run.payload_bytes) if select_given("payload_bytes") else ()
-        for remark in (*unused, *program.unused_options(asdict(checked))):
-            warnings.warn(f"program {program.name}: {remark}", Notice, stacklevel=4)
+        for remark in (*unused, *program.unused_options(asdict(checked_options))):
+            notices.warn(f"program {program.name}: {remark}")
         round_s, source = program.period_s or catalog.SECOND, program.source
     return Order(
         run=0,
-        seed=own.seed,
+        seed=live.seed,
         protocol=protocol if protocol in catalog.list_known_names() else source,
-        options=asdict(checked),
+        options=asdict(checked_options),
         timing=make(Grid, select_given("timing")).timing,
         round_s=round_s,
         sources=[],
         payload_bytes=run.payload_bytes,
     )
+
+
+def check_positive(name: str, value: Any) -> float:
+    """Returns the argument `name` as a float. Raises `UsageError` unless it is a positive, finite
+    number."""
+    if isinstance(value, bool) or not isinstance(value, Real) or not 0 < float(value) < math.inf:
+        raise UsageError(f"{name}={value!r}: must be a positive number")
+    return float(value)

@@ -1,4 +1,4 @@
-"""Puts Ctrl-C off while something must not be left half done."""
+"""Delays Ctrl-C during operations that must not be left incomplete."""
 
 import signal
 import threading
@@ -8,7 +8,7 @@ from contextlib import contextmanager
 
 @contextmanager
 def postpone() -> Iterator[None]:
-    """Postpones a first Ctrl-C until the body has ended. A second one takes effect at once."""
+    """Postpones a first Ctrl-C until the `with` block ends. A second one takes effect at once."""
     handler = signal.getsignal(signal.SIGINT)
     if threading.current_thread() is not threading.main_thread() or not callable(handler):
         yield

@@ -1,7 +1,7 @@
-"""Records a live session in a thread, whatever the script or the prompt does meanwhile.
+"""Records the counters and the agents' events of a live session in a background thread.
 
-It reads all counters once a round, and when a multicast begins or has reached every host. It keeps
-only so many of a run's records, so gossip can go on for hours.
+The monitor reads all counters once per round, and when a multicast starts or has reached every
+host. It limits the number of records that it keeps per run, so gossip can continue for hours.
 """
 
 import itertools
@@ -31,6 +31,7 @@ from testbed.experiment.plan.orders import Order
 from testbed.experiment.programs import catalog
 from testbed.live import interrupts
 from testbed.live.changes import Change, ChangeListener
+from testbed.live.impairments import Direction
 from testbed.live.saving.description import Description
 from testbed.live.saving.measurement import Load
 from testbed.live.saving.recorded_faults import convert_to_faults
@@ -41,82 +42,95 @@ from testbed.records.fidelity.agent_datagrams import DatagramTally
 from testbed.records.fidelity.packet_counts import Count, select_leaving_core
 
 POLL_S = 0.004
-"""Agents send their reports every 5 ms."""
-_REST = 4
-"""After a reading, the thread rests so many times as long. With hundreds of routers it thus leaves
-rounds out, and does not make the agents late."""
-_PIECE = 2000
-"""Records to read at a time. A shared trace ends with up to 4 MB of zeros, too many for each
-round."""
-MOST_RECORDS = 1_000_000
-"""Of one run: 52 MB. Push needs a third of them to reach 8,192 hosts."""
+"""The polling interval. It is a little shorter than the 5 ms between the agents' reports."""
+_PAUSE_FACTOR = 4
+"""After reading the counters, the monitor pauses for this multiple of the CPU time that it used.
+With hundreds of routers, it therefore skips rounds instead of delaying the agents."""
+_RECORDS_PER_READ = 2000
+"""The chunk size for traces. A shared trace ends with up to 4 MB of zeros, which is too much to
+read in every round."""
+MAX_RECORDS = 1_000_000
+"""The limit on the records of one run: 52 MB. Push needs a third of it to reach 8,192 hosts."""
 SILENT_ROUNDS = 2
-"""A host that gossips sends in every round. Twice that allows for any phase."""
-_TIMED = [Event[kind] for _, kinds in health.GATES.values() for kind in kinds]
+"""A run counts as silent after this many rounds without a send. A gossiping host sends in every
+round, and the second round allows for the offsets between the hosts' rounds."""
+_TIMED_EVENTS = [Event[kind] for _, kinds in health.GATES.values() for kind in kinds]
 
 
 class Sample(NamedTuple):
+    """One reading of all counters, and the agents' lateness since the previous reading."""
+
     time_ns: int
+    """The middle of the reading."""
     load: Load
     by_run: Mapping[int, Load]
-    """Empty if the counters know no runs."""
+    """The counts by run number. Empty if the counters cannot tell runs apart."""
     events: int
-    """Rounds, receipts and starts since the sample before."""
+    """The number of timed events (rounds, receipts and starts) since the previous sample."""
     late_events: int
     worst_late_s: float
-    miscount: str = ""
-    """Why `by_run` is too low, if it is."""
+    counter_error: str = ""
+    """Why the counts in `by_run` are too low. Empty if they are correct."""
     began_ns: int = 0
-    """The counts may lack packets after this time. `time_ns` is the middle of the reading."""
+    """The start of the reading. Packets that were forwarded after it may be missing."""
 
 
-class Opinion(NamedTuple):
-    """A failure detector's note that another node has failed, or is back."""
+class DetectorReport(NamedTuple):
+    """A report by the failure detector of `node` that `other` has failed or has rejoined."""
 
     time_ns: int
     node: int
     other: int
     failed: bool
     other_is_up: bool
+    """Whether the agent of `other` was in fact running."""
 
 
 @dataclass(eq=False)
 class Run:
-    """One multicast, or a failure detector without one."""
+    """The recording of one multicast, or of a failure detector before the first multicast."""
 
     order: Order
     network: Description
     start_ns: int
     arrivals_ns: dict[int, int]
+    """When each node received the rumor."""
     alive: frozenset[int]
+    """The live nodes. The set is no longer updated once the run has an `end`."""
     samples: list[Sample]
-    """One from its start, and one for each round until it is stopped."""
+    """A sample from the run's start, and one per round until the run is stopped."""
     end: Sample | None = None
-    """From the moment at which it had reached all live hosts, or was stopped."""
+    """The first sample after the last live host received the rumor, or after the run's stop."""
     closed: Sample | None = None
-    """The same, but from the kill if a kill has completed the run."""
+    """The same as `end`, unless the run became complete because the last missing host was killed.
+    Then it is the sample after that kill."""
     stopped: Sample | None = None
-    """From the moment at which the agents stopped running it."""
+    """The sample after the agents stopped the run."""
     given_up: Sample | None = None
-    """From the end of the latest wait for it."""
-    overlaps: bool = False
-    """Whether its counts include the packets of another multicast."""
+    """The sample from the latest time that a wait for this run ended without success."""
+    has_mixed_counts: bool = False
+    """Whether the run's counts include the packets of another multicast."""
     alone: bool = True
-    """Whether no other multicast was gossiped while it spread."""
+    """Whether no other multicast was being gossiped while this one spread."""
     discarded: int = 0
     """The number of late runs that were discarded before this one."""
-    sent_ns: int = 0
-    """When a host last sent for it, or tried to."""
-    late_links: str = ""
-    steps: list[tuple[int, int, int]] = field(default_factory=list)
-    """(time, node, 1 or -1): a live host with the rumor came or went. Without `arrivals_ns`."""
-    opinions: list[Opinion] = field(default_factory=list)
+    last_send_ns: int = 0
+    """When a host last sent, or tried to send, a datagram of this run."""
+    link_lateness: str = ""
+    """How far the shapers fell behind during the run. Empty if they kept up."""
+    losses_at_start: Mapping[Direction, float] = field(default_factory=dict)
+    """The loss ratio of each lossy link direction when the multicast started."""
+    fault_steps: list[tuple[int, int, int]] = field(default_factory=list)
+    """The changes that kills and restarts have made to the set of live hosts with the rumor, as
+    (time in ns, node, 1 or -1). Together with the arrivals, they give that set at any time."""
+    detector_reports: list[DetectorReport] = field(default_factory=list)
     records: list[collector.Piece] = field(default_factory=list)
-    room: int = MOST_RECORDS
-    full_ns: float = math.inf
-    """From when on `records` lacks some."""
-    tap: list[collector.Piece] | None = None
-    """Gets all further records, while the core's load is counted."""
+    remaining_capacity: int = MAX_RECORDS
+    """How many more records may be added to `records`."""
+    truncated_ns: float = math.inf
+    """The time of the first record that did not fit into `records`."""
+    captured_records: list[collector.Piece] | None = None
+    """While the core load is measured, this list receives all new records, without a limit."""
 
     @property
     def number(self) -> int:
@@ -126,10 +140,10 @@ class Run:
     def has_later_reports(self) -> bool:
         """Whether a host has reported a failure since the multicast was complete."""
         closed_ns = self.closed.time_ns if self.closed else math.inf
-        return any(each.failed and each.time_ns > closed_ns for each in self.opinions)
+        return any(each.failed and each.time_ns > closed_ns for each in self.detector_reports)
 
     def load(self, sample: Sample) -> Load:
-        """Returns the run's own counts in a sample, or all counts if the counters know no runs."""
+        """Returns the run's own counts in a sample, or the total if runs are not told apart."""
         return sample.by_run.get(self.number, sample.load)
 
     def core_packets(self, sample: Sample) -> int:
@@ -143,14 +157,14 @@ class Run:
     def add_records(self, piece: collector.Piece) -> None:
         records = piece[0]
         sends = np.isin(records["event"], [Event.send, Event.drop])
-        self.sent_ns = int(records["time_ns"][sends].max(initial=self.sent_ns))
-        if self.tap is not None:
-            self.tap.append(piece)
-        if self.room > 0:
+        self.last_send_ns = int(records["time_ns"][sends].max(initial=self.last_send_ns))
+        if self.captured_records is not None:
+            self.captured_records.append(piece)
+        if self.remaining_capacity > 0:
             self.records.append(piece)
-            self.room -= len(records)
+            self.remaining_capacity -= len(records)
         else:
-            self.full_ns = min(self.full_ns, records["time_ns"].min())
+            self.truncated_ns = min(self.truncated_ns, records["time_ns"].min())
 
 
 class Monitor:
@@ -162,27 +176,28 @@ class Monitor:
         self.round_s = round_s = order.round_s
         self.injector = FaultInjector(session, (), Timeline((), (), {}, {}, {}), round_s)
         self.changes = [*listener.at_start]
-        self._noticed_ns = time.monotonic_ns()
+        self._changes_recorded_ns = time.monotonic_ns()
         plugin = catalog.load(order.protocol)
-        self._data = {kind for kind, message in plugin.messages.items() if message.DATA}
+        self._data_types = {kind for kind, message in plugin.messages.items() if message.DATA}
         self.detects_failures = plugin.protocol.REPORTS_FAILURES or bool(
             session.program and FAILED in session.program.patterns
         )
-        self._forgets = plugin.protocol.FORGETS
+        self._restart_loses_rumors = plugin.protocol.FORGETS
         self.lock = threading.RLock()
         self.alive = frozenset(range(session.graph.nodes))
         self.running: list[Run] = []
         self.failure = ""
+        """Why the agents or the counters have stopped working. Empty while they work."""
         self.datagrams = DatagramTally(session.graph.nodes)
         self._unsampled_late_ns: list[NDArray[Any]] = []
         """The lateness of the events that were read since the last sample."""
         self._offsets: dict[Path, int] = {}
-        self._all: list[Sample] = []
+        self._all_samples: list[Sample] = []
         self._closed = threading.Event()
         self.samples = [self.sample()]
-        """One for each round."""
+        """One sample per round. `_all_samples` also has those that were taken in between."""
         self._round_ns = round(round_s * 1e9)
-        self._due_ns = self.samples[0].time_ns + self._round_ns
+        self._next_sample_ns = self.samples[0].time_ns + self._round_ns
         self._thread = threading.Thread(target=self._poll_session, name="gossip", daemon=True)
         self._thread.start()
 
@@ -201,7 +216,8 @@ class Monitor:
             before = self.sample()
             if session.run_counters:
                 before = before._replace(by_run={each.run: self._make_load([]) for each in orders})
-            exact = before.by_run or (
+            # Earlier traffic cannot enter the new runs' counts if it is counted apart or has ended.
+            has_exact_start = bool(before.by_run) or (
                 session.fleet.is_silent_between_runs and not self.list_gossiping_runs()
             )
             start_ns = session.start(orders)
@@ -211,33 +227,35 @@ class Monitor:
                 for each in orders
             ]
             self.running += runs
-            self._due_ns = start_ns + self._round_ns
+            self._next_sample_ns = start_ns + self._round_ns
         try:
             if session.program and any(order.messages for order in orders):
                 self._sample_before_start(runs)
-                exact = True
+                has_exact_start = True
             time.sleep(max(0, start_ns - time.monotonic_ns()) / 1e9)
         except KeyboardInterrupt:  # the caller gets no runs, so it could never stop them
             self.stop(runs)
             raise
-        # A reading at the start itself may come after the source's first packets.
-        for run in () if exact else runs:
-            run.samples[0] = self.sample()
+        # Sample again only if necessary, because the source may already have sent packets.
+        if not has_exact_start:
+            for run in runs:
+                run.samples[0] = self.sample()
         return runs
 
     def _sample_before_start(self, runs: Sequence[Run], lead_s: float = 0.01) -> None:
-        """Takes the runs' first sample just before their start, because a program may send all its
-        packets at once, and heartbeats at any time. If this sample comes too late, the earlier one
-        stays."""
+        """Takes the runs' first sample just before their start, because an external program may
+        send all its packets at once, and heartbeats at any time. If this sample comes too late, the
+        runs keep the earlier one."""
         start_ns = runs[0].start_ns
         time.sleep(max(0, (start_ns - time.monotonic_ns()) / 1e9 - lead_s))
         reading = self.sample()._replace(time_ns=start_ns)
-        for run in runs if time.monotonic_ns() < start_ns else ():
-            run.samples[0] = reading
+        if time.monotonic_ns() < start_ns:
+            for run in runs:
+                run.samples[0] = reading
 
     def stop(self, runs: list[Run]) -> None:
         with self.lock:
-            self.notice_changes()
+            self.record_changes()
             self.session.stop([run.number for run in runs])
             last = self.sample()
             for run in runs:
@@ -249,7 +267,7 @@ class Monitor:
                 self.session.run_counters.clear()
 
     def reopen(self, run: Run) -> None:
-        """Follows a complete run again, if a host has restarted since."""
+        """Marks a complete run as incomplete again, if a host has restarted since then."""
         with self.lock:
             since_ns = run.closed.time_ns if run.closed and run in self.running else math.inf
             if any(each.kind == "restart" and each.time_ns > since_ns for each in self.changes):
@@ -258,7 +276,7 @@ class Monitor:
                 self._close_complete_runs()
 
     def inject(self, change: Change) -> None:
-        """Carries out a kill, a restart, a partition or its healing."""
+        """Kills or restarts agents, or creates or heals a partition."""
         with interrupts.postpone(), self.lock:
             step, *_ = KINDS[change.kind].steps
             sides = [frozenset(side) for side in change.sides]
@@ -266,27 +284,28 @@ class Monitor:
             for run, node in itertools.product(self.running, change.nodes):
                 if node in (arrivals_ns := self.session.arrivals_ns[run.number]):
                     if change.kind == "kill":
-                        run.steps.append((time_ns, node, -1))
+                        run.fault_steps.append((time_ns, node, -1))
+                    elif self._restart_loses_rumors:  # the node's first arrival becomes history
+                        run.fault_steps.append((arrivals_ns.pop(node), node, 1))
                     else:
-                        came_ns = arrivals_ns.pop(node) if self._forgets else time_ns
-                        run.steps.append((came_ns, node, 1))
+                        run.fault_steps.append((time_ns, node, 1))
             self.changes.append(replace(change, time_ns=time_ns))
             self.alive = frozenset(range(self.session.graph.nodes)) - self.injector.state.dead
             self.session.await_ready([*self.alive.intersection(change.nodes)])
             self.injector.advance()
             self._close_complete_runs()
 
-    def notice_changes(self, *, own_queues: bool = False) -> None:
-        """Appends the network's new changes to `changes`. `own_queues` means that the testbed
-        changed links right after the last call; like any fault, that change gets the time at which
-        it began."""
+    def record_changes(self, *, by_testbed: bool = False) -> None:
+        """Appends the network's new changes to `changes`. `by_testbed` means that the testbed
+        has changed links right after the previous call. Like any fault, that change is recorded
+        with the time at which it began."""
         with self.lock:
             if not self._closed.is_set():
-                self.changes += self._listener.read_reported_changes(own_queues=own_queues)
+                self.changes += self._listener.read_reported_changes(by_testbed=by_testbed)
                 for each in self._listener.read_impairment_changes():
-                    time_ns = self._noticed_ns if own_queues else each.time_ns
+                    time_ns = self._changes_recorded_ns if by_testbed else each.time_ns
                     self.changes.append(replace(each, time_ns=time_ns))
-                self._noticed_ns = time.monotonic_ns()
+                self._changes_recorded_ns = time.monotonic_ns()
 
     def compute_fault_state(self, run: Run) -> State:
         """Returns which hosts are up now, and which can reach each other."""
@@ -296,129 +315,137 @@ class Monitor:
         ).state
 
     def replay_convictions(self, run: Run) -> Iterator[tuple[int, int, set[tuple[int, int]]]]:
-        """Yields the start and end of each round of a run, and the pairs of a live node and a node
-        that it then took for dead. The set changes in place."""
+        """Yields the start and end of each round of a run, and the set of pairs (live node, node
+        that it considers dead) at that end. The same set object is updated and yielded again."""
         with self.lock:
             kills = [each for each in self.changes if each.kind == "kill"]
-            events: list[Opinion | Change] = [*run.opinions, *kills]
-            news = deque(sorted(events, key=attrgetter("time_ns")))
+            events: list[DetectorReport | Change] = [*run.detector_reports, *kills]
+            pending = deque(sorted(events, key=attrgetter("time_ns")))
             times_ns = [each.time_ns for each in run.samples]
         pairs: set[tuple[int, int]] = set()
         for since_ns, until_ns in itertools.pairwise(times_ns):
-            while news and news[0].time_ns <= until_ns:
-                if isinstance(each := news.popleft(), Change):
+            while pending and pending[0].time_ns <= until_ns:
+                if isinstance(each := pending.popleft(), Change):
                     pairs -= {pair for pair in pairs if pair[0] in each.nodes}
+                elif each.failed:
+                    pairs.add((each.node, each.other))
                 else:
-                    (pairs.add if each.failed else pairs.discard)((each.node, each.other))
+                    pairs.discard((each.node, each.other))
             yield since_ns, until_ns, pairs
 
     def list_gossiping_runs(self, rounds: float = SILENT_ROUNDS) -> list[Run]:
-        """Returns the running runs that began or sent within the last `rounds` rounds. A program
-        may always send."""
-        read_ns = self._all[-1].time_ns
-        since_ns = (
-            read_ns - rounds * self._round_ns if self.session.fleet.is_silent_between_runs else 0
-        )
-        return [run for run in self.running if max(run.start_ns, run.sent_ns) > since_ns]
+        """Returns the running runs that started or sent within the last `rounds` rounds. An
+        external program may send at any time, so all its runs are returned."""
+        since_ns = 0.0
+        if self.session.fleet.is_silent_between_runs:
+            since_ns = self._all_samples[-1].time_ns - rounds * self._round_ns
+        return [run for run in self.running if max(run.start_ns, run.last_send_ns) > since_ns]
 
     def close(self) -> None:
         self._closed.set()
         self._thread.join()
 
     def sample(self) -> Sample:
-        """Reads the counters now. After a failure or the end, returns the last reading."""
+        """Reads the counters now. After a failure or `close`, it returns the last reading."""
         with self.lock:
             if self.failure or self._closed.is_set():
-                return self._all[-1]
+                return self._all_samples[-1]
             before_ns = time.monotonic_ns()
             counts, by_run = self.session.read_counters(), self.session.read_by_run()
             time_ns = (before_ns + time.monotonic_ns()) // 2
             self.read_traces()
-            lateness, own = self._sum_up_lateness(), {}
+            lateness, run_loads = self._summarize_lateness(), {}
             gossiping = self.list_gossiping_runs() if self.running else []
             for run in self.running:
                 if by_run is not None:
-                    own[run.number] = self._make_load(by_run[run.number])
+                    run_loads[run.number] = self._make_load(by_run[run.number])
                 if run.end is None and any(other is not run for other in gossiping):
-                    run.alone, run.overlaps = False, by_run is None
-            miscount = self.session.describe_miscount()
+                    run.alone, run.has_mixed_counts = False, by_run is None
+            counter_error = self.session.describe_counter_error()
             load = self._make_load(counts)
-            self._all.append(Sample(time_ns, load, own, *lateness, miscount, before_ns))
-            return self._all[-1]
+            self._all_samples.append(
+                Sample(time_ns, load, run_loads, *lateness, counter_error, before_ns)
+            )
+            return self._all_samples[-1]
 
     def sample_rounds(self, rounds: float) -> list[Sample]:
-        """Samples the counters now and at even intervals for `rounds` rounds, once a round if time
-        allows. Returns the samples."""
+        """Samples the counters now and at even intervals for `rounds` rounds, once per round if
+        time allows. Returns the samples."""
         began_ns = time.thread_time_ns()
         samples = [self.sample()]
-        apart = math.ceil((1 + _REST) * (time.thread_time_ns() - began_ns) / self._round_ns)
-        parts = max(1, int(rounds / max(1, apart)))
-        for part in range(1, parts + 1):
-            due_ns = samples[0].time_ns + rounds * self._round_ns * part / parts
-            if (left_ns := due_ns - time.monotonic_ns()) > 0 or part == parts:
-                time.sleep(max(0, left_ns) / 1e9)
+        cpu_ns = time.thread_time_ns() - began_ns
+        rounds_apart = math.ceil((1 + _PAUSE_FACTOR) * cpu_ns / self._round_ns)
+        intervals = max(1, int(rounds / max(1, rounds_apart)))
+        for number in range(1, intervals + 1):
+            due_ns = samples[0].time_ns + rounds * self._round_ns * number / intervals
+            remaining_ns = due_ns - time.monotonic_ns()
+            if remaining_ns > 0 or number == intervals:
+                time.sleep(max(0, remaining_ns) / 1e9)
                 samples.append(self.sample())
-        self.notice_changes()
+        self.record_changes()
         return samples
 
     def _make_load(self, counts: Sequence[Count]) -> Load:
         graph = self.session.layout.graph
-        amounts = loads.sum_amounts(graph, counts, self._data, with_own=True)
+        amounts = loads.sum_amounts(graph, counts, self._data_types, with_own=True)
         return Load(select_leaving_core(graph, counts), amounts)
 
     def describe_lateness(self, first: Sample, last: Sample) -> str:
-        """Returns how late the agents were between two samples, if an experiment would void that
-        time; otherwise ""."""
-        with self.lock:
-            samples = self._all[
-                self._find_index_after(first.time_ns) : self._find_index_after(last.time_ns)
-            ]
+        """Describes how late the agents were between two samples. Returns "" unless they were so
+        late that an experiment would mark its run as void (invalid)."""
+        samples = self._select_samples(first, last)
         late = sum(each.late_events for each in samples)
-        if 100 * late <= sum(each.events for each in samples):  # the gate is at p99
+        if 100 * late <= sum(each.events for each in samples):  # the limit applies to the p99
             return ""
         worst_s = max(each.worst_late_s for each in samples)
         limit_s = health.MAX_LATE_SHARE * self.round_s
         return f"agents were up to {worst_s * 1e3:.1f} ms late, limit {limit_s * 1e3:g} ms"
 
     def describe_silence(self, first: Sample, last: Sample) -> str:
-        """Returns a reason if the samples up to `last` show no event for over two rounds; otherwise
-        "". Stalled agents record their lateness only when they go on."""
-        with self.lock:
-            samples = self._all[
-                self._find_index_after(first.time_ns) : self._find_index_after(last.time_ns)
-            ]
-        moved_ns = max([first.time_ns, *(each.time_ns for each in samples if each.events)])
-        rounds = (last.time_ns - moved_ns) / self._round_ns
+        """Returns a message if, at the sample `last`, the agents have recorded no event for over
+        two rounds; otherwise "". Stalled agents record their lateness only when they resume."""
+        samples = self._select_samples(first, last)
+        last_event_ns = max([first.time_ns, *(each.time_ns for each in samples if each.events)])
+        rounds = (last.time_ns - last_event_ns) / self._round_ns
         return f"agents are {rounds:.0f} rounds late" if rounds > 2 else ""
 
     def find_sample(self, time_s: float) -> Sample:
         """Returns the last sample that is at most `time_s` seconds after the first one."""
         with self.lock:
-            return self._all[self._find_index_after(self._all[0].time_ns + round(time_s * 1e9)) - 1]
+            return self._all_samples[
+                self._find_index_after(self._all_samples[0].time_ns + round(time_s * 1e9)) - 1
+            ]
+
+    def _select_samples(self, first: Sample, last: Sample) -> list[Sample]:
+        """Returns the samples after `first`, up to and including `last`."""
+        with self.lock:
+            start = self._find_index_after(first.time_ns)
+            return self._all_samples[start : self._find_index_after(last.time_ns)]
 
     def _find_index_after(self, time_ns: int) -> int:
         """Returns the index of the first sample after a time."""
-        return bisect(self._all, time_ns, key=attrgetter("time_ns"))
+        return bisect(self._all_samples, time_ns, key=attrgetter("time_ns"))
 
     def read_traces(self) -> None:
-        """Gives the agents' new records to their runs, and to `datagrams`."""
+        """Reads the agents' new records, and adds them to their runs and to `datagrams`."""
         with self.lock:
             for records, hosts, _ in collector.read_pieces(
-                self.session.trace, self._offsets, _PIECE
+                self.session.trace, self._offsets, _RECORDS_PER_READ
             ):
                 for run in self.running:
-                    if (own := records["run"] == run.number).any():
-                        run.add_records(piece := (records[own], hosts[own], 0))
-                        run.opinions += (
-                            self._extract_opinions(piece) if self.detects_failures else ()
-                        )
+                    in_run = records["run"] == run.number
+                    if in_run.any():
+                        piece = records[in_run], hosts[in_run], 0
+                        run.add_records(piece)
+                        if self.detects_failures:
+                            run.detector_reports += self._extract_detector_reports(piece)
                 self.datagrams.add(records, hosts)
-                is_timed = np.isin(records["event"], _TIMED)
+                is_timed = np.isin(records["event"], _TIMED_EVENTS)
                 self._unsampled_late_ns.append(records["value"][is_timed])
             for path, size in self._offsets.items():
                 _free_trace_prefix(path, size)
 
-    def _sum_up_lateness(self) -> tuple[int, int, float]:
+    def _summarize_lateness(self) -> tuple[int, int, float]:
         """Returns the number of timed events since the last sample, the number of late ones, and
         the worst lateness in seconds."""
         late_s = np.concatenate([np.empty(0), *self._unsampled_late_ns]) / 1e9
@@ -426,15 +453,17 @@ class Monitor:
         late = int((late_s >= health.MAX_LATE_SHARE * self.round_s).sum())
         return len(late_s), late, float(late_s.max(initial=0))
 
-    def _extract_opinions(self, piece: collector.Piece) -> Iterator[Opinion]:
+    def _extract_detector_reports(self, piece: collector.Piece) -> Iterator[DetectorReport]:
         records, hosts, _ = piece
         notes = records["event"] == Event.note
         for fields, node in zip(records[notes].tolist(), hosts[notes].tolist(), strict=True):
             note = Record(*fields)
             if note.name in (FAILED, JOINED) and note.value in range(self.session.graph.nodes):
-                other, at_ns = int(note.value), note.time_ns
-                own = [c.kind for c in self.changes if other in c.nodes and c.time_ns <= at_ns]
-                yield Opinion(at_ns, node, other, note.name == FAILED, own[-1:] != ["kill"])
+                other, is_up = int(note.value), True
+                for change in self.changes:
+                    if other in change.nodes and change.time_ns <= note.time_ns:
+                        is_up = change.kind != "kill"
+                yield DetectorReport(note.time_ns, node, other, note.name == FAILED, is_up)
 
     def _poll_session(self) -> None:
         while not (self._closed.wait(POLL_S) or self.failure):
@@ -443,35 +472,39 @@ class Monitor:
                     self.failure = next(iter(self.session.deaths()), "")
                     self.changes += self._listener.read_reported_changes()
                     self._close_complete_runs()
-                    if time.monotonic_ns() >= self._due_ns:
+                    if time.monotonic_ns() >= self._next_sample_ns:
                         self._record_round()
-            except Exception as error:  # the next call of the user raises it
+            except Exception as error:  # `check` raises it in the user's thread
                 self.failure = str(error) or repr(error)
 
     def _close_complete_runs(self) -> None:
+        """Sets `end` and `closed` of each run that has reached all live hosts."""
         for run in self.running:
             if run.end is None:
                 run.alive = self.alive
                 if run.alive <= run.arrivals_ns.keys():
-                    self.notice_changes()
+                    self.record_changes()
                     now = self.sample()
                     run.arrivals_ns = {**run.arrivals_ns}  # a restart must not change its figures
                     # If a kill has completed the run, its last arrival may be long ago.
                     last_ns = max(run.arrivals_ns[node] for node in run.alive)
-                    place = bisect(self._all, last_ns, key=attrgetter("began_ns"))
-                    end = self._all[place] if place < len(self._all) else now
+                    index = bisect(self._all_samples, last_ns, key=attrgetter("began_ns"))
+                    end = self._all_samples[index] if index < len(self._all_samples) else now
                     killed = any(c.nodes and c.time_ns > end.time_ns for c in self.changes)
-                    run.closed, run.end = now if killed else end, end
+                    run.closed = now if killed else end
+                    run.end = end
 
     def _record_round(self) -> None:
         began_ns = time.thread_time_ns()
         sample = self.sample()
-        if any(run.end is None or run.tap is not None for run in self.running):
-            self.notice_changes()
+        if any(run.end is None or run.captured_records is not None for run in self.running):
+            self.record_changes()
         for samples in (self.samples, *(run.samples for run in self.running)):
             samples.append(sample)
-        rested_ns = sample.time_ns + _REST * (time.thread_time_ns() - began_ns)
-        self._due_ns += ((rested_ns - self._due_ns) // self._round_ns + 1) * self._round_ns
+        pause_end_ns = sample.time_ns + _PAUSE_FACTOR * (time.thread_time_ns() - began_ns)
+        self._next_sample_ns += (
+            (pause_end_ns - self._next_sample_ns) // self._round_ns + 1
+        ) * self._round_ns
 
 
 def select_records_between(
@@ -486,7 +519,7 @@ def select_records_between(
 
 
 def _free_trace_prefix(trace: Path, size: int) -> None:
-    """Frees the memory behind the first bytes of a trace, if its file system can."""
+    """Frees the memory of the first `size` bytes of a trace, if its file system supports that."""
     if whole_pages := size - size % mmap.PAGESIZE:
         with (
             suppress(OSError),

@@ -1,7 +1,7 @@
-"""How many live runs take place at once, and which are repeated because the machine was busy.
+"""Decides how many live runs may be concurrent, and which to repeat because the machine was busy.
 
-The rules are those of experiments, in `testbed.runner.emulation.late_runs`. Departure: the round
-keeps the length that the user has chosen.
+The rules are those of experiments, in `testbed.runner.emulation.late_runs`, except that a repeat
+keeps the round length that the user has chosen.
 """
 
 import math
@@ -22,42 +22,48 @@ from topologies.formats.wiring import abbreviate_distinct_names
 from topologies.graph import Graph
 from topologies.links import impairment_effects
 
-_MOST_AT_ONCE = 10
-"""Rumors that start together delay each other's start, and each adds to a reading of counters."""
-_PART_ROUNDS = 20
-"""A part of a count has at most so many rounds, if they take longer than `PART_S`."""
+_MAX_CONCURRENT_RUMORS = 10
+"""Rumors that start together delay each other's start, and each makes the counters slower to
+read."""
+_INTERVAL_ROUNDS = 20
+"""An interval of a load measurement lasts at most this many rounds or `late_runs.PART_S`, whichever
+is longer."""
 
 
 def describe_shared_state(order: Order, graph: Graph) -> str:
-    """Returns a phrase for the state by which simultaneous rumors change each other's result; empty
-    if there is none."""
+    """Returns a phrase for the state, such as queues, through which concurrent rumors affect each
+    other's results. Empty if there is none."""
     if order.payload_bytes > MAX_SMALL:
         return "the hosts' queues for large messages"
-    ways = [*graph.impairments()]
-    ample = all((way.rate_mbit or math.inf) >= link_state.AMPLE_MBIT for way in ways)
-    names = impairment_effects.list_used_fields(ways, *impairment_effects.STATE)
-    states = [link_state.STATES[name] for name in names if not (ample and name == "rate_mbit")]
+    impairments = [*graph.impairments()]
+    is_fast = all((each.rate_mbit or math.inf) >= link_state.AMPLE_MBIT for each in impairments)
+    names = impairment_effects.list_used_fields(impairments, *impairment_effects.STATE)
+    states = [link_state.STATES[name] for name in names if not (is_fast and name == "rate_mbit")]
     return f"the links' {abbreviate_distinct_names(states)}" if states else ""
 
 
 def choose_concurrency(order: Order, graph: Graph, datagram_cost: int) -> int:
     """Returns how many rumors all hosts can gossip within an experiment's default
-    `datagrams_per_s`. `datagram_cost` is that of the links' shaper."""
+    `datagrams_per_s`. `datagram_cost` is the relative CPU cost of a datagram in the shaper."""
     if describe_shared_state(order, graph):
         return 1
-    a_second = graph.nodes * max(1, int(order.options.get("fan_out", 1))) / order.round_s
-    return max(1, min(_MOST_AT_ONCE, int(RunSettings().datagrams_per_s / datagram_cost / a_second)))
+    rumor_datagrams_per_s = (
+        graph.nodes * max(1, int(order.options.get("fan_out", 1))) / order.round_s
+    )
+    affordable = int(RunSettings().datagrams_per_s / datagram_cost / rumor_datagrams_per_s)
+    return max(1, min(_MAX_CONCURRENT_RUMORS, affordable))
 
 
 def split_rounds(rounds: float, round_s: float) -> list[float]:
-    """Divides a count of the load into parts, and returns the rounds of each. All but the last are
-    whole numbers, because synchronous hosts send in bursts."""
-    count = math.ceil(rounds / max(int(late_runs.PART_S / round_s), _PART_ROUNDS))
-    return [*map(float, np.diff([*(rounds * part // count for part in range(count)), rounds]))]
+    """Divides a load measurement into intervals, and returns the rounds of each. All but the last
+    are whole numbers, because synchronous hosts send in bursts."""
+    count = math.ceil(rounds / max(int(late_runs.PART_S / round_s), _INTERVAL_ROUNDS))
+    starts = [rounds * index // count for index in range(count)]
+    return [*map(float, np.diff([*starts, rounds]))]
 
 
 def _tabulate_runs(runs: Sequence[Measurement]) -> tuple[pd.DataFrame, pd.DataFrame]:
-    """Returns a table of the runs, with late ones voided as a save would, and their events."""
+    """Returns a table of the runs, in which late runs are marked as void, and their events."""
     table = pd.DataFrame(
         {
             "run": each.order.run,

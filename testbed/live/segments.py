@@ -1,24 +1,24 @@
-"""Divides a live network at its routers, so that a balance can say where datagrams vanished.
+"""Divides a live network at its routers, so that the packet balance can locate lost datagrams.
 
-A segment is one direction of a link between two routers, or else the hosts, switches and links that
-no router separates. Its name says where it is: "r0 to r2", or "between r2 and h3, h4".
+A segment is either one direction of a link between two routers, or a LAN: hosts, switches and links
+that no router separates. Its name gives its location: "r0 to r2", or "between r2 and h3, h4".
 """
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable
-from typing import Any
 
+from testbed.emulator.network import Network
 from testbed.live.layout import Layout, get_peer_node, natural_sort_key
 from testbed.records.fidelity.packet_counts import Count
 from topologies.formats.wiring import abbreviate_distinct_names
 
 
 class Segments:
-    def __init__(self, net: Any, layout: Layout, routers: Collection[str]) -> None:
+    def __init__(self, net: Network, layout: Layout, routers: Collection[str]) -> None:
         """Finds the segments between `routers`, the nodes that count the agents' datagrams."""
         graph = layout.graph
         self._neighbours: dict[tuple[str, str], str] = {}
-        """By router and side, a node on that side."""
+        """A node in each subnet or link that a router is attached to, by the names of both."""
         if layout.sides is None:
             for name in routers:
                 for other, link in graph.adjacent(name).items():
@@ -55,7 +55,7 @@ class Segments:
 def _name_lans(
     links: Iterable[tuple[str, str]], routers: Collection[str], hosts: Collection[str]
 ) -> dict[str, str]:
-    """Returns the name of the segment of each node that is no router."""
+    """Returns the name of the segment of each node that is not a router."""
     adjacent: defaultdict[str, set[str]] = defaultdict(set)
     for one, other in links:
         adjacent[one].add(other)
@@ -64,18 +64,18 @@ def _name_lans(
     for start in adjacent.keys() - {*routers}:
         if start in names:
             continue
-        inside, reached = [start], {start}
-        for node in inside:  # it grows
-            inside += adjacent[node].difference(reached, routers)
+        lan_nodes, reached = [start], {start}
+        for node in lan_nodes:  # a breadth-first search, which stops at routers
+            lan_nodes += adjacent[node].difference(reached, routers)
             reached |= adjacent[node]
-        ends = sorted(reached.difference(inside), key=natural_sort_key)
+        border_routers = sorted(reached.difference(lan_nodes), key=natural_sort_key)
         members = abbreviate_distinct_names(
-            sorted([node for node in inside if node in hosts] or inside, key=natural_sort_key)
+            sorted([node for node in lan_nodes if node in hosts] or lan_nodes, key=natural_sort_key)
         )
         name = (
-            f"between {abbreviate_distinct_names(ends)} and {members}"
-            if ends
+            f"between {abbreviate_distinct_names(border_routers)} and {members}"
+            if border_routers
             else f"among {members}"
         )
-        names |= dict.fromkeys(inside, name)
+        names |= dict.fromkeys(lan_nodes, name)
     return names

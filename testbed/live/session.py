@@ -1,4 +1,4 @@
-"""The session of experiments, on a network that is already up and outlives the session."""
+"""Adapts the emulator's `Session` to a network that is already running and outlives the session."""
 
 import os
 import socket
@@ -32,10 +32,12 @@ from topologies.formats.wiring import abbreviate_distinct_names
 
 
 class LiveSession(Session):
+    """Runs agents and counters on a script's network, without building or shaping that network."""
+
     def __init__(self, net: Network, layout: Layout, order: Order, trace: Path) -> None:
         graph, self.findings = layout.graph, ProgramFindings()
         super().__init__(
-            layout.group or graph,
+            layout.agent_graph or graph,
             [order.protocol],
             trace,
             seed=order.seed,
@@ -51,7 +53,7 @@ class LiveSession(Session):
         names = [*(graph.numbers if layout.sides is None else layout.sides)]
         self.routers = [name for name in names if net[name] not in net.switches]
         self._bridges = [name for name in names if isinstance(net[name], Bridge)]
-        self.counted = {*self.routers, *self._bridges}
+        self.nodes_with_counters = {*self.routers, *self._bridges}
         """The routers and switches with counters. Open vSwitch has none."""
 
     def _prepare_network(self, stack: ExitStack) -> None:
@@ -63,15 +65,19 @@ class LiveSession(Session):
         self._namespaces = [open_netns(host) for host in self.layout.hosts]
         if self.program is None:
             self._check_ports()
-        self.shaping = Shaper(self.net, None, [])  # the network has its own
+        self.shaping = Shaper(self.net, None, [])  # a no-op, as the network shapes its own links
         self._switches: list[SwitchCounter] = []
         nodes: Any = self.net
         if sides is not None:
-            homes = self.layout.homes or {}
+            subnet_by_address = self.layout.subnet_by_address or {}
             for name in self._bridges:
-                own = {a: subnet for a, subnet in homes.items() if subnet in sides[name].values()}
+                attached = {
+                    address: subnet
+                    for address, subnet in subnet_by_address.items()
+                    if subnet in sides[name].values()
+                }
                 counter = SwitchCounter(
-                    name, open_netns(nodes[name]), sides[name], own, bool(self.program)
+                    name, open_netns(nodes[name]), sides[name], attached, bool(self.program)
                 )
                 stack.callback(counter.close)
                 self._switches.append(counter)
@@ -130,15 +136,15 @@ class LiveSession(Session):
                 for name, netns in zip(self._host_names, self._namespaces, strict=True)
             }
 
-    def count_cuts(self) -> dict[tuple[str, str], int]:
-        """Returns the datagrams that routers dropped for a partition or a radio's range, by router
-        and receiver. In a `Topo`, the hosts drop them, and count nothing."""
+    def count_fault_drops(self) -> dict[tuple[str, str], int]:
+        """Returns the datagrams that routers dropped because of a partition or limited radio range,
+        by router and receiver. In a `Topo`, the hosts drop such datagrams without counting them."""
         if self._fault_rules is None:
             return {}
         graph, drops = self.layout.graph, self._fault_rules.read_drops()
         return {(graph.router_of(h).name, h.name): drops.ports.get(h.name, 0) for h in graph.hosts}
 
-    def describe_miscount(self) -> str:
+    def describe_counter_error(self) -> str:
         """Returns why the counts by run are too low; empty if they are right."""
         routers = abbreviate_distinct_names(
             self.run_counters.miscounted if self.run_counters else ()
@@ -149,8 +155,8 @@ class LiveSession(Session):
         )
 
     def read_by_run(self) -> defaultdict[int, list[Count]] | None:
-        """Returns the routers' counts by run number. Returns None for a program, and if switches
-        count: their counters know no runs."""
+        """Returns the routers' counts by run number. Returns None for an external program or if
+        switches count packets, because those counters cannot tell runs apart."""
         if self.run_counters is None:
             return None
         by_run: defaultdict[int, list[Count]] = defaultdict(list)

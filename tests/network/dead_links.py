@@ -82,7 +82,9 @@ def _watch(
         for words in changes:
             change(words)
             time.sleep(0.03)
-            backends |= {shaper.backend for shaper in net._list_shapers()} - {"none"}
+            backends |= {shaper.backend for shaper in net._live_state.links.list_shapers()} - {
+                "none"
+            }
             if leaked := sum(map(_count_arrivals, behind_dead)):
                 leaks[words] = leaked
         behind_control.settimeout(60)

@@ -108,7 +108,7 @@ def remove_a_queue() -> Shown:
 
 
 def _get_complaint(net: Any) -> str:
-    return net._gossips[-1]._balance.get_result(0, 2**63).complaint
+    return net._gossips[-1]._state.controller.balance.get_result(0, 2**63).error
 
 
 def overflow_a_parallel_link() -> Shown:

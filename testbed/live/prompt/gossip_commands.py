@@ -12,13 +12,17 @@ from agents.options import OptionError, suggest_names
 from testbed.errors import UsageError
 from testbed.experiment.programs import catalog
 from testbed.live import gossip_settings, interrupts, user_netems
-from testbed.live.network import InstrumentedNetwork
+from testbed.live.network import InstrumentedNetwork, get_gossips, get_network_state
+from testbed.live.network_state import NetworkState
 from testbed.live.prompt import progress_tables
 from testbed.records import atomic_files, lab_boundary
 from topologies.formats.wiring import abbreviate_distinct_names
 from topologies.parameters.setting_names import parse_level_number
-lazy from testbed.live.gossip import Gossip, Spread
+lazy from testbed.live.gossip import Gossip, get_gossip_state
+lazy from testbed.live.gossip_state import GossipState
 lazy from testbed.live.link_losses import describe_drops
+lazy from testbed.live.saving.gossip_save import save_gossips
+lazy from testbed.live.spread import Spread, get_rumor
 
 NAMES = (
     *("gossip", "rumor", "watch", "loss", "kill", "restart", "partition", "heal"),
@@ -30,11 +34,12 @@ GREETING = (
 )
 
 _LOAD_ROUNDS = 20
-"""The mean of topology-aware gossip then has a standard deviation of 0.4 packets."""
+"""The length of a load measurement. Over this many rounds, the mean load of topology-aware gossip
+has a standard deviation of 0.4 packets per round."""
 
 
 class GossipCommands:
-    """A part of `mininet_cli.Commands`."""
+    """A mixin that adds the gossip commands to `mininet_cli.Commands`."""
 
     mn: InstrumentedNetwork
     stdout: Any
@@ -55,7 +60,7 @@ class GossipCommands:
             _import_uninterrupted("pandas")
             settings = dict(word.split("=", 1) for word in words)
             self._print(self.mn.start_gossip(protocol, **settings))
-            if self._get_gossip()._idle:
+            if self._get_state().idle_run:
                 self._print("the hosts are now probing each other; `watch` shows failures and load")
 
     def do_rumor(self, line: str) -> None:
@@ -65,25 +70,27 @@ class GossipCommands:
                rumor stop [HOST ...]   end the rumors of these hosts, by default all
         A rumor that has reached all hosts ends at the next `rumor`. Ctrl-C ends only the display.
         """
-        gossip, words = self._get_gossip(), line.strip().removesuffix("&").split()
+        state = self._get_state()
+        controller = state.controller
+        words = line.strip().removesuffix("&").split()
         if words[:1] == ["stop"] and "stop" not in self.mn:
             spreads = self._select_rumors(words[1:])
             for spread in spreads:
                 spread.stop()
             self._print("\n".join(map(str, spreads)) or "no rumor is active")
             return
-        spreads = gossip._start_rumors(gossip._sort_by_name(gossip._resolve_nodes(words)))
+        sources = controller.hosts.sort_nodes(controller.hosts.resolve_nodes(words))
+        spreads = state.multicast(sources)
         if line.strip().endswith("&"):
-            self._print(
-                f"sent from {abbreviate_distinct_names(each.source for each in spreads)}; `watch` "
-                "shows it"
-            )
+            names = abbreviate_distinct_names(spread.source for spread in spreads)
+            self._print(f"sent from {names}; `watch` shows it")
             return
         self._show_spreads(spreads)
         if any(spread.missing for spread in spreads):
             return
-        alone = len(gossip._monitor.running) == 1
-        if gossip.options.get("retention") == "forever" and gossip._has_core and alone:
+        is_only_rumor = len(controller.monitor.running) == 1
+        is_endless = state.order.options.get("retention") == "forever"
+        if is_endless and controller.has_core and is_only_rumor:
             self._count_load("all hosts are now gossiping")
         else:
             self._print("`counters` shows whether hosts keep sending")
@@ -92,52 +99,60 @@ class GossipCommands:
         """Show rumors again and follow them, such as after `heal` or `restart`. For a failure
         detector, also show which hosts are declared dead, and the core load.
         Usage: watch [HOST ...]   the rumors of these hosts; by default all active rumors"""
-        gossip = self._get_gossip()
-        spreads = self._select_rumors(line.split()) or gossip.spreads[-1:]
-        if not (spreads or gossip._idle):
+        state = self._get_state()
+        controller = state.controller
+        spreads = self._select_rumors(line.split()) or state.spreads[-1:]
+        if not (spreads or state.idle_run):
             raise UsageError("there is no rumor yet; type `rumor` first")
         self._show_spreads(spreads)
-        if gossip._monitor.detects_failures and gossip._monitor.running:
-            for row in progress_tables.format_detector_rows(gossip):
+        if controller.monitor.detects_failures and controller.monitor.running:
+            for row in progress_tables.format_detector_rows(controller):
                 self._print(row)
-            if gossip._has_core:
+            if controller.has_core:
                 self._count_load("the hosts keep probing")
 
     def _select_rumors(self, names: list[str]) -> list[Spread]:
         """Returns the running rumors and the latest rumor of each named host. Without names,
         returns all running rumors."""
-        gossip = self._get_gossip()
-        sources = gossip._list_host_names(gossip._resolve_nodes(names))
-        own = [each for each in gossip.spreads if each.source in sources or not names]
-        if names and not own:
+        state = self._get_state()
+        hosts, running = state.controller.hosts, state.controller.monitor.running
+        if not names:
+            return [each for each in state.spreads if get_rumor(each).run in running]
+        sources = hosts.list_names(hosts.resolve_nodes(names))
+        spreads = [each for each in state.spreads if each.source in sources]
+        if not spreads:
             raise UsageError(
                 f"no rumor came from {abbreviate_distinct_names(names)}; `rumor {names[0]}` sends "
                 "one"
             )
-        going = [each for each in own if each._run in gossip._monitor.running]
-        latest = {each.source: each for each in own if names}
-        return [each for each in own if each in going or each in latest.values()]
+        latest = {each.source: each for each in spreads}.values()
+        return [each for each in spreads if get_rumor(each).run in running or each in latest]
 
     def _show_spreads(self, spreads: list[Spread]) -> None:
+        """Prints the progress of each rumor, and a hint if some rumor has not reached all hosts."""
         for spread in spreads:
             for row in progress_tables.format_spread_rows(spread):
                 self._print(row)
             self._print(spread)
             if spread.late:
                 self._print(f"*** {spread.late}; the results may be inaccurate: increase round_s")
-            spread._check_balance()
-        if waiting := [each for each in spreads if each.missing and not each._run.end]:
-            if not all(each._is_cut_off() for each in waiting):
-                dead = ["->".join(way) for way, loss in self.mn._read_losses().items() if loss == 1]
-                if dead:
-                    self._print(f"100% loss is set on {abbreviate_distinct_names(dead)}")
-                self._print("`watch` waits again, and `rumor stop` gives up")
-            else:
-                mend = "heal" if self._get_gossip()._monitor.injector.state.cuts else "link A B up"
-                self._print(f"the missing hosts are cut off; type `{mend}`, then `watch`")
+            get_rumor(spread).check_balance()
+        incomplete = [get_rumor(spread) for spread in spreads if spread.missing]
+        waiting = [rumor for rumor in incomplete if not rumor.run.end]
+        if not waiting:
+            return
+        if all(rumor.is_cut_off() for rumor in waiting):
+            is_partitioned = self._get_state().controller.monitor.injector.state.cuts
+            remedy = "heal" if is_partitioned else "link A B up"
+            self._print(f"the missing hosts are cut off; type `{remedy}`, then `watch`")
+            return
+        losses = self._network.links.read_losses()
+        if dead := ["->".join(direction) for direction, loss in losses.items() if loss == 1]:
+            self._print(f"100% loss is set on {abbreviate_distinct_names(dead)}")
+        self._print("`watch` waits again, and `rumor stop` gives up")
 
-    def _count_load(self, state: str) -> None:
-        self._print(f"{state}; counting for {_LOAD_ROUNDS} rounds ...")
+    def _count_load(self, status: str) -> None:
+        self._print(f"{status}; counting for {_LOAD_ROUNDS} rounds ...")
         packets = self._get_gossip().core_load(_LOAD_ROUNDS)
         self._print(f"the core forwards {packets:.1f} packets per round")
 
@@ -149,36 +164,40 @@ class GossipCommands:
                loss RATIO level1       on the links below the core; level2 is the next level down
                loss                    only list them"""
         if line.strip():
-            share, *nodes = line.split()
-            if len(nodes) > 2:
-                raise UsageError("name one host or subnet, or the two ends of a link")
-            ratio, unknown = _parse_ratio(share), [name for name in nodes if name not in self.mn]
-            levels = [level for level in map(parse_level_number, unknown) if level is not None]
-            if levels and len(nodes) > 1:
-                raise UsageError("name one level, without hosts or further levels")
-            if levels:
-                self.mn.set_loss(ratio, level=levels[0])
-            elif len(nodes) == 2 and not unknown:
-                self.mn.set_link_loss(ratio, *nodes)
-            else:
-                self.mn.set_loss(ratio, *nodes)
-        hosts = {host.name for host in self.mn._list_end_hosts()}
-        by_tc = user_netems.read_losses(self.mn)
+            self._set_loss(*line.split())
+        self._print_configured_loss()
+
+    def _set_loss(self, ratio_text: str, *nodes: str) -> None:
+        if len(nodes) > 2:
+            raise UsageError("name one host or subnet, or the two ends of a link")
+        ratio = _parse_ratio(ratio_text)
+        unknown = [name for name in nodes if name not in self.mn]
+        levels = [level for level in map(parse_level_number, unknown) if level is not None]
+        if levels and len(nodes) > 1:
+            raise UsageError("name one level, without hosts or further levels")
+        if levels:
+            self.mn.set_loss(ratio, level=levels[0])
+        elif len(nodes) == 2 and not unknown:
+            self.mn.set_link_loss(ratio, *nodes)
+        else:
+            self.mn.set_loss(ratio, *nodes)
+
+    def _print_configured_loss(self) -> None:
+        hosts = {host.name for host in self._network.list_end_hosts()}
+        user_losses = user_netems.read_losses(self._network.links)
         losses: dict[float, list[tuple[str, str]]] = {}
-        for direction, way in self.mn._list_impairments():
-            if way.loss_ratio and direction not in by_tc.replaced:
-                losses.setdefault(way.loss_ratio, []).append(direction)
-        for ratio, ways in sorted(losses.items()):
-            everyone = hosts <= {receiver for _, receiver in ways}
-            links = [
-                "->".join(direction)
-                for direction in ways
-                if not (everyone and direction[1] in hosts)
-            ]
-            places = ["into every host", *links] if everyone else links
-            self._print(f"{100 * ratio:g}% loss: {abbreviate_distinct_names(places)}")
-        if by_tc.queues:
-            links = ["->".join(each[:2]) for each in by_tc.queues]
+        for direction, impairment in self._network.links.list_all():
+            if impairment.loss_ratio and direction not in user_losses.replaced:
+                losses.setdefault(impairment.loss_ratio, []).append(direction)
+        for ratio, directions in sorted(losses.items()):
+            covers_all_hosts = hosts <= {receiver for _, receiver in directions}
+            phrases = ["into every host"] if covers_all_hosts else []
+            for sender, receiver in directions:
+                if not (covers_all_hosts and receiver in hosts):
+                    phrases.append(f"{sender}->{receiver}")
+            self._print(f"{100 * ratio:g}% loss: {abbreviate_distinct_names(phrases)}")
+        if user_losses.queues:
+            links = ["->".join(each[:2]) for each in user_losses.queues]
             self._print(f"loss set with tc: {abbreviate_distinct_names(links)}; see `counters`")
         elif not losses:
             self._print("no loss is set")
@@ -189,7 +208,7 @@ class GossipCommands:
         if not line.split():
             raise UsageError("write `kill HOST [HOST ...]`")
         self._get_gossip().kill(*line.split())
-        self._print_agents(hint=self._get_gossip()._monitor.detects_failures)
+        self._print_agents(hint=self._get_state().controller.monitor.detects_failures)
 
     def do_restart(self, line: str) -> None:
         """Restart killed agents. With most protocols, they have forgotten all rumors.
@@ -198,9 +217,9 @@ class GossipCommands:
         self._print_agents(hint=True)
 
     def _print_agents(self, *, hint: bool) -> None:
-        monitor = self._get_gossip()._monitor
-        then = "; `watch` shows what happens next" if hint and monitor.running else ""
-        self._print(f"live agents: {len(monitor.alive)} of {monitor.session.graph.nodes}{then}")
+        monitor = self._get_state().controller.monitor
+        suffix = "; `watch` shows what happens next" if hint and monitor.running else ""
+        self._print(f"live agents: {len(monitor.alive)} of {monitor.session.graph.nodes}{suffix}")
 
     def do_partition(self, line: str) -> None:
         """Drop all packets between groups of hosts, until `heal` or the next `gossip`.
@@ -214,24 +233,21 @@ class GossipCommands:
         else:
             words = re.sub(r"\s*,\s*", ",", line).split()
             gossip.partition(*(word.split(",") if "," in word else word for word in words))
-        state, left = (
-            gossip._monitor.injector.state,
-            gossip._sort_by_name(range(len(gossip._names))),
-        )
+        controller = self._get_state().controller
+        faults, hosts = controller.monitor.injector.state, controller.hosts
+        remaining = hosts.sort_nodes(range(len(hosts.names)))
         sides = []
-        while left:
-            sides.append(
-                abbreviate_distinct_names(
-                    gossip._list_host_names(n for n in left if not state.parted(left[0], n))
-                )
-            )
-            left = [node for node in left if state.parted(left[0], node)]
+        while remaining:
+            first = remaining[0]
+            side = [node for node in remaining if not faults.parted(first, node)]
+            sides.append(abbreviate_distinct_names(hosts.list_names(side)))
+            remaining = [node for node in remaining if faults.parted(first, node)]
         self._print(f"sides: {' | '.join(sides)}; `heal` reconnects them")
 
     def do_heal(self, line: str) -> None:
         """End all partitions. A link that is down needs `link A B up`.
         Usage: heal"""
-        monitor = self._get_gossip()._monitor
+        monitor = self._get_state().controller.monitor
         if line.strip():
             raise UsageError("this command ends all partitions; write `heal` without arguments")
         if not monitor.injector.state.cuts:
@@ -247,7 +263,7 @@ class GossipCommands:
                counters all            every router and link"""
         wants_all = line.strip() == "all" and "all" not in self.mn
         routers = [] if wants_all else line.split()
-        if not self.mn._gossips and self._print_losses(routers):
+        if not get_gossips(self.mn) and self._print_losses(routers):
             return
         counts = self._get_gossip().counts()
         if counts.empty:
@@ -259,10 +275,11 @@ class GossipCommands:
         recent = counts[counts["round"] >= counts["round"].max() - _LOAD_ROUNDS - 0.5]
         by_name = recent.groupby("name", sort=False)[["round", "packets", "bytes"]]
         table, growth = by_name.last(), by_name.last() - by_name.first()
-        head = f"per round (last {growth['round'].max():.0f})"
-        table[head] = growth["packets"] / growth["round"]
-        graph = self._get_gossip()._layout.graph
-        levels = [] if routers else progress_tables.format_level_rows(graph, table[head])
+        heading = f"per round (last {growth['round'].max():.0f})"
+        table[heading] = growth["packets"] / growth["round"]
+        controller = self._get_state().controller
+        graph = controller.layout.graph
+        levels = [] if routers else progress_tables.format_level_rows(graph, table[heading])
         if wants_all or not levels or not self.stdout.isatty():  # scripts may read these rows
             table = table.drop(columns="round").loc[routers or table.index]
             self._print(table.round(1).to_string(index_names=False))
@@ -271,8 +288,8 @@ class GossipCommands:
         for row in levels:
             self._print(row)
         self._print_losses(routers)
-        if self._get_gossip()._has_core and not routers:
-            monitor = self._get_gossip()._monitor
+        if controller.has_core and not routers:
+            monitor = controller.monitor
             first, last = map(monitor.find_sample, recent["time_s"].iloc[[0, -1]])
             packets = last.load.core_packets - first.load.core_packets
             rounds = growth["round"].max()
@@ -283,14 +300,14 @@ class GossipCommands:
         """Prints the loss and the overflows on the links of these routers, or else on all. Returns
         whether there are any."""
         _import_uninterrupted("pandas")
-        if lines := describe_drops(self.mn, routers):
+        if lines := describe_drops(self._network.links, self.mn.link_losses(), routers):
             self._print("\n".join(lines))
         return bool(lines)
 
     def do_plot(self, line: str) -> None:
         """Save a plot of all rumors so far: the hosts reached, the core load, and the faults.
         Usage: plot [FILE]   .png, .pdf or .svg; by default results/spread.png"""
-        self._get_gossip()
+        self._get_gossip()  # raises an error if no agents were started
         path = Path(" ".join(shlex.split(line)) or "results/spread.png").expanduser()
         if path.suffix.lower() not in (".png", ".pdf", ".svg"):
             raise UsageError(f"{path}: name a file that ends in .png, .pdf or .svg")
@@ -299,7 +316,7 @@ class GossipCommands:
                 f"{path}: would be deleted when the network stops; name a file outside /run"
             )
         _import_uninterrupted("matplotlib.figure")
-        first, *others = self.mn._gossips
+        first, *others = get_gossips(self.mn)
         figure = first.plot(*others)
         atomic_files.make_folder(path.parent)
         try:
@@ -313,12 +330,14 @@ class GossipCommands:
         Usage: save [NAME]            by default in results/live; later saves are added to it
                save NAME label=TEXT   the rumors since the last save get rows of their own"""
         name, *others = shlex.split(line) or ["live"]
-        label = (
-            others.pop()[len("label=") :] if others and others[-1].startswith("label=") else None
-        )
+        label = None
+        if others and others[-1].startswith("label="):
+            label = others.pop().removeprefix("label=")
         if others:
             raise UsageError("write `save NAME` or `save NAME label=TEXT`, with one name")
-        self._get_gossip()._save(self.mn._gossips, name, label).show()
+        self._get_gossip()  # raises an error if no agents were started
+        states = [get_gossip_state(gossip) for gossip in get_gossips(self.mn)]
+        save_gossips(states, name, label).show()
         self._print(f"saved; `testbed report {shlex.quote(name)}` generates a report")
 
     def complete_gossip(self, text: str, line: str, begin: int, _end: int) -> list[str]:
@@ -333,33 +352,44 @@ class GossipCommands:
         return []
 
     def complete_rumor(self, text: str, *_: Any) -> list[str]:
-        return _filter_by_prefix(text, [*map(str, self.mn.hosts), *self.mn._map_subnet_hosts()])
+        return _filter_by_prefix(
+            text, [*map(str, self.mn.hosts), *self._network.map_subnet_hosts()]
+        )
 
     def complete_loss(self, text: str, *_: Any) -> list[str]:
         return _filter_by_prefix(text, [*self.mn, "level"])
 
     def complete_counters(self, text: str, *_: Any) -> list[str]:
-        return _filter_by_prefix(text, [*self.mn._counters, "all"])
+        return _filter_by_prefix(text, [*self._network.counters, "all"])
 
     complete_watch = complete_restart = complete_partition = complete_kill = complete_rumor
 
+    @property
+    def _network(self) -> NetworkState:
+        return get_network_state(self.mn)
+
     def _get_gossip(self) -> Gossip:
-        if not self.mn._gossips:
+        """Returns the latest gossip. Raises `UsageError` if there is none."""
+        gossips = get_gossips(self.mn)
+        if not gossips:
             raise UsageError("no agents are running; type `gossip push` first")
-        return self.mn._gossips[-1]
+        return gossips[-1]
+
+    def _get_state(self) -> GossipState:
+        return get_gossip_state(self._get_gossip())
 
     def _print(self, text: object) -> None:
         # Mininet's `output` is silent after a script's setLogLevel("warning").
         print(text, file=self.stdout, flush=True)
 
 
-def _parse_ratio(share: str) -> float:
-    if share == "1":  # Mininet's `loss` is in percent
+def _parse_ratio(text: str) -> float:
+    if text == "1":  # Mininet's `loss` is in percent
         raise UsageError("1 is ambiguous; write 1% or 100%")
     with suppress(ValueError):
-        if 0 <= (ratio := float(share.removesuffix("%")) / (100 if "%" in share else 1)) <= 1:
+        if 0 <= (ratio := float(text.removesuffix("%")) / (100 if "%" in text else 1)) <= 1:
             return ratio
-    raise UsageError(f"{share} is not a valid fraction; write it as 0.3 or 30%")
+    raise UsageError(f"{text} is not a valid fraction; write it as 0.3 or 30%")
 
 
 def _import_uninterrupted(module: str) -> None:

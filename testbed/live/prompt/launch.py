@@ -1,4 +1,4 @@
-"""Opens Mininet's command line on a network, in a lab, or runs a script that does."""
+"""Opens Mininet's command line on a topology, or runs a Mininet script, in private namespaces."""
 
 import os
 import sys
@@ -23,13 +23,13 @@ def main(
     settings: Sequence[str] = (),
     arguments: Sequence[str] = (),
 ) -> int:
-    """Opens the command line on a topology, given by its name or file. `settings` are texts
-    `parameter=value`. A script for Mininet is run with the `arguments`.
+    """Opens the command line on a topology, given by its name or file. `settings` are strings of
+    the form `parameter=value`. A script for Mininet is run with the `arguments`.
 
     Returns an exit status. Raises GraphError or UsageError for wrong arguments.
     """
-    program = catalog.is_file(topology) and not catalog.is_data(topology)
-    script = topology_files.find_mininet_script(topology) if program else None
+    is_python_file = catalog.is_file(topology) and not catalog.is_data(topology)
+    script = topology_files.find_mininet_script(topology) if is_python_file else None
     if script:
         if settings or nodes is not None:
             raise UsageError(
@@ -41,22 +41,22 @@ def main(
         )
     if arguments:
         raise UsageError(f"unexpected argument {arguments[0]}; use --set to pass parameters")
-    texts = {}
+    values = {}
     for setting in settings:
         key, equals, text = setting.partition("=")
         if not equals:
             raise UsageError(f"--set {setting}: write it as parameter=value")
-        texts[key] = text
+        values[key] = text
     if nodes is not None:
-        texts["hosts"] = str(nodes)
-    return open_on(catalog.build(topology, **catalog.parse(topology, texts)))
+        values["hosts"] = str(nodes)
+    return open_on(catalog.build(topology, **catalog.parse(topology, values)))
 
 
 def open_on(graph: Graph, commands: Sequence[str] = ()) -> int:
     """Builds the network and asks for commands, or runs the given ones. Returns an exit status.
 
-    An error is one line on stderr. The status is 1 if no lab can be made or the kernel lacks a
-    feature, and 2 if the network is too large.
+    An error is one line on stderr. The status is 1 if the lab (a private set of namespaces) cannot
+    be created or the kernel lacks a feature, and 2 if the network is too large.
     """
     for override in graph.overrides:
         print(f"{graph.name}: {override}", file=sys.stderr)
@@ -67,7 +67,7 @@ def open_on(graph: Graph, commands: Sequence[str] = ()) -> int:
 
 
 def _run_cli_reporting_errors(graph: Graph, commands: Sequence[str]) -> int:
-    # Errors are printed inside the lab, because they cannot leave it.
+    # Errors are printed inside the lab, because exceptions do not propagate out of its process.
     try:
         return _run_cli(graph, commands)
     except TestbedError as error:
@@ -85,7 +85,7 @@ def _run_cli(graph: Graph, commands: Sequence[str]) -> int:
         if not commands:
             Commands.readlineInited |= not _may_write_history()
             about = f"{graph.nodes} hosts, {len(graph.routers)} routers"
-            # Comes before the output of the commands.
+            # Flush, so that this line appears before the output of the commands.
             print(f"{graph.name}: {about}; exit with ^D", flush=True)
             Commands(net)
             return 0

@@ -1,7 +1,7 @@
-"""Mininet's command line, which survives what is typed or pasted into it.
+"""Mininet's command line, made robust against failing commands and pasted text.
 
-A command that fails says why, and the network stays up. Lines that are pasted together are
-commands, one after the other. Mininet's own gives all but the first to the first one's program.
+A command that fails prints the reason, and the network stays up. Lines that are pasted together run
+as separate commands, whereas Mininet would send the later lines to the first command as its input.
 """
 
 import os
@@ -18,7 +18,7 @@ from mininet.util import quietRun
 
 from testbed.emulator.shell.tc_emulation import is_netem_missing
 from testbed.errors import Notice
-from testbed.live.network import add_instruments
+from testbed.live.network import InstrumentedNetwork, add_instruments, get_gossips
 from testbed.live.prompt.gossip_commands import GREETING, NAMES, GossipCommands
 
 PASTE_MS = 20
@@ -36,10 +36,10 @@ class Commands(GossipCommands, CLI):  # type: ignore[misc]
     failed = False
     """Whether a command has raised an error."""
 
-    _begun = ""
+    _partial_line = ""
     """The unfinished last line of a pasted text. It is shown as part of the prompt, because libedit
     cannot insert it into the next input."""
-    _is_begun_shown = False
+    _is_partial_line_shown = False
     prompt: str
 
     @classmethod
@@ -57,7 +57,7 @@ class Commands(GossipCommands, CLI):  # type: ignore[misc]
     def onecmd(self, line: str) -> bool:
         """Runs one command. Returns whether it was the last one."""
         try:
-            add_instruments(self.mn)  # commands from a file come without `run`
+            add_instruments(self.mn)  # `run` is not called for commands from a file
             if (word := self.parseline(line)[0]) in NAMES and word in self.mn:  # a node's name
                 return bool(self.default(line))
             with warnings.catch_warnings(action="always", category=Notice):
@@ -85,14 +85,14 @@ class Commands(GossipCommands, CLI):  # type: ignore[misc]
 
     def preloop(self) -> None:
         """Forgets an unfinished line. The loop starts again after Ctrl-C."""
-        if self._is_begun_shown:
-            self.prompt = self.prompt.removesuffix(self._begun)
-        self._begun, self._is_begun_shown = "", False
+        if self._is_partial_line_shown:
+            self.prompt = self.prompt.removesuffix(self._partial_line)
+        self._partial_line, self._is_partial_line_shown = "", False
 
     def precmd(self, line: str) -> str:
         """Returns the first of several lines that were pasted as one, and queues the others."""
-        if self._is_begun_shown and line != "EOF":
-            line = self._begun + line
+        if self._is_partial_line_shown and line != "EOF":
+            line = self._partial_line + line
             self.preloop()
         first, *others = line.splitlines() or [""]
         self.cmdqueue[:0] = others
@@ -103,14 +103,14 @@ class Commands(GossipCommands, CLI):  # type: ignore[misc]
         """Echoes the next queued command, because the user does not type it."""
         if self.cmdqueue and not stop:
             output(f"{self.prompt}{self.cmdqueue[0]}\n")
-        elif self._begun:
-            self.prompt, self._is_begun_shown = self.prompt + self._begun, True
+        elif self._partial_line:
+            self.prompt, self._is_partial_line_shown = self.prompt + self._partial_line, True
         return stop
 
     def getLocals(self) -> dict[str, Any]:
         """Returns the names for `py` and `px`: the nodes, `net`, and the latest `gossip`."""
-        for gossip in getattr(self.mn, "_gossips", [])[-1:]:
-            self.locals["gossip"] = gossip
+        if isinstance(self.mn, InstrumentedNetwork) and (gossips := get_gossips(self.mn)):
+            self.locals["gossip"] = gossips[-1]
         names: dict[str, Any] = super().getLocals()
         return names
 
@@ -118,7 +118,7 @@ class Commands(GossipCommands, CLI):  # type: ignore[misc]
         """Evaluate a Python expression, with the nodes, `net` and `gossip`.
         Example: py net.forwarded()"""
         value = eval(line, CLI.do_py.__globals__ | self.getLocals(), self.locals)
-        # Mininet's own prints no 0, and fails on a DataFrame.
+        # Mininet's own `py` does not print 0, and fails on a DataFrame.
         if value is not None and (text := value if isinstance(value, str) else repr(value)):
             output(f"{text}\n")
 
@@ -135,7 +135,8 @@ class Commands(GossipCommands, CLI):  # type: ignore[misc]
         """Start or stop a switch.
         Usage: switch <name> start|stop"""
         name = line.partition(" ")[0]
-        if name and name not in map(str, self.mn.switches):  # Mininet would blame the second word
+        # For an unknown switch, Mininet's error message would name the second argument.
+        if name and name not in map(str, self.mn.switches):
             error(f"invalid switch: {name}\n")
         else:
             super().do_switch(line)
@@ -146,7 +147,7 @@ class Commands(GossipCommands, CLI):  # type: ignore[misc]
         if not (path := line.strip()):
             error("usage: source <file>\n")
             return
-        if not os.path.exists(path):  # it may have quotes; `CLI(net, script=...)` adds none
+        if not os.path.exists(path):  # a typed path may be quoted, unlike that of `script=`
             path = os.path.expanduser(" ".join(shlex.split(path)))
         with open(path) as file:
             for command in file:
@@ -161,7 +162,7 @@ class Commands(GossipCommands, CLI):  # type: ignore[misc]
             quietRun("stty -icanon min 1")
             self._queue_pasted_lines(keyboard)
             poller.register(keyboard, select.POLLIN)
-        answer = ""
+        output_tail = ""
         while node.waiting:
             try:
                 ready = [descriptor for descriptor, _ in poller.poll()]
@@ -170,11 +171,15 @@ class Commands(GossipCommands, CLI):  # type: ignore[misc]
                 if ready != [keyboard]:
                     text = node.monitor()
                     output(text)
-                    answer = answer[-200:] + text  # an error is at the end
+                    output_tail = output_tail[-200:] + text  # an error message comes last
             except KeyboardInterrupt:
                 self.cmdqueue.clear()
                 node.sendInt()
-        if "qdisc kind is unknown" in answer and "netem" in node.lastCmd and is_netem_missing():
+        if (
+            "qdisc kind is unknown" in output_tail
+            and "netem" in node.lastCmd
+            and is_netem_missing()
+        ):
             error(_NO_NETEM)
 
     def _queue_pasted_lines(self, keyboard: int) -> None:
@@ -185,6 +190,8 @@ class Commands(GossipCommands, CLI):  # type: ignore[misc]
         pasted = b""
         while poller.poll(PASTE_MS) and (more := os.read(keyboard, 4096)):
             pasted += more
-        # libedit has the terminal swap carriage returns and newlines.
-        *lines, self._begun = re.split("[\r\n]+", self._begun + pasted.decode(errors="replace"))
+        # libedit makes the terminal swap carriage returns and newlines.
+        *lines, self._partial_line = re.split(
+            "[\r\n]+", self._partial_line + pasted.decode(errors="replace")
+        )
         self.cmdqueue += lines

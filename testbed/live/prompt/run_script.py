@@ -1,6 +1,6 @@
-"""Runs a script for stock Mininet, with our command line.
+"""Runs a script that was written for stock Mininet, and gives it the testbed's command line.
 
-A file that only defines a `Topo` gets a command line on it.
+If the file only defines a `Topo`, that network is built and the command line is opened on it.
 """
 
 import signal
@@ -41,17 +41,18 @@ class _Prompt(Commands):
 
 
 class _Stopped(BaseException):
-    """Ends a script whose command cannot be carried out. It is no Exception, so few scripts catch
-    it."""
+    """Ends a script whose command cannot be carried out. It does not derive from `Exception`, so
+    that a script's `except Exception` does not catch it."""
 
 
 def run(
     path: Path,
     arguments: Sequence[str],
-    choose: Callable[..., Mapping[str, Any]] | None = None,
+    choose_classes: Callable[..., Mapping[str, Any]] | None = None,
 ) -> int:
-    """Runs a script with these arguments, in a lab. Returns its exit status. `choose` returns
-    other classes for the script, such as those of Open vSwitch."""
+    """Runs a script with these arguments, and returns its exit status. Call it inside a lab (a
+    private set of namespaces). `choose_classes` returns replacements for Mininet's classes, such
+    as those of Open vSwitch."""
     stopped = threading.Event()
 
     def report_failure(problem: str) -> None:
@@ -74,8 +75,8 @@ def run(
 
     signal.signal(signal.SIGRTMIN, stop)
     try:
-        sys.argv[0] = str(path)  # for `warn`
-        classes = choose(path, arguments, reject_setting) if choose else {}
+        sys.argv[0] = str(path)  # `warn` prints this name
+        classes = choose_classes(path, arguments, reject_setting) if choose_classes else {}
         prepare(classes)
         tc_emulation.install(report_failure, abort_script)
         machine_interfaces.install(lambda interface: warn(f"ignored: {interface}"))
@@ -102,9 +103,9 @@ def run(
 
 def _check_remaining_links() -> None:
     """Reports unplanned packet loss in the networks that the script has not stopped."""
-    of_graphs = (text for net in networks if net.shaping for text in net.shaping.list_errors())
-    for complaint in (*of_graphs, *take_link_errors(), *list_link_errors()):
-        scripts.report_unplanned_loss(complaint)
+    graph_errors = [text for net in networks if net.shaping for text in net.shaping.list_errors()]
+    for error in (*graph_errors, *take_link_errors(), *list_link_errors()):
+        scripts.report_unplanned_loss(error)
 
 
 def _open_topo(chosen: topos.Chosen) -> None:

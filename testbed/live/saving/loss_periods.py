@@ -7,7 +7,8 @@ from typing import Any, NamedTuple
 
 from testbed.emulator.shaping.measured_loss import LinkCounts
 from testbed.errors import TestbedError
-from testbed.live.link_losses import Direction, list_shaped_directions
+from testbed.live.impairments import LinkImpairments
+from testbed.live.link_losses import DirectionLoss, list_shaped_directions
 from topologies.links import link_kinds
 
 
@@ -19,32 +20,35 @@ class LossPeriod(NamedTuple):
 
 
 class LossPeriods:
-    def __init__(self, net: Any, hosts: set[str]) -> None:
-        self._net, self._hosts = net, hosts
+    """Divides the links' cumulative drop counts into periods. `hosts` are the hosts' names."""
+
+    def __init__(self, links: LinkImpairments, hosts: set[str]) -> None:
+        self._links, self._hosts = links, hosts
         self._kinds: dict[frozenset[str], str] = {}
         """The kinds of the topology's own links between routers, by their ends."""
-        if net.graph:
-            kinds = link_kinds.classify_router_links(net.graph)
+        if graph := links.net.graph:
+            kinds = link_kinds.classify_router_links(graph)
             self._kinds = {
-                frozenset((each.upper, each.lower)): kinds[each.name] for each in net.graph.links
+                frozenset((each.upper, each.lower)): kinds[each.name] for each in graph.links
             }
         self._periods: list[LossPeriod] = []
         self._since_ns = 0
-        self._before: dict[Any, tuple[int, int]] = {}
+        self._start_counts: dict[Any, tuple[int, int]] = {}
+        """The counts (dropped, offered) of each link direction at the start of this period."""
 
     def end_period(self) -> None:
-        """Ends the present period, and begins the next. A link that has been changed in a period
-        contributes its packets since then."""
-        with suppress(TestbedError, OSError):  # the packet balance reports it
-            directions = [*list_shaped_directions(self._net)]
-            before, self._before = self._before, {}
-            links, places = [], Counter[Any]()
+        """Ends the current period, and begins the next. If a link was changed during the period,
+        only its packets since that change are counted."""
+        with suppress(TestbedError, OSError):  # the packet balance reports such an error
+            directions = [*list_shaped_directions(self._links)]
+            start_counts, self._start_counts = self._start_counts, {}
+            links, occurrences = [], Counter[Any]()
             for each in directions:
-                place = each.sender, each.receiver, each.loss_ratio
-                places[place] += 1  # it tells parallel links apart
+                key = each.sender, each.receiver, each.loss_ratio
+                occurrences[key] += 1  # numbers parallel links, to tell them apart
                 if counts := each.counts:
-                    self._before[place, places[place]] = counts
-                    counts = _subtract(counts, before.get((place, places[place]), (0, 0)))
+                    self._start_counts[key, occurrences[key]] = counts
+                    counts = _subtract(counts, start_counts.get((key, occurrences[key]), (0, 0)))
                 links.append(LinkCounts(self._classify(each), (each.loss_ratio,), counts))
             now_ns = time.monotonic_ns()
             if links and self._since_ns:
@@ -57,7 +61,7 @@ class LossPeriods:
         """Returns the periods with lossy links that overlap an interval."""
         return [p for p in self._periods if p.since_ns < stop_ns and p.until_ns > start_ns]
 
-    def _classify(self, direction: Direction) -> str:
+    def _classify(self, direction: DirectionLoss) -> str:
         if direction.receiver in self._hosts:
             return link_kinds.RECEIVERS
         if direction.sender in self._hosts:
@@ -66,7 +70,7 @@ class LossPeriods:
         return self._kinds.get(ends, "links between routers or switches")
 
 
-def _subtract(counts: tuple[int, int], before: tuple[int, int]) -> tuple[int, int]:
-    """Returns the growth of the counts (dropped, offered), or all of them if they began anew."""
-    dropped, offered = counts[0] - before[0], counts[1] - before[1]
+def _subtract(counts: tuple[int, int], start_counts: tuple[int, int]) -> tuple[int, int]:
+    """Returns the growth of the counts (dropped, offered), or the counts if they were reset."""
+    dropped, offered = counts[0] - start_counts[0], counts[1] - start_counts[1]
     return (dropped, offered) if dropped >= 0 and offered >= 0 else counts

@@ -1,4 +1,4 @@
-"""One run of live gossip, as the data from which `testbed.live.saving.writer` makes its rows."""
+"""The data of one run of live gossip, from which `writer` creates the rows of a result's tables."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -20,6 +20,7 @@ class Load(NamedTuple):
     core: Sequence[Count]
     """The counts whose sum is the core's load."""
     amounts: loads.Amounts
+    """The packets and bytes of each router and link."""
 
     @property
     def core_packets(self) -> int:
@@ -28,14 +29,14 @@ class Load(NamedTuple):
 
 @dataclass(frozen=True)
 class Measurement:
-    """A multicast, a count of the core's load, or the time in which a failure detector was idle."""
+    """A multicast, an interval of a load measurement, or a failure detector's idle time."""
 
     title: str
-    """Such as "the rumor of h1"."""
+    """A phrase for warnings, such as "the rumor from h1"."""
     order: Order
     gossip_seed: int
     code: bytes
-    """The file of a protocol that the user has written."""
+    """The contents of the user's protocol file. Empty for a built-in protocol."""
     modules_hash: str
     """A hash of that file and the user's modules that it imports; empty if it imports none."""
     settings: RunSettings
@@ -45,25 +46,27 @@ class Measurement:
     stop_ns: int
     records: Sequence[collector.Piece]
     loads: Sequence[tuple[int, Load]]
-    """Each with its monotonic time. Empty if the counters could not tell this run from another."""
-    places: Mapping[tuple[str, str], int]
-    """The row of each counted router and link in the amounts of a load."""
+    """Pairs of a monotonic time and the counts at that time. Empty if the counters could not tell
+    this run from another."""
+    counter_rows: Mapping[tuple[str, str], int]
+    """The row in `Load.amounts` of each link (sender, receiver) and router (name, name) that has a
+    counter."""
     restarts: Sequence[Window]
     reasons: Sequence[str]
-    """Why it is void, apart from what its records show."""
+    """Why the run is void (invalid). Checking its records may add further reasons."""
     discarded: int = 0
     """The number of late runs that were discarded before this one."""
     program_warnings: Sequence[str] = ()
-    """Those of its gossip."""
+    """Warnings about the external program, from all runs of the same gossip."""
     unexplained: str = ""
-    """The reason among `reasons` that the balance of packets has found."""
+    """The entry of `reasons` that comes from the packet balance. Empty if there is none."""
     not_checked: str = ""
-    """Why its packets could not be balanced."""
+    """Why the packet balance could not check this run. Empty if it could."""
     bridges: frozenset[str] = frozenset()
-    """The switches whose counters do not know where a packet came from."""
+    """The switches whose counters do not record where a packet came from."""
     label: str | float | None = None
-    """That of the first save after the run."""
+    """The label of the first save after the run."""
     loss_periods: Sequence[LossPeriod] = ()
-    """Other runs may share them."""
+    """The periods of link drop counts that overlap this run. They may also overlap other runs."""
     series: Sequence[load_series.Reading] = ()
-    """The core's load over time. It is valid only with `loads`."""
+    """The core load over time. It is valid only if `loads` is not empty."""

@@ -1,7 +1,7 @@
-"""Finds names for the ways in which a script's networks differ, apart from their settings.
+"""Finds properties that distinguish a script's networks when their settings are the same.
 
-The names become parameters of the cells, so that a row says `subnets = 4`, or
-`impaired_links = r0-r1 loss_ratio=0.3`.
+The properties become topology parameters, so that a row of the results table can show
+`subnets = 4` or `impaired_links = r0-r1 loss_ratio=0.3`.
 """
 
 import zlib
@@ -16,17 +16,18 @@ from testbed.live.layout import natural_sort_key
 from topologies.graph import PERFECT, Graph
 
 _Fields = dict[tuple[str, str], Any]
-"""The values that are no defaults, by the direction of a link and the field of `Impairment`."""
+"""The non-default values of impairments, by link direction and field of `Impairment`."""
 
 
 def name_differences(
     graphs: Sequence[Graph], groups: Sequence[Hashable], taken: Collection[str] = ()
 ) -> dict[str, list[Any]]:
-    """Returns properties that tell apart the different networks of each group, with their value for
-    each graph. The core is no such property, and no property has a name in `taken`.
+    """Returns properties that distinguish the networks within each group, with their value for each
+    graph. `groups` has a key for each graph. The core is never used as a property, and neither is
+    any name in `taken`.
 
-    A property with few values is preferred, because one that grows with the size would make a
-    series of its own of each size.
+    A property with few values is preferred. One that grows with the network size would put each
+    size into a separate series of a plot.
     """
     chosen: dict[str, list[Any]] = {}
 
@@ -64,11 +65,14 @@ def _make_key_without_core(graph: Graph) -> Hashable:
 def _list_candidate_properties(
     graphs: Sequence[Graph], groups: Sequence[Hashable]
 ) -> dict[str, list[Any]]:
-    fields, wires = [*map(_collect_impairment_fields, graphs)], [*map(_list_link_names, graphs)]
+    fields, link_names = (
+        [*map(_collect_impairment_fields, graphs)],
+        [*map(_list_link_names, graphs)],
+    )
     changed = {
         key for key, _ in _find_unshared_elements([{*each.items()} for each in fields], groups)
     }
-    rewired = _find_unshared_elements(wires, groups)
+    rewired = _find_unshared_elements(link_names, groups)
     sizes = [[len(graph.span(subnet.name)) for subnet in graph.subnets] for graph in graphs]
     return {
         "subnets": [len(graph.subnets) for graph in graphs],
@@ -78,11 +82,12 @@ def _list_candidate_properties(
         "lan": [graph.lan for graph in graphs],
         "routing": [graph.routing for graph in graphs],
         "impaired_links": [
-            _format_impairments(graph, {key: own[key] for key in own.keys() & changed})
-            for graph, own in zip(graphs, fields, strict=True)
+            _format_impairments(graph, {key: values[key] for key in values.keys() & changed})
+            for graph, values in zip(graphs, fields, strict=True)
         ],
         "own_links": [
-            ",".join(sorted(own & rewired, key=natural_sort_key)) or "none" for own in wires
+            ",".join(sorted(names & rewired, key=natural_sort_key)) or "none"
+            for names in link_names
         ],
     }
 
@@ -92,21 +97,25 @@ def _find_unshared_elements(
 ) -> set[Any]:
     """Returns the elements that some set of a group has, and another one lacks."""
     by_group: defaultdict[Hashable, list[set[Any]]] = defaultdict(list)
-    for group, own in zip(groups, sets, strict=True):
-        by_group[group].append({*own})
+    for group, elements in zip(groups, sets, strict=True):
+        by_group[group].append({*elements})
     return {x for each in by_group.values() for x in set.union(*each) - set.intersection(*each)}
 
 
 def _list_link_names(graph: Graph) -> frozenset[str]:
-    of_hosts = (f"{host.name}-{graph.router_of(host).name}" for host in graph.hosts)
-    return frozenset([*of_hosts, *(link.name for link in graph.links)])
+    host_links = (f"{host.name}-{graph.router_of(host).name}" for host in graph.hosts)
+    return frozenset([*host_links, *(link.name for link in graph.links)])
 
 
 def _collect_impairment_fields(graph: Graph) -> _Fields:
     defaults = asdict(PERFECT).items()
     ports = weather.map_port_impairments(graph)
-    own = {way: asdict(way).items() - defaults for way in {*ports.values()}}
-    return {(port, name): value for port, way in ports.items() for name, value in own[way]}
+    non_defaults = {each: asdict(each).items() - defaults for each in {*ports.values()}}
+    fields = {}
+    for port, impairment in ports.items():
+        for name, value in non_defaults[impairment]:
+            fields[port, name] = value
+    return fields
 
 
 def _format_impairments(graph: Graph, fields: _Fields) -> str:
@@ -115,12 +124,16 @@ def _format_impairments(graph: Graph, fields: _Fields) -> str:
     by_value: defaultdict[str, set[str]] = defaultdict(set)
     for (port, name), value in fields.items():
         by_value[f"{name}={value:g}" if isinstance(value, float) else f"{name}={value}"].add(port)
-    wholes = {k.name: {f"{k.upper}>{k.lower}", f"{k.lower}>{k.upper}"} for k in graph.links}
-    wholes |= {s.name: {host.name for host in graph.hosts_of(s.name)} for s in graph.subnets}
+    # If both directions of a link, or all hosts of a subnet, have a value, one name covers them.
+    port_groups = {}
+    for link in graph.links:
+        port_groups[link.name] = {f"{link.upper}>{link.lower}", f"{link.lower}>{link.upper}"}
+    for subnet in graph.subnets:
+        port_groups[subnet.name] = {host.name for host in graph.hosts_of(subnet.name)}
     for ports in by_value.values():
-        for name, parts in wholes.items():
-            if parts <= ports:
-                ports.difference_update(parts)
+        for name, members in port_groups.items():
+            if members <= ports:
+                ports.difference_update(members)
                 ports.add(name)
     texts = (
         f"{','.join(sorted(by_value[each], key=natural_sort_key))} {each}"

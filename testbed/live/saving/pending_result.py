@@ -1,9 +1,9 @@
-"""Puts off the judging and the plots of a save until somebody needs them.
+"""Defers the evaluation and the plots of a save until they are needed.
 
-Plots take seconds, and judging takes longer with each cell, so a loop of saves would spend most of
-its time on files that the next save replaces. A deferred save is completed when a `Result` of its
-run directory is used, or when the program ends. Until then, the directory has no verdicts, table
-or plots. After a kill, its readers compute them.
+Plots take seconds, and evaluation takes longer with each saved configuration, so a loop of saves
+would spend most of its time on files that the next save replaces. A deferred save is completed when
+a `Result` of its run directory is used, or when the program ends. Until then, the directory has no
+verdicts, table or plots. If the script is killed, commands that read the directory compute them.
 """
 
 import atexit
@@ -28,18 +28,18 @@ from testbed.reports import plots
 from testbed.reports.terminal.outcome import Outcome
 from testbed.runner import finish
 
-EARLY_SAVES = 8
-"""So many saves without plots are evaluated at once, so that a short script finds all files by
-their paths. Each takes a few tenths of a second."""
+IMMEDIATE_SAVES = 8
+"""This many saves without plots are evaluated immediately, so that a short script can open all
+files by their paths. Each evaluation takes a few tenths of a second."""
 
 _drawn: set[Path] = set()
 """The run directories whose plots this process has drawn."""
 
 _deferred: dict[Path, Result] = {}
-"""By run directory, the result of its last save, until that is evaluated."""
+"""The result of each run directory's last save, while that save is unevaluated."""
 
 _results: dict[Path, WeakValueDictionary[int, Result]] = {}
-"""By run directory, the results of its saves that the script still has, by their `id`."""
+"""The results that the script still refers to, by run directory and `id`."""
 
 
 class _PendingResult(Result):
@@ -48,72 +48,75 @@ class _PendingResult(Result):
 
     def __getattribute__(self, name: str) -> Any:
         fields = object.__getattribute__(self, "__dict__")
-        place = fields["_place"]
-        if "_is_unjudged" in fields:
-            if _deferred.get(place) is self:  # after Ctrl-C, the program's end must not start again
-                del _deferred[place]
+        absolute_dir = fields["_absolute_dir"]
+        if "_is_unevaluated" in fields:
+            # Unregister first, so that the exit handler does not start again after a Ctrl-C.
+            if _deferred.get(absolute_dir) is self:
+                del _deferred[absolute_dir]
             try:
                 with call_arguments.reword_errors():
                     outcome = finish.judge_tables(fields["run_dir"], fields["tables"])
-                    stored = replace(outcome, run_dir=place)
+                    stored = replace(outcome, run_dir=absolute_dir)
                     _complete_directory(stored, fields["tables"], draws=fields["_draws"])
             except KeyboardInterrupt as interrupt:
-                interrupt.add_note(_format_hint(place))
+                interrupt.add_note(_format_hint(absolute_dir))
                 raise
             fields |= {name: getattr(outcome, name) for name in ("verdicts", "summary", "notes")}
-            del fields["_is_unjudged"], fields["_draws"]
-        del fields["_place"]
+            del fields["_is_unevaluated"], fields["_draws"]
+        del fields["_absolute_dir"]
         object.__setattr__(self, "__class__", Result)
-        _complete_last_save(place)
+        _complete_last_save(absolute_dir)
         return getattr(self, name)
 
 
 def conclude_save(run_dir: Path, tables: RunTables, *, draws: bool) -> Result:
     """Returns the result of a save, whose `tables` are in `run_dir`. The first save that `draws`
     plots does so at once, and later ones are deferred."""
-    place = run_dir.absolute()
-    _deferred.pop(place, None)  # this save replaces the earlier one
-    can_wait = place in _drawn if draws else tables.manifest["script"]["saves"] > EARLY_SAVES
-    if can_wait and not multiprocessing.parent_process():  # a pool may kill its workers
-        return _defer_judging(run_dir, tables, draws=draws)
+    absolute_dir = run_dir.absolute()
+    _deferred.pop(absolute_dir, None)  # this save replaces the earlier one
+    can_defer = (
+        absolute_dir in _drawn if draws else tables.manifest["script"]["saves"] > IMMEDIATE_SAVES
+    )
+    if can_defer and not multiprocessing.parent_process():  # a pool may kill its workers
+        return _defer_evaluation(run_dir, tables, draws=draws)
     outcome = finish.conclude(run_dir, draw_plots=draws)
     if draws:
-        _drawn.add(place)
+        _drawn.add(absolute_dir)
     summary = [*map(dict, outcome.summary)]
     return _register_result(Result(run_dir, tables, outcome.verdicts, summary, outcome.notes))
 
 
 def _register_result(result: Result) -> Result:
-    """Registers and returns the result of a save. If the judging of a later save is deferred, using
-    this result triggers it."""
+    """Registers and returns the result of a save. If a later save is deferred, using this result
+    completes that save."""
     _results.setdefault(result.run_dir.absolute(), WeakValueDictionary())[id(result)] = result
     return result
 
 
-def _defer_judging(run_dir: Path, tables: RunTables, *, draws: bool) -> Result:
+def _defer_evaluation(run_dir: Path, tables: RunTables, *, draws: bool) -> Result:
     """Returns a result for the `tables` in `run_dir` that is evaluated at its first use, or when
     the program ends."""
-    result, place = _register_result(Result(run_dir, tables, (), [])), run_dir.absolute()
-    vars(result).update(_is_unjudged=True, _draws=draws)
-    for each in _results[place].values():
-        object.__getattribute__(each, "__dict__")["_place"] = place
+    result, absolute_dir = _register_result(Result(run_dir, tables, (), [])), run_dir.absolute()
+    vars(result).update(_is_unevaluated=True, _draws=draws)
+    for each in _results[absolute_dir].values():
+        object.__getattribute__(each, "__dict__")["_absolute_dir"] = absolute_dir
         object.__setattr__(each, "__class__", _PendingResult)
-    _deferred[place] = result
-    atexit.register(_complete_at_exit, place)
+    _deferred[absolute_dir] = result
+    atexit.register(_complete_at_exit, absolute_dir)
     return result
 
 
-def _complete_last_save(place: Path) -> None:
-    if place in _deferred:
-        _ = _deferred[place].verdicts
+def _complete_last_save(absolute_dir: Path) -> None:
+    if absolute_dir in _deferred:
+        _ = _deferred[absolute_dir].verdicts
 
 
-def _complete_at_exit(place: Path) -> None:
+def _complete_at_exit(absolute_dir: Path) -> None:
     """Completes a run directory when the program ends. Ctrl-C cancels this for all of them."""
     try:
-        _complete_last_save(place)
+        _complete_last_save(absolute_dir)
     except KeyboardInterrupt:
-        unfinished = dict.fromkeys([place, *_deferred])
+        unfinished = dict.fromkeys([absolute_dir, *_deferred])
         _deferred.clear()
         # Python ignores the exceptions of exit functions, and `os._exit` would lose what the script
         # has written to open files. The C library sends the signal after Python has shut down.
@@ -146,6 +149,6 @@ def _complete_directory(outcome: Outcome, tables: RunTables, *, draws: bool) -> 
             analysis_cache.save_cache(run_dir, tables)
     except (TestbedError, OSError) as error:
         message = f"{error}; {_format_hint(run_dir)}"
-        if isinstance(error, atomic_files.ResultsError):  # another folder would not help
+        if isinstance(error, atomic_files.ResultsError):  # replace its advice to use another folder
             message = str(error.keeping(_format_hint(run_dir)))
         warnings.warn(message, Notice, stacklevel=1)

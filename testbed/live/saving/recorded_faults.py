@@ -1,7 +1,7 @@
 """Turns the changes before and during a live run into the faults of an experiment.
 
-A fault names only the round in which it happened, so that the repeats of a script share a cell. The
-timeline has the exact times.
+A fault names only the round in which it happened, so that repeated runs of a script have equal
+settings and share a row of the results. The timeline has the exact times.
 """
 
 import math
@@ -20,15 +20,15 @@ class RecordedFaults(NamedTuple):
     faults: tuple[Fault, ...]
     timeline: Timeline
     state: State
-    """At the end of the run."""
+    """The hosts and links that are down at the end of the run."""
     undescribed: list[str]
-    """The changes that no fault stands for."""
+    """The descriptions of the changes that no fault can represent."""
 
 
 def convert_to_faults(
     changes: Sequence[Change], graph: Graph, start_ns: int, stop_ns: int, round_s: float
 ) -> RecordedFaults:
-    """Returns the faults and the timeline that stand for the changes before and during a run.
+    """Returns the faults and the timeline that represent the changes before and during a run.
     `graph` has the impairments at the run's start."""
     before = select_in_force([each for each in changes if each.time_ns <= start_ns])
     during = [each for each in changes if start_ns < each.time_ns <= stop_ns]
@@ -41,13 +41,13 @@ def convert_to_faults(
         elif ports := _map_impairments_to_ports(change, graph):
             impairments.append((at_s, ports))
         else:
-            undescribed.append(change.words)
+            undescribed.append(change.description)
     if impairments:
         faults.append(
             _make_loss_fault(impairments, graph) or _make_weather_fault(impairments, graph)
         )
-    at_any_host = [replace(fault, source="any") for fault in faults]
-    timeline = FaultSampler(at_any_host, graph, round_s, math.inf).draw(0)
+    for_any_source = [replace(fault, source="any") for fault in faults]
+    timeline = FaultSampler(for_any_source, graph, round_s, math.inf).draw(0)
     state = State(graph.nodes, timeline)
     for step in timeline.steps:
         state.apply(step)
@@ -80,10 +80,10 @@ def select_in_force(changes: Sequence[Change]) -> list[Change]:
 
 def _convert_to_fault(change: Change, graph: Graph) -> Fault | None:
     if change.kind in ("kill", "restart", "partition", "heal"):
-        # With a subnet's name, a fault is the same at all sizes.
+        # Name a whole subnet instead of its nodes, so that the fault is equal at all network sizes.
         names = {tuple(graph.span(subnet.name)): subnet.name for subnet in graph.subnets}
-        hit, *sides = (names.get(each, each) for each in (change.nodes, *change.sides))
-        return Fault(change.kind, nodes=hit or None, sets=tuple(sides) or None)
+        affected, *sides = (names.get(each, each) for each in (change.nodes, *change.sides))
+        return Fault(change.kind, nodes=affected or None, sets=tuple(sides) or None)
     if nodes := tuple(host.node for host in graph.hosts if host.name in change.link):
         return Fault(change.kind, nodes=nodes)
     links = (link for link in graph.links if {link.upper, link.lower} == {*change.link})
@@ -105,8 +105,8 @@ def _map_impairments_to_ports(change: Change, graph: Graph) -> dict[str, Impairm
 def _make_loss_fault(
     changes: Sequence[tuple[float, dict[str, Impairment]]], graph: Graph
 ) -> Fault | None:
-    """Returns a fault `loss` if lossless links into hosts all got the same loss, perhaps only for a
-    while; otherwise None."""
+    """Returns a fault `loss` if lossless links into hosts all got the same loss, permanently or
+    until a single change restored them; otherwise None."""
     (at_s, ports), *later = changes
     hosts = [host for host in graph.hosts if host.name in ports and not host.receive.loss_ratio]
     ratio = max(each.loss_ratio for each in ports.values())
@@ -122,22 +122,24 @@ def _make_loss_fault(
 def _make_weather_fault(
     changes: Sequence[tuple[float, dict[str, Impairment]]], graph: Graph
 ) -> Fault:
-    first_s, now = changes[0][0], weather.map_port_impairments(graph)
+    """Returns a fault `weather`, which is a schedule of arbitrary changes of impairments."""
+    first_s, current = changes[0][0], weather.map_port_impairments(graph)
 
     def generate_rows() -> Iterator[weather.Row]:
         for at_s, ports in changes:
             for name, impairment in ports.items():
-                fields = asdict(impairment).items() - asdict(now[name]).items()
+                fields = asdict(impairment).items() - asdict(current[name]).items()
                 yield weather.Row(round(at_s - first_s, 3), name, tuple(sorted(fields)))
-            now.update(ports)
+            current.update(ports)
 
     return Fault("weather", at_s=first_s, profile=tuple(generate_rows()))
 
 
 def _convert_to_rounds(fault: Fault, round_s: float) -> Fault:
+    """Returns the fault with its start as a range of one round, and its duration in rounds."""
     if not fault.at_s:
         return replace(fault, at_s=None, at_round=0.0)
-    begun = fault.at_s // round_s
+    start_round = fault.at_s // round_s
     for_rounds = fault.for_s and float(f"{fault.for_s / round_s:.2g}")
-    between = begun, begun + 1
+    between = start_round, start_round + 1
     return replace(fault, at_s=None, for_s=None, between_rounds=between, for_rounds=for_rounds)

@@ -1,7 +1,8 @@
-"""The cells of a script's runs. A script has no grid, so its axes are found in its networks.
+"""Groups a script's runs into cells, which are the combinations of settings in a result.
 
+A script has no grid of settings, so this module derives the settings from the script's networks.
 Tables, plots and claims tell cells apart by their settings. If a script varies something that has
-no setting, such as the loss of a link in its `Topo`, that becomes a parameter of the topology.
+no setting, such as the loss of a link in its `Topo`, that becomes a topology parameter.
 """
 
 import json
@@ -31,38 +32,45 @@ from topologies.graph import PERFECT, GraphError
 from topologies.links import impairment_effects
 from topologies.model.core_setting import split_core
 
-_FIELDS = tuple(name for name, declared in impairment_effects.FIELDS.items() if declared.effects)
-_OF_RUNS = ("round_s", "payload_bytes")
+_IMPAIRMENT_FIELDS = tuple(
+    name for name, declared in impairment_effects.FIELDS.items() if declared.effects
+)
+_RUN_SETTINGS = ("round_s", "payload_bytes")
 _WIRING = "wiring"
 """The parameter for a difference between networks that has no other name."""
 UNLABELLED = "unlabelled"
-_LONGEST_LABEL = 40
+_MAX_LABEL_LENGTH = 40
 """Tables and plots shorten a longer value of a setting."""
 
-_text = lru_cache(maxsize=8)(manifest_json.to_text)
+_serialize_graph = lru_cache(maxsize=8)(manifest_json.to_text)
 
 
 def make_measured_cell(measured: Measurement) -> Cell:
-    played = tuple(replace(fault, source=fault.policy) for fault in measured.faults.faults)
+    """Returns the cell of a measured run, including its faults and its label."""
+    cell_faults = tuple(replace(fault, source=fault.policy) for fault in measured.faults.faults)
     cell = make_cell(measured.order, measured.network, measured.settings)
-    return replace(cell, faults=played, label=measured.label)
+    return replace(cell, faults=cell_faults, label=measured.label)
 
 
 def check_label(label: Any) -> str | float | None:
-    """Returns the `label` of a save as a text, a plain number or None. Raises `UsageError`."""
+    """Returns the `label` of a save as a string, a plain number or None. Raises `UsageError`."""
     if isinstance(label, Real) and not isinstance(label, bool) and math.isfinite(label):
         return int(number) if (number := float(label)).is_integer() else number
     if label is None:
         return None
-    if isinstance(label, str) and label.isprintable() and 0 < len(label.strip()) <= _LONGEST_LABEL:
+    if (
+        isinstance(label, str)
+        and label.isprintable()
+        and 0 < len(label.strip()) <= _MAX_LABEL_LENGTH
+    ):
         return label.strip()
-    remedy = f"give a number, or one line of 1 to {_LONGEST_LABEL} characters"
+    remedy = f"give a number, or one line of 1 to {_MAX_LABEL_LENGTH} characters"
     raise UsageError(f"label={label!r}: not usable as a row label; {remedy}")
 
 
 def complete_labels(cells: Sequence[Cell]) -> list[Cell]:
     """Returns the cells with "unlabelled" for a missing label, if any cell has one. Otherwise a
-    cell without a label would agree with every label."""
+    cell without a label would match every label."""
     if all(cell.label is None for cell in cells):
         return [*cells]
     return [replace(cell, label=UNLABELLED) if cell.label is None else cell for cell in cells]
@@ -70,7 +78,7 @@ def complete_labels(cells: Sequence[Cell]) -> list[Cell]:
 
 def make_cell(order: Order, network: Description, settings: RunSettings) -> Cell:
     """Returns the cell for live runs with this order, network and settings. It stores the network
-    as text, unless a shipped topology gives that network."""
+    as text, unless a built-in topology reproduces that network."""
     cell = Cell(
         index=0,
         protocol=programs.load(order.protocol).name,
@@ -87,13 +95,15 @@ def make_cell(order: Order, network: Description, settings: RunSettings) -> Cell
     )
     if network.topology in catalog.names():
         with suppress(GraphError):
-            if _text(cell.graph()) == _text(network.graph):
+            if _serialize_graph(cell.graph()) == _serialize_graph(network.graph):
                 return cell
-    return replace(cell, network=_text(network.graph), assumptions=network.graph.assumptions)
+    return replace(
+        cell, network=_serialize_graph(network.graph), assumptions=network.graph.assumptions
+    )
 
 
 def _to_json_value(value: Any) -> Any:
-    """Converts NumPy's values to Python's, and other objects to texts."""
+    """Converts NumPy's values to Python's, and other objects to strings."""
     return value.tolist() if hasattr(value, "tolist") else str(value)
 
 
@@ -102,8 +112,8 @@ def _convert_lists_to_tuples(parameters: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def read_stored_cell(stored: Mapping[str, Any], derived: Sequence[str]) -> Cell:
-    """Returns a cell from its entry in a manifest, without the parameters that `distinguish_cells`
-    has `derived`."""
+    """Returns a cell from its entry in a manifest, without the parameters named in `derived`,
+    which `distinguish_cells` has added."""
     parameters = _convert_lists_to_tuples(
         {k: v for k, v in stored["parameters"].items() if k not in derived}
     )
@@ -122,20 +132,22 @@ def read_stored_cell(stored: Mapping[str, Any], derived: Sequence[str]) -> Cell:
 def make_identity_key(cell: Cell) -> str:
     """Returns a key that is equal for the cells of runs that are repeats of one another."""
     run = replace(cell.run, repeats=1, rounds=1)
-    network, parameters = cell.network or _text(cell.graph()), _without_core_names(cell)
-    same = replace(cell, index=0, run=run, network=network, parameters=parameters)
-    same = replace(same, timers=(), early_loads=())
+    network, parameters = cell.network or _serialize_graph(cell.graph()), _without_core_names(cell)
+    normalized = replace(cell, index=0, run=run, network=network, parameters=parameters)
+    normalized = replace(normalized, timers=(), early_loads=())
     label = UNLABELLED if cell.label is None else cell.label
-    return json.dumps(asdict(same) | {"label": label}, sort_keys=True, default=str)
+    return json.dumps(asdict(normalized) | {"label": label}, sort_keys=True, default=str)
 
 
 def distinguish_cells(cells: Sequence[Cell]) -> tuple[list[Cell], list[str]]:
     """Returns the cells with further parameters for the differences between their networks, and the
-    names of these parameters. If the core differs, the parameter `core` names its routers; it may
-    have impairments too, so it is not among the names."""
+    names of these parameters. If the core differs, the parameter `core` names its routers. That
+    parameter is not among the returned names, because it may also hold the user's impairments."""
     features, graphs = [*map(_extract_features, cells)], [cell.graph() for cell in cells]
 
     def varies(name: str, values: Iterable[Any], *, over_sizes: bool = False) -> bool:
+        """Returns whether the values differ between cells that have the same settings and, unless
+        `over_sizes` is set, the same size."""
         seen = defaultdict(set)
         for cell, value in zip(cells, values, strict=True):
             seen[_make_series_key(cell, name), over_sizes or cell.nodes].add(value)
@@ -144,41 +156,40 @@ def distinguish_cells(cells: Sequence[Cell]) -> tuple[list[Cell], list[str]]:
     def make_group_keys(*more: Iterable[Any]) -> list[Hashable]:
         """Returns a key for each cell, equal for cells that nothing tells apart so far."""
         settings = [(_make_series_key(cell, _WIRING), cell.nodes) for cell in cells]
-        return [*zip(settings, *found.values(), *more, strict=True)]
+        return [*zip(settings, *derived.values(), *more, strict=True)]
 
-    found: dict[str, list[Any]] = {}
+    derived: dict[str, list[Any]] = {}
     for name in features[0]:
-        values = [own[name] for own in features]
+        values = [cell_features[name] for cell_features in features]
         if varies(name, values, over_sizes=name.endswith("loss_ratio")):
-            found[name] = values
+            derived[name] = values
     taken = {name for cell in cells for name in (*cell.parameters, *cell.options)}
-    found |= name_differences(graphs, make_group_keys(), taken)
+    derived |= name_differences(graphs, make_group_keys(), taken)
     cores = [graph.cores for graph in graphs]
     if len({*make_group_keys(cores)}) < len({*make_group_keys(graphs)}):
-        found[_WIRING] = [make_digest(_text(graph)) for graph in graphs]
-    if not (found or any(cell.network for cell in cells)):
+        derived[_WIRING] = [make_digest(_serialize_graph(graph)) for graph in graphs]
+    if not (derived or any(cell.network for cell in cells)):
         return [*cells], []
-    has_cores = varies("core", cores)
-    return [
-        replace(
-            cell,
-            parameters=_with_core_names(cell, always=has_cores) | {n: found[n][at] for n in found},
-            network=cell.network or _text(cell.graph()),
-        )
-        for at, cell in enumerate(cells)
-    ], [*found]
+    core_varies = varies("core", cores)
+    distinguished = []
+    for index, cell in enumerate(cells):
+        parameters = _with_core_names(cell, always=core_varies)
+        parameters |= {name: derived[name][index] for name in derived}
+        network = cell.network or _serialize_graph(cell.graph())
+        distinguished.append(replace(cell, parameters=parameters, network=network))
+    return distinguished, [*derived]
 
 
 def number_variants(cells: Sequence[Cell], derived: Sequence[str]) -> list[int]:
-    """Returns for each cell the number of its network, from 1, among the networks that neither a
-    setting nor the largest impairment of a link tells apart. Empty if all numbers are 1. `derived`
+    """Numbers the different networks, from 1, that have equal settings and equal maximum link
+    impairments. Returns the number for each cell, or an empty list if all numbers are 1. `derived`
     are the names from `distinguish_cells`."""
     networks: defaultdict[Hashable, dict[Hashable, int]] = defaultdict(dict)
     numbers = []
     for cell in cells:
         features = (value for name, value in _extract_features(cell).items() if name in derived)
-        alike = networks[_make_series_key(cell, _WIRING), cell.nodes, *features]
-        numbers.append(alike.setdefault(cell.graph(), len(alike) + 1))
+        numbered = networks[_make_series_key(cell, _WIRING), cell.nodes, *features]
+        numbers.append(numbered.setdefault(cell.graph(), len(numbered) + 1))
     return numbers if max(numbers, default=1) > 1 else []
 
 
@@ -201,25 +212,27 @@ def _without_core_names(cell: Cell) -> dict[str, Any]:
 def describe_unequal_conditions(cells: Sequence[Cell]) -> list[str]:
     """Returns a warning if two protocols ran at one size and loss, but never under the same
     conditions. Tables and plots name only the differences between cells of one protocol."""
-    met: defaultdict[Hashable, dict[str, set[Hashable]]] = defaultdict(dict)
+    groups: defaultdict[Hashable, dict[str, set[Hashable]]] = defaultdict(dict)
     for cell in cells:
-        own = met[cell.nodes, cell.loss_ratio, cell.run.kind].setdefault(cell.protocol, set())
+        by_protocol = groups[cell.nodes, cell.loss_ratio, cell.run.kind]
         faults_text = json.dumps([*map(asdict, cell.faults)], default=str)
-        own.add((cell.graph(), faults_text, cell.run.payload_bytes))
-    return [
-        f"{one} and {other} ran with different faults, links or payloads, so their results are "
-        "not comparable; use the same conditions for both, and repeat kills and partitions for "
-        "each gossip"
-        for protocols in met.values()
-        for one, other in combinations(protocols, 2)
-        if protocols[one].isdisjoint(protocols[other])
-    ][:1]
+        conditions = cell.graph(), faults_text, cell.run.payload_bytes
+        by_protocol.setdefault(cell.protocol, set()).add(conditions)
+    for by_protocol in groups.values():
+        for one, other in combinations(by_protocol, 2):
+            if by_protocol[one].isdisjoint(by_protocol[other]):
+                return [
+                    f"{one} and {other} ran with different faults, links or payloads, so their "
+                    "results are not comparable; use the same conditions for both, and repeat "
+                    "kills and partitions for each gossip"
+                ]
+    return []
 
 
 def _make_series_key(cell: Cell, feature: str) -> Hashable:
     """Returns a key that is equal for cells whose settings do not explain a difference in this
-    feature. A link that a script changes along with a setting must be named, or that setting would
-    get the credit."""
+    feature. If a script changes a link together with a setting, the link must appear as a
+    parameter. Otherwise, its effect would be attributed to that setting."""
     parameters = json.dumps(_without_core_names(cell), sort_keys=True, default=str)
     follows_loss = cell.parameters.get("loss") == "per_link" or cell.loss_ratio == 1
     if feature in ("round_s", _WIRING) or (follows_loss and feature.endswith("loss_ratio")):
@@ -228,18 +241,22 @@ def _make_series_key(cell: Cell, feature: str) -> Hashable:
 
 
 def _extract_features(cell: Cell) -> dict[str, float]:
-    """Returns the largest impairments of links, without the cell's `loss_ratio`, and settings of
-    the run that have one value in an experiment."""
-    graph, passing = cell.graph(), 1 - cell.loss_ratio
-    of_hosts = {host.send for host in graph.hosts}
-    for way in {host.receive for host in graph.hosts}:
-        own_loss = max(0.0, 1 - (1 - way.loss_ratio) / passing) if passing else 0.0
-        of_hosts.add(
-            replace(way, loss_ratio=round(own_loss, 9), burst_packets=PERFECT.burst_packets)
+    """Returns the values that may distinguish a cell from others: the largest impairments of its
+    links, excluding the cell's `loss_ratio`, and the run settings in `_RUN_SETTINGS`."""
+    graph, delivery_ratio = cell.graph(), 1 - cell.loss_ratio
+    host_links = {host.send for host in graph.hosts}
+    for impairment in {host.receive for host in graph.hosts}:
+        link_loss = (
+            max(0.0, 1 - (1 - impairment.loss_ratio) / delivery_ratio) if delivery_ratio else 0.0
         )
-    of_routers = {way for link in graph.links for way in (link.up, link.down)}
+        host_links.add(
+            replace(impairment, loss_ratio=round(link_loss, 9), burst_packets=PERFECT.burst_packets)
+        )
+    router_links = {impairment for link in graph.links for impairment in (link.up, link.down)}
     return {
-        f"{place}_link_{name}": max((getattr(way, name) or 0.0 for way in ways), default=0.0)
-        for place, ways in (("router", of_routers), ("host", of_hosts))
-        for name in _FIELDS
-    } | {name: getattr(cell.run, name) for name in _OF_RUNS}
+        f"{kind}_link_{name}": max(
+            (getattr(impairment, name) or 0.0 for impairment in impairments), default=0.0
+        )
+        for kind, impairments in (("router", router_links), ("host", host_links))
+        for name in _IMPAIRMENT_FIELDS
+    } | {name: getattr(cell.run, name) for name in _RUN_SETTINGS}

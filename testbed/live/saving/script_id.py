@@ -1,6 +1,7 @@
-"""Tells this program's saves from those of other programs.
+"""A random ID that distinguishes this script's saves from those of other scripts.
 
-`testbed` imports this module at once, so the program's labs, which are forks, share its value.
+The package `testbed` imports this module eagerly, so that forked processes, such as those of
+`testbed.in_lab`, inherit the same ID.
 """
 
 import os

@@ -1,7 +1,8 @@
-"""Writes the runs of live gossip as an ordinary run directory, and joins further saves to it.
+"""Writes the runs of live gossip as an ordinary run directory, and merges later saves into it.
 
-The directory itself is the only state, so the saves may come from several labs. A run is known by
-its seed and its start. If it has gone on since it was saved, its rows are replaced.
+The directory itself is the only state, so the saves may come from several processes. A run is
+identified by its seed and its start time. If it has continued since it was saved, its rows are
+replaced.
 """
 
 import os
@@ -62,10 +63,10 @@ from testbed.runner.stored.repetition import write_copies
 from testbed.verdicts.selection import LEAST_RUNS
 from topologies.graph import Graph
 
-_DERIVED = ("plots", "report.html", "verdicts.json", table_csv.FILE, run_directory.HEADLINE)
-"""The files of a run directory that further runs make wrong."""
+_DERIVED_FILES = ("plots", "report.html", "verdicts.json", table_csv.FILE, run_directory.HEADLINE)
+"""The files of a run directory that become outdated when runs are added."""
 
-_RESERVED = (run_directory.LATEST, "validation", "sweeps", "logs", class_source.FOLDER)
+_RESERVED_NAMES = (run_directory.LATEST, "validation", "sweeps", "logs", class_source.FOLDER)
 
 
 def save(
@@ -87,7 +88,7 @@ def save(
         if not isinstance(name, str) or not re.fullmatch(r"\w[\w .,=+-]{0,59}", name):
             remedy = "the name is used for a results folder; use up to 60 letters, digits, _ and -"
             raise call_arguments.make_argument_error("name", name, remedy)
-        if name in _RESERVED:
+        if name in _RESERVED_NAMES:
             raise call_arguments.make_argument_error(
                 "name", name, "this name is reserved; choose another"
             )
@@ -99,8 +100,8 @@ def save(
 
         @cache
         def store_protocol(source: str, code: bytes, modules_hash: str) -> str:
-            """Copies a user's protocol into the results, and returns its path or shipped name. The
-            user's file may change, and the file of a class ends with its gossip."""
+            """Copies a user's protocol into the results, and returns its path or built-in name. The
+            user's file may change, and the file of a class is deleted when its gossip stops."""
             if modules_hash:
                 return class_source.link_file(Path(source), modules_hash, folder)
             return class_source.store_file(Path(source).name, code, folder) if code else source
@@ -134,20 +135,20 @@ def _save_runs(
     *,
     draws: bool,
 ) -> Result:
-    """Joins the measurements to this script's run directory, and judges `claims`: by default the
-    claims of the last save, or else the default claims. In a loop, this may happen later, see
-    `pending_result`."""
+    """Adds the measurements to this script's run directory, and evaluates `claims`. If that is
+    None, it evaluates the claims of the last save, or else the default claims. In a loop of saves,
+    `pending_result` may defer the evaluation."""
     with ExitStack() as stack:
         with atomic_files.catch_write_errors(folder / name):
             stack.callback(os.close, atomic_files.make_locked_folder(folder / name))
         earlier = _find_earlier_save(folder / name)
         sources = _collect_sources(measurements)
-        joined = _Joined(run_directory.load(earlier) if earlier else None, measurements)
-        with closing(joined.make_checkpoints(name, claims, expect)) as parts:
-            same_seeds = _describe_repeated_seeds(parts.table("runs"))
-            final, tables = _write_run_directory(parts, folder, earlier, sources)
+        merged = _MergedRuns(run_directory.load(earlier) if earlier else None, measurements)
+        with closing(merged.make_checkpoints(name, claims, expect)) as checkpoints:
+            same_seeds = _describe_repeated_seeds(checkpoints.table("runs"))
+            final, tables = _write_run_directory(checkpoints, folder, earlier, sources)
         result = pending_result.conclude_save(final, tables, draws=draws)
-    for line in (*joined.void, *joined.unequal, *same_seeds):
+    for line in (*merged.void_warnings, *merged.comparison_warnings, *same_seeds):
         warnings.warn(line, Notice, stacklevel=1)
     return result
 
@@ -164,17 +165,17 @@ def _collect_sources(measurements: Sequence[Measurement]) -> Sources:
     return sources
 
 
-def _find_earlier_save(place: Path) -> Path | None:
+def _find_earlier_save(folder: Path) -> Path | None:
     """Returns the run directory that this script has saved in a folder, or None."""
-    for manifest in sorted(place.glob(f"[0-9]*/{MANIFEST}"), reverse=True):
+    for manifest in sorted(folder.glob(f"[0-9]*/{MANIFEST}"), reverse=True):
         with suppress(schema_checks.RunError):
             if schema_checks.read_document(manifest).get("script", {}).get("id") == SCRIPT_ID:
                 return manifest.parent
     return None
 
 
-class _Joined:
-    """The stored runs and the new ones, with one numbering of their cells."""
+class _MergedRuns:
+    """The stored runs and the new ones, with a common numbering of their cells."""
 
     def __init__(self, stored: RunTables | None, measurements: Sequence[Measurement]) -> None:
         self._stored = stored
@@ -200,24 +201,26 @@ class _Joined:
         self._kept_runs = {row["run"] for row in kept.values()}
         self._cells: dict[str, Cell] = {}
         used = {row["cell"] for row in kept.values()}
-        self._moved = {
+        self._new_cell_indices = {
             cell["index"]: self._register_cell(
                 saved_cells.read_stored_cell(cell, self._script["parameters"])
             )
             for cell in stored_cells
             if cell["index"] in used
         }
-        """The new index of each stored cell."""
+        """The new index of each stored cell, by its old index."""
         kept_cells = len(self._cells)
-        self._indices = [
+        self._cells_of_new_runs = [
             self._register_cell(saved_cells.make_measured_cell(each)) for each in self._new
         ]
         for identity, cell in [*self._cells.items()][kept_cells:]:
             self._cells[identity] = protocol_traits.attach_timers(cell)
-        self._repeats = Counter([*(self._moved[r["cell"]] for r in kept.values()), *self._indices])
-        self.void: list[str] = []
-        """Lines on the new runs that are void."""
-        self.unequal = saved_cells.describe_unequal_conditions([*self._cells.values()])
+        self._repeats = Counter(
+            [*(self._new_cell_indices[r["cell"]] for r in kept.values()), *self._cells_of_new_runs]
+        )
+        self.void_warnings: list[str] = []
+        """Warnings about the new runs that are void (invalid). `make_checkpoints` sets them."""
+        self.comparison_warnings = saved_cells.describe_unequal_conditions([*self._cells.values()])
 
     def _register_cell(self, cell: Cell) -> int:
         """Adds a cell unless an identical one is known, and returns its index."""
@@ -231,15 +234,19 @@ class _Joined:
     def make_checkpoints(
         self, name: str, claims: tuple[str, ...] | None, expect: Sequence[str]
     ) -> Checkpoints:
+        """Returns the manifest and tables of all runs, in the form in which the runner holds an
+        experiment's results before it writes them."""
         cells, derived = saved_cells.distinguish_cells([*self._cells.values()])
         cells = saved_cells.complete_labels(cells)
         cells = [replace(c, run=replace(c.run, repeats=self._repeats[c.index])) for c in cells]
-        asked = self._script.get("claims") if claims is None else claims
-        judged = _choose_default_claims(cells) if asked is None else tuple(asked)
+        named_claims = self._script.get("claims") if claims is None else claims
+        evaluated_claims = (
+            _choose_default_claims(cells) if named_claims is None else tuple(named_claims)
+        )
         about = "Runs of live gossip, from a script or the prompt"
         earlier = read_bounds(self._stored.manifest) if self._stored else ()
         bounds = fit_metrics(claim_parser.add_typed_bounds(earlier, expect), cells)
-        experiment = Experiment(name, about, judged, (), "default", tuple(cells), bounds)
+        experiment = Experiment(name, about, evaluated_claims, (), "default", tuple(cells), bounds)
         seed = self._stored.manifest["seed"] if self._stored else self._new[0].gossip_seed
         last_run = max(self._kept_runs, default=0)  # new runs get the next numbers
         runs_before = [min(run, last_run) for run in self._script.get("runs_before", ())]
@@ -251,47 +258,52 @@ class _Joined:
                 "runs_before": [*runs_before, last_run],
                 "parameters": derived,
                 "variants": saved_cells.number_variants([*self._cells.values()], derived),
-                "claims": asked,
-                "shows_open": bool(asked) or _is_a_series(cells),
+                "claims": named_claims,
+                "shows_open": bool(named_claims) or _varies_conditions(cells),
                 "only_loads": _has_only_loads(cells),
             },
         }
-        parts = Checkpoints(None, plan)
+        checkpoints = Checkpoints(None, plan)
         if self._stored and self._kept_runs:
-            self._copy_stored_runs(self._stored, experiment, parts)
-        state = self._stored.health if self._stored else {}
-        if repeated := state.get("repeated_runs", 0) + sum(each.discarded for each in self._new):
-            parts.add({}, notes=[{"repeated_runs": repeated}])
-        lines = (line for each in self._new for line in each.program_warnings)
-        if warned := [*dict.fromkeys([*state.get("program_warnings", ()), *lines])]:
-            parts.add({}, notes=[{"program_warnings": warned}])
-        self._add_balance(state.get("unexplained", ()), parts)
+            self._copy_stored_runs(self._stored, experiment, checkpoints)
+        stored_health = self._stored.health if self._stored else {}
+        repeated = stored_health.get("repeated_runs", 0) + sum(each.discarded for each in self._new)
+        if repeated:
+            checkpoints.add({}, notes=[{"repeated_runs": repeated}])
+        program_warnings = [*stored_health.get("program_warnings", ())]
+        for each in self._new:
+            program_warnings += each.program_warnings
+        if program_warnings:
+            checkpoints.add({}, notes=[{"program_warnings": [*dict.fromkeys(program_warnings)]}])
+        self._add_balance(stored_health.get("unexplained", ()), checkpoints)
         if self._new:
-            tables = _NewRuns(parts)
-            for each, index in zip(self._new, self._indices, strict=True):
+            tables = _NewRuns(checkpoints)
+            for each, index in zip(self._new, self._cells_of_new_runs, strict=True):
                 tables.add(each, cells[index])
-            self.void = _describe_void_runs(self._new, tables.write(experiment))
-        return parts
+            self.void_warnings = _describe_void_runs(self._new, tables.write(experiment))
+        return checkpoints
 
-    def _add_balance(self, stored: Sequence[str], parts: Checkpoints) -> None:
+    def _add_balance(self, stored: Sequence[str], checkpoints: Checkpoints) -> None:
         """Adds the first unexplained loss of each cell, and what was not checked, to the health
         report."""
         first: dict[int, str] = {}
-        for each, index in zip(self._new, self._indices, strict=True):
+        for each, index in zip(self._new, self._cells_of_new_runs, strict=True):
             name = f"{each.network.topology} of {each.network.graph.nodes}"
             if each.unexplained:
                 first.setdefault(index, f"{name}: {each.unexplained}")
-        parts.add({}, complaints=[*dict.fromkeys([*stored, *first.values(), *self._not_checked])])
+        checkpoints.add(
+            {}, complaints=[*dict.fromkeys([*stored, *first.values(), *self._not_checked])]
+        )
 
     def _copy_stored_runs(
-        self, stored: RunTables, experiment: Experiment, parts: Checkpoints
+        self, stored: RunTables, experiment: Experiment, checkpoints: Checkpoints
     ) -> None:
         stored, tables = select_runs(stored, self._kept_runs), {}
-        batches, boots = stored.batches["batch"], {*stored.runs["boot"]}
+        batches, networks = stored.batches["batch"], {*stored.runs["boot"]}
         for name in COLUMNS:
             table: pd.DataFrame = getattr(stored, name)
             if "cell" in table:
-                table = table.assign(cell=table["cell"].map(self._moved))
+                table = table.assign(cell=table["cell"].map(self._new_cell_indices))
             if "type" in table and len(table) and table["type"].max() >= message_types.NEXT:
                 table = table.assign(type=np.fmod(table["type"], message_types.NEXT))
             tables[name] = table
@@ -299,13 +311,13 @@ class _Joined:
             cell.index: make_cell_columns(cell)["parameters"] for cell in experiment.cells
         }
         tables["runs"] = tables["runs"].assign(parameters=tables["runs"]["cell"].map(parameters))
-        parts.add(
+        checkpoints.add(
             message_types.renumber_types(experiment, tables),
             run=max(self._kept_runs),
             batch=int(max(batches, default=-1)),
-            boots=[each for each in stored.manifest["boots"] if each["boot"] in boots],
+            boots=[each for each in stored.manifest["boots"] if each["boot"] in networks],
             timelines=[
-                {**each, "cell": self._moved[each["cell"]]}
+                {**each, "cell": self._new_cell_indices[each["cell"]]}
                 for each in stored.manifest["timelines"]
                 if self._kept_runs.issuperset(each["runs"])
             ],
@@ -313,28 +325,34 @@ class _Joined:
 
 
 class _NewRuns(RunTableBuffer):
-    def __init__(self, parts: Checkpoints) -> None:
-        super().__init__(parts)
-        self._run = parts.last("run", 0)
-        self._boots: dict[Graph, int] = {}
+    """Converts new measurements into table rows. Each distinct network gets a number, which the
+    tables store under the key `boot`."""
+
+    def __init__(self, checkpoints: Checkpoints) -> None:
+        super().__init__(checkpoints)
+        self._run = checkpoints.last("run", 0)
+        self._network_numbers: dict[Graph, int] = {}
         self._loss_periods: dict[int, list[LossPeriod]] = {}
-        """By network, those that no earlier run has."""
-        stored = parts.joined("boots")
+        """The periods that no earlier run has included, by network number."""
+        stored = checkpoints.joined("boots")
         self._used_periods = {at_ns for boot in stored for at_ns in boot.get("loss_periods_ns", ())}
         self._events = [collector.make_empty_events()]
         self._restarts: dict[int, Sequence[Window]] = {}
-        self._unplugged: dict[int, frozenset[int]] = {}
+        self._disconnected: dict[int, frozenset[int]] = {}
+        """The hosts whose link went down, by run number."""
 
     def add(self, measured: Measurement, cell: Cell) -> None:
         self._run = run = self._run + 1
-        if (graph := cell.graph()) not in self._boots:
-            self._boots[graph] = max(self._checkpointed_boots, default=-1) + 1 + len(self._boots)
-            self.add_network(self._boots[graph], graph)
+        if (graph := cell.graph()) not in self._network_numbers:
+            self._network_numbers[graph] = (
+                max(self._checkpointed_boots, default=-1) + 1 + len(self._network_numbers)
+            )
+            self.add_network(self._network_numbers[graph], graph)
         for period in measured.loss_periods:
-            own = self._loss_periods.setdefault(self._boots[graph], [])
+            periods = self._loss_periods.setdefault(self._network_numbers[graph], [])
             if period.since_ns not in self._used_periods:
                 self._used_periods.add(period.since_ns)
-                own.append(period)
+                periods.append(period)
         _, timeline, state, _ = measured.faults
         faulty = state.failed
         if cell.run.kind == "dissemination":
@@ -342,7 +360,7 @@ class _NewRuns(RunTableBuffer):
         replicate = Replicate(
             replace(measured.order, run=run),
             cell,
-            self._boots[graph],
+            self._network_numbers[graph],
             measured.start_ns,
             measured.stop_ns,
             faulty=frozenset(faulty),
@@ -351,8 +369,8 @@ class _NewRuns(RunTableBuffer):
         self.replicates.append(replicate)
         if cell.faults:
             self.timelines.append(Batch(timeline, [replicate]).facts())
-        downs = (step for step in timeline.steps if step.do == "down")
-        self._unplugged[run] = frozenset(node for step in downs for node in step.nodes)
+        link_failures = (step for step in timeline.steps if step.do == "down")
+        self._disconnected[run] = frozenset(node for step in link_failures for node in step.nodes)
         self._restarts[run] = measured.restarts
         records, hosts, _ = collector.join_pieces(measured.records)
         records["run"] = run
@@ -366,18 +384,21 @@ class _NewRuns(RunTableBuffer):
         readings = measured.loads
         self.add_batch([run], [(at_ns - run.start_ns, load.core) for at_ns, load in readings])
         self.add_series(run, measured.series)
-        places = {
-            ends: row for ends, row in measured.places.items() if ends[::-1] in measured.places
+        # A link is stored only if both of its directions have counters.
+        counter_rows = {
+            ends: row
+            for ends, row in measured.counter_rows.items()
+            if ends[::-1] in measured.counter_rows
         }
-        rows = np.array([places.get(place, -1) for place in run.cell.graph().places])
+        rows = np.array([counter_rows.get(ends, -1) for ends in run.cell.graph().places])
         bridges = [
             row for name, row in run.cell.graph().numbers.items() if name in measured.bridges
         ]
         for first, last in pairwise(loads.choose_reading_periods(len(readings) - 1)):
             (from_ns, before), (until_ns, after) = readings[first], readings[last]
-            # `write` leaves out the places without counters, which get -1 here.
+            # Routers and links without counters get -1, and `write` omits them.
             amounts = np.where(rows[:, None] < 0, -1, (after.amounts - before.amounts)[rows])
-            amounts[bridges, 4:] = -1
+            amounts[bridges, 4:] = -1  # these columns depend on where a packet came from
             self.add_load([run], amounts, until_ns - from_ns, last - 1)
 
     def write(self, experiment: Experiment) -> pd.DataFrame:
@@ -394,12 +415,12 @@ class _NewRuns(RunTableBuffer):
         self.void_unsent_deliveries(events)
         runs = pd.DataFrame([replicate.row() for replicate in self.replicates])
         runs = health.void_runs(
-            runs, without_expected_lateness(events, runs, self._restarts, self._unplugged)
+            runs, without_expected_lateness(events, runs, self._restarts, self._disconnected)
         )
         tables = self.shared_tables(runs)
         for name in tables.keys() & {"routers", "links"}:
             counted = tables[name][tables[name]["packets"] >= 0]
-            tables[name] = counted.sort_values("batch", kind="stable")  # cells take turns here
+            tables[name] = counted.sort_values("batch", kind="stable")  # restore time order
         tables |= {
             "runs": runs,
             "events": events,
@@ -413,7 +434,7 @@ def _is_stored(
     measured: Measurement, row: Mapping[Any, Any] | None, labels: Mapping[int, Any]
 ) -> bool:
     """Returns whether the stored row of a run is up to date. A later packet balance may have voided
-    the run, and a rejected save may have given it another label. `labels` are by cell."""
+    the run, and a rejected save may have given it another label. `labels` has each cell's label."""
     if row is None or row["stop_ns"] != measured.stop_ns:
         return False
     both = {labels[row["cell"]], measured.label}
@@ -421,19 +442,19 @@ def _is_stored(
     return has_same_label and measured.unexplained in row["reasons"]
 
 
-def _is_a_series(cells: Sequence[Cell]) -> bool:
-    """Returns whether the script varies so much that its user wants to know what would decide a
-    claim."""
-    loaded = {cell.graph() for cell in cells if cell.run.kind == "saturated"}
-    return len(loaded) > 1 or len({(cell.nodes, cell.loss_ratio) for cell in cells}) > 2
+def _varies_conditions(cells: Sequence[Cell]) -> bool:
+    """Returns whether the script has measured several networks, sizes or loss ratios. Its summary
+    then also lists the open (inconclusive) claims, with what would decide them."""
+    saturated = {cell.graph() for cell in cells if cell.run.kind == "saturated"}
+    return len(saturated) > 1 or len({(cell.nodes, cell.loss_ratio) for cell in cells}) > 2
 
 
 def _has_only_loads(cells: Sequence[Cell]) -> bool:
-    """Returns whether the cells count loads, and have too few multicasts for any verdict on the
+    """Returns whether the cells measure loads, and have too few multicasts for any verdict on the
     spread."""
     repeats = (cell.run.repeats for cell in cells if cell.run.kind == "dissemination")
-    loaded = any(cell.run.kind == "saturated" for cell in cells)
-    return loaded and max(repeats, default=0) < LEAST_RUNS
+    saturated = any(cell.run.kind == "saturated" for cell in cells)
+    return saturated and max(repeats, default=0) < LEAST_RUNS
 
 
 def _choose_default_claims(cells: Sequence[Cell]) -> tuple[str, ...]:
@@ -442,9 +463,9 @@ def _choose_default_claims(cells: Sequence[Cell]) -> tuple[str, ...]:
         spreading = []
     sizes = len({cell.nodes for cell in spreading}) > 1
     losses = len({cell.loss_ratio for cell in spreading}) > 1
-    loaded = any(cell.run.kind == "saturated" for cell in cells)
-    fits = {"C1": sizes, "C5": losses, "C11": loaded, "C12": loaded or sizes}
-    return tuple(claim for claim in fits if fits[claim])
+    saturated = any(cell.run.kind == "saturated" for cell in cells)
+    applies = {"C1": sizes, "C5": losses, "C11": saturated, "C12": saturated or sizes}
+    return tuple(claim for claim in applies if applies[claim])
 
 
 def _describe_void_runs(measurements: Sequence[Measurement], runs: pd.DataFrame) -> list[str]:
@@ -464,8 +485,8 @@ def _describe_void_runs(measurements: Sequence[Measurement], runs: pd.DataFrame)
 
 
 def _describe_repeated_seeds(runs: pd.DataFrame) -> list[str]:
-    """Returns a warning if multicasts of one cell share a seed, so that they are no independent
-    repeats."""
+    """Returns a warning if multicasts of one cell share a seed, because they are then not
+    independent repeats."""
     copies = runs[runs["kind"] == "dissemination"].duplicated(["cell", "seed"]).sum()
     if not copies:
         return []
@@ -478,40 +499,42 @@ def _describe_repeated_seeds(runs: pd.DataFrame) -> list[str]:
 
 @run_directory.expect_verdicts()
 def _write_run_directory(
-    parts: Checkpoints, folder: Path, earlier: Path | None, sources: Sources
+    checkpoints: Checkpoints, folder: Path, earlier: Path | None, sources: Sources
 ) -> tuple[Path, RunTables]:
-    """Writes the run directory in the place of the `earlier` one. That one has another name
-    meanwhile, so a crash leaves at least one of them whole. Returns its path and its tables."""
+    """Writes the run directory in place of the `earlier` one, and returns its path and tables.
+    The earlier one is first renamed, so that a crash leaves at least one of them intact."""
     written: list[RunTables] = []
-    manifest = unfinished.build_manifest(parts)
-    state = unfinished.summarize_health(parts, parts.table("runs"))
+    manifest = unfinished.build_manifest(checkpoints)
+    health_report = unfinished.summarize_health(checkpoints, checkpoints.table("runs"))
     stored = schema_checks.read_document(earlier / MANIFEST) if earlier else {}
     described = sources.describe()
     manifest |= {k: stored.get(k, {}) | described[k] for k in ("sources", "opened", "not_copied")}
-    aside = earlier and earlier.with_name(earlier.name.replace("Z-", "-before-", 1))
+    backup = earlier and earlier.with_name(earlier.name.replace("Z-", "-before-", 1))
 
     def write_files(directory: RunDirectory) -> None:
         with atomic_files.catch_write_errors(directory.partial):
-            if earlier and earlier.exists():  # for its sources, and the user's own files
-                outdated = shutil.ignore_patterns(*_DERIVED, *(f"{n}.parquet" for n in COLUMNS))
+            if earlier and earlier.exists():  # keep its sources and the user's own files
+                outdated = shutil.ignore_patterns(
+                    *_DERIVED_FILES, *(f"{n}.parquet" for n in COLUMNS)
+                )
                 shutil.copytree(earlier, directory.partial, True, outdated, dirs_exist_ok=True)
             write_copies(sources, directory.partial)
-            parts.save(directory.partial)
-            directory.write_json("health.json", state)
+            checkpoints.save(directory.partial)
+            directory.write_json("health.json", health_report)
             directory.write_json(MANIFEST, manifest)
-            written.append(run_directory.load_finished(directory.partial))  # it must be readable
-            if aside and directory.final == earlier:
-                earlier.rename(aside)
+            written.append(run_directory.load_finished(directory.partial))  # fails if unreadable
+            if backup and directory.final == earlier:
+                earlier.rename(backup)
 
     name, seed = manifest["experiment"]["name"], manifest["seed"]
     try:
         with run_directory.new_run(folder, name, seed, earlier.name if earlier else None) as run:
             final = run_directory.write_run(run, write_files)
     except BaseException:
-        if earlier and aside and aside.exists() and not earlier.exists():
-            aside.rename(earlier)
+        if earlier and backup and backup.exists() and not earlier.exists():
+            backup.rename(earlier)
         raise
-    for old in {earlier, aside} - {final}:
+    for old in {earlier, backup} - {final}:
         if old and old.exists():
             run_directory.discard(old)
     return final, written[-1]

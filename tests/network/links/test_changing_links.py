@@ -11,7 +11,7 @@ from testbed.emulator.kernel import bridge_hooks
 from testbed.emulator.network import Network
 from testbed.emulator.shaping import Backend
 from testbed.emulator.shaping.nftables import Nftables
-from testbed.live import network
+from testbed.live import impairments
 from testbed.live.network import add_instruments
 from tests import kernel_features
 from tests.network import dead_links
@@ -87,7 +87,7 @@ def test_a_backend_with_only_the_required_methods_can_change_links() -> None:
         "Mine", (Backend,), members | {"name": "mine", "can": inner.can, "resolution": 1e-9}
     )
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(network, "BACKENDS", (mine(),))
+        patch.setattr(impairments, "BACKENDS", (mine(),))
         with testbed.Network("two_subnets", nodes=4) as net:
             net["h1"].intf().config(loss=100)
             net.set_loss(1, "h4")

@@ -90,14 +90,14 @@ def test_a_change_that_is_undone_at_once_voids_no_run() -> None:
         sender.config(loss=50)
         count_missing(net, "h2", "h3")
         gossip = net.start_gossip("push", round_s=0.05)
-        balance = gossip._balance
+        balance = gossip._state.controller.balance
         balance.begin()
-        with gossip._monitor.lock:  # the monitor sees neither change
+        with gossip._state.controller.monitor.lock:  # the monitor sees neither change
             sender.config(loss=10)
             sender.config(loss=50)
         last = balance._read_kernel_counts()
         assert last.terms.total() < balance._first.terms.total()  # the drops were reset
-        assert "was changed" in balance._find_obstacle(last)
+        assert "was changed" in balance._explain_incomplete_counts(last)
 
 
 @pytest.mark.in_lab

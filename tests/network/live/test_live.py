@@ -170,8 +170,8 @@ def test_a_change_of_loss_is_recorded_before_its_effect(start_network, monkeypat
     monkeypatch.setattr(Shaper, "check", lambda _: time.sleep(20 * ROUND_S))
     net.set_loss(0)
     _, first_round, *_ = sorted(spread.wait(30).arrivals()["round"])
-    (change,) = gossip._monitor.changes
-    change_round = spread._convert_to_round(change.time_ns)
+    (change,) = gossip._state.controller.monitor.changes
+    change_round = spread._rumor.run.round_of(change.time_ns)
     assert change_round > 0
     if change_round >= first_round:
         raise Late(f"recorded in round {change_round}, but acted in round {first_round}", ROUND_S)
@@ -188,7 +188,7 @@ def test_late_and_failed_agents_are_reported(start_network) -> None:
     gossip = net.start_gossip("push", round_s=ROUND_S)
     spread = gossip.multicast()
     for number in signal.SIGSTOP, signal.SIGCONT:
-        os.kill(gossip._monitor.session.fleet.pids[0], number)
+        os.kill(gossip._state.controller.monitor.session.fleet.pids[0], number)
         time.sleep(0.2)
     net.set_loss(0)
     with pytest.warns(Notice, match=r"agents were up to \d{3,}\.\d ms late, limit 2 ms"):

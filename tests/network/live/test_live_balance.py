@@ -221,8 +221,8 @@ def test_a_repeated_count_forgets_only_its_own_losses(start_network, monkeypatch
     def end_stage(*_: object) -> bool:
         """Returns whether the count was late."""
         stage = stages.pop(0)
-        with gossip._monitor.lock:
-            gossip._monitor.datagrams.sent[0] += 1000 * (stage == lost_in)
+        with gossip._state.controller.monitor.lock:
+            gossip._state.controller.monitor.datagrams.sent[0] += 1000 * (stage == lost_in)
         return stage == "late count"
 
     monkeypatch.setattr(pace, "select_runs_to_repeat", end_stage)
@@ -238,18 +238,18 @@ def test_what_links_lost_during_an_alarm_excuses_no_later_loss(start_network, mo
     monkeypatch.setattr(packet_balance, "_PAUSE_S", 30 * ROUND_S)  # the links lose about 120 in it
     gossip = start(start_network("two_subnets", nodes=4, loss_ratio=0.5))
     spread = gossip.multicast().wait(30)
-    for vanished, end_period in (1000, gossip._balance.check), (60, spread.stop):
-        with gossip._monitor.lock:
-            gossip._monitor.datagrams.sent[0] += vanished
+    for vanished, end_period in (1000, gossip._state.controller.balance.check), (60, spread.stop):
+        with gossip._state.controller.monitor.lock:
+            gossip._state.controller.monitor.datagrams.sent[0] += vanished
         end_period()
-        assert "are unaccounted for" in gossip._balance._checks[-1].complaint
+        assert "are unaccounted for" in gossip._state.controller.balance._checks[-1].error
 
 
 @pytest.mark.long
 def test_copies_from_before_a_repeated_count_are_no_alarm(start_network, monkeypatch) -> None:
     gossip = start(start_network("two_subnets", nodes=4, access="duplicate_ratio=0.5"))
     spread = gossip.multicast().wait(30)
-    session = gossip._monitor.session
+    session = gossip._state.controller.monitor.session
     read_hosts = session.read_hosts
 
     def read_hosts_late() -> object:
@@ -257,9 +257,9 @@ def test_copies_from_before_a_repeated_count_are_no_alarm(start_network, monkeyp
         return read_hosts()
 
     monkeypatch.setattr(session, "read_hosts", read_hosts_late)
-    gossip._balance.discard()
+    gossip._state.controller.balance.discard()
     spread.stop()
-    assert gossip._balance._checks[-1].complaint == ""
+    assert gossip._state.controller.balance._checks[-1].error == ""
 
 
 @pytest.mark.thorough

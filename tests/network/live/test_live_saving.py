@@ -226,7 +226,7 @@ def test_a_level_gets_its_loss_in_both_directions(start_network, topology, size,
     for links, ratio in (["r0 r1", "r0 r2"], 1), (below, 0.2):
         for one, other in map(str.split, links):
             expected |= {(one, other): ratio, (other, one): ratio}
-    assert net._read_losses() == pytest.approx(expected)
+    assert net._live_state.links.read_losses() == pytest.approx(expected)
     gossip = net.start_gossip("push", round_s=ROUND_S)
     spread = gossip.multicast("h1")
     spread.wait(10 * ROUND_S)
@@ -269,7 +269,7 @@ def test_a_late_or_unfinished_run_is_void(start_network) -> None:
     gossip = net.start_gossip("push", round_s=0.1)
     spread = gossip.multicast()
     for number in signal.SIGSTOP, signal.SIGCONT:
-        os.kill(gossip._monitor.session.fleet.pids[0], number)
+        os.kill(gossip._state.controller.monitor.session.fleet.pids[0], number)
         spread.wait(0.3)
     assert save(gossip).runs["causes"][0] == "cut_short late"
 
@@ -280,21 +280,21 @@ def test_only_link_lateness_during_a_rumor_counts_against_it(start_network, monk
     topo.addLink(topo.addHost("h1"), topo.addHost("h2"), delay="2ms")
     net = start_network(topo)
     gossip = net.start_gossip("push", round_s=ROUND_S)
-    unread_ms = dict.fromkeys(map(id, net._list_shapers()), 900)
+    unread_ms = dict.fromkeys(map(id, net._live_state.links.list_shapers()), 900)
     monkeypatch.setattr(Shaper, "late_ms", lambda shaper: unread_ms.pop(id(shaper), 0))
     spread = gossip.multicast().wait(30)
-    assert spread._run.late_links == ""
+    assert spread._rumor.run.link_lateness == ""
     spread = gossip.multicast()
-    unread_ms.update(dict.fromkeys(map(id, net._list_shapers()), 800))
-    assert "links were 800 ms late" in spread.wait(30)._run.late_links
+    unread_ms.update(dict.fromkeys(map(id, net._live_state.links.list_shapers()), 800))
+    assert "links were 800 ms late" in spread.wait(30)._rumor.run.link_lateness
 
 
 def stall(gossip: testbed.Gossip, monkeypatch, method: str, times: int) -> None:
     """Stops the agents for a round and a half, after the first calls of a method of the monitor."""
-    call, left = getattr(gossip._monitor, method), [*range(times)]
+    call, left = getattr(gossip._state.controller.monitor, method), [*range(times)]
 
     def send(number: int) -> None:
-        for pid in gossip._monitor.session.fleet.pids.values():
+        for pid in gossip._state.controller.monitor.session.fleet.pids.values():
             os.kill(pid, number)
 
     def stalled(*arguments):
@@ -304,11 +304,11 @@ def stall(gossip: testbed.Gossip, monkeypatch, method: str, times: int) -> None:
             send(signal.SIGSTOP)
             time.sleep(1.5 * gossip.round_s)
             if method == "sample_rounds":  # the count ends before the agents go on
-                answer.append(gossip._monitor.sample())
+                answer.append(gossip._state.controller.monitor.sample())
             send(signal.SIGCONT)
         return answer
 
-    monkeypatch.setattr(gossip._monitor, method, stalled)
+    monkeypatch.setattr(gossip._state.controller.monitor, method, stalled)
 
 
 def test_late_rumors_and_counts_are_repeated(start_network, monkeypatch) -> None:
@@ -354,7 +354,7 @@ def test_runs_that_depend_on_each_other_are_named(start_network) -> None:
     net = start_network("two_subnets", nodes=4)
     net["h1"].intf().config(bw=1)
     gossip = net.start_gossip("push", round_s=ROUND_S, seed=1)
-    for spread in gossip._start_rumors([0, 1]):
+    for spread in gossip._state.multicast([0, 1]):
         spread.wait(30)
     gossip.measure_spread(2)
     assert [*save(gossip).runs["reasons"].str.contains("shared")] == [True, True, False, False]
@@ -369,7 +369,7 @@ def test_runs_that_depend_on_each_other_are_named(start_network) -> None:
 def test_simultaneous_rumors_are_void_if_they_are_large(start_network, payload_bytes, void) -> None:
     net = start_network("two_subnets", nodes=4)
     gossip = net.start_gossip("push", round_s=ROUND_S, payload_bytes=payload_bytes)
-    for spread in gossip._start_rumors([0, 1]):
+    for spread in gossip._state.multicast([0, 1]):
         spread.wait(30)
     gossip.measure_spread(2)
     assert [*save(gossip).runs["causes"].str.contains("shared")] == [void, void, False, False]
@@ -451,7 +451,7 @@ def test_the_load_of_a_users_protocol_that_has_stopped_gets_a_warning(start_netw
 def test_a_late_save_is_judged_only_when_somebody_needs_it(start_network) -> None:
     gossip = start_network("two_subnets", nodes=4).start_gossip("push", round_s=0.1)
     results, stored = [], Path("results/mine/latest/verdicts.json")
-    with patch.object(pending_result, "EARLY_SAVES", 2):
+    with patch.object(pending_result, "IMMEDIATE_SAVES", 2):
         for is_early in (True, True, False, False):
             gossip.measure_load(2)
             results.append(gossip.save("mine", claims=["C11"], plots=False))
@@ -468,7 +468,7 @@ def test_a_late_save_is_judged_only_when_somebody_needs_it(start_network) -> Non
 @pytest.mark.thorough
 def test_the_last_save_is_judged_when_the_program_ends() -> None:
     def measure() -> None:
-        pending_result.EARLY_SAVES = 1  # only in the lab's process
+        pending_result.IMMEDIATE_SAVES = 1  # only in the lab's process
         with testbed.Network("two_subnets", nodes=4) as net:
             gossip = net.start_gossip("push", round_s=ROUND_S)
             for _ in range(2):
@@ -553,7 +553,7 @@ def interrupt(*_):
 
 signal.signal(signal.SIGINT, signal.default_int_handler)
 log = open("log", "w")  # only Python's shutdown flushes it
-pending_result.EARLY_SAVES = 0
+pending_result.IMMEDIATE_SAVES = 0
 pending_result.finish.store_verdicts = interrupt
 with testbed.Network("two_subnets", nodes=4) as net:
     gossip = net.start_gossip("push", round_s=0.1)
@@ -628,7 +628,9 @@ def test_a_count_has_whole_periods_of_a_timer_or_names_it(start_network, tmp_pat
     test_recurring_timers.write(tmp_path, test_recurring_timers.every(4 * ROUND_S))
     net = start_network("two_subnets", nodes=4)
     gossip = net.start_gossip(tmp_path / "timed.py", round_s=ROUND_S, retention="forever")
-    gossip._monitor.sample_rounds = count = Mock(wraps=gossip._monitor.sample_rounds)
+    gossip._state.controller.monitor.sample_rounds = count = Mock(
+        wraps=gossip._state.controller.monitor.sample_rounds
+    )
     gossip.measure_load(9, repeats=1)
     count.assert_called_with(12)
     with pytest.warns(Notice, match='timer "sync" fires every 4 rounds'):

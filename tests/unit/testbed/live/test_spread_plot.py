@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
-
 from testbed.live import spread_plot
 from testbed.live.spread_series import SpreadSeries
 from testbed.reports.plots.style.theme import protocol_style
@@ -13,7 +11,7 @@ def draw_lines(*protocols: str) -> list[tuple[str, str]]:
     """Returns the colour and the line style of one rumor per protocol."""
     reach = [(0, 1), (2, 4)]
     series = [SpreadSeries(name, {}, "h1", [], [], 2, reach, None, None) for name in protocols]
-    figure = spread_plot.draw([SimpleNamespace(_describe_series=lambda: series)])
+    figure = spread_plot.draw(series)
     return [(line.get_color(), line.get_linestyle()) for line in figure.axes[0].lines]
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
-from testbed.live.link_losses import Direction
+from testbed.live.link_losses import DirectionLoss
 from testbed.live.saving import loss_periods
 
 
@@ -17,10 +17,11 @@ def test_a_period_has_the_growth_of_each_links_own_counts(monkeypatch) -> None:
         # The second link has a new loss, and the counts of the third have restarted.
         [(0.1, 3, 20), (0.5, 50, 100), (0.1, 1, 9), (0.1, 9, 50)],
     ]
-    periods = loss_periods.LossPeriods(SimpleNamespace(graph=None), {"h1", "h2"})
+    links = SimpleNamespace(net=SimpleNamespace(graph=None))
+    periods = loss_periods.LossPeriods(links, {"h1", "h2"})
     for reading in readings:
         directions = [
-            Direction(*pair, ratio, "nftables", (dropped, offered))
+            DirectionLoss(*pair, ratio, "nftables", (dropped, offered))
             for pair, (ratio, dropped, offered) in zip(ends, reading, strict=True)
         ]
         monkeypatch.setattr(loss_periods, "list_shaped_directions", lambda _, now=directions: now)

@@ -1,0 +1,179 @@
+"""Starts and stops the agents on a running network, and their runs.
+
+Each multicast is a run, as in experiments. This module also checks whether the links have kept up
+with the runs, and whether they have lost only the packets that they were configured to lose.
+"""
+
+import time
+from collections.abc import Sequence
+from contextlib import ExitStack, suppress
+from dataclasses import replace
+from pathlib import Path
+
+import numpy as np
+
+from agents.options import suggest_names
+from agents.seeds import derive_seed
+from testbed.errors import TestbedError, UsageError
+from testbed.experiment.plan.orders import Order
+from testbed.live import notices, pace
+from testbed.live.changes import Change, ChangeListener
+from testbed.live.layout import HostNames
+from testbed.live.monitor import Monitor, Run
+from testbed.live.network_state import NetworkState
+from testbed.live.packet_balance import PacketBalance
+from testbed.live.saving.description import Describer, Description
+from testbed.live.session import LiveSession
+from testbed.records.fidelity import health
+from topologies.model.core_setting import suggest_core
+
+_QUIET_S = 0.03
+"""After a run, the network counts as drained once no counter has changed for this long."""
+_MAX_DRAIN_S = 2.0
+"""The longest wait for the network to drain."""
+
+
+class RunController:
+    """The agents of one `start_gossip` call. `order` has the settings that all their runs share."""
+
+    def __init__(
+        self,
+        network: NetworkState,
+        describer: Describer,
+        order: Order,
+        trace_folder: Path,
+        stack: ExitStack,
+    ) -> None:
+        """Starts the agents and their monitor. Closing `stack` stops them."""
+        self._network, self._describer = network, describer
+        self.links, self.order = network.links, order
+        self.layout = describer.layout
+        self.hosts = HostNames(self.layout)
+        self._links_checked_ns = 0
+        session = LiveSession(network.net, self.layout, order, trace_folder)
+        stack.enter_context(session)
+        listener = ChangeListener(network.net, self.links.read_by_direction)
+        stack.callback(listener.close)
+        self.monitor = Monitor(session, listener, order)
+        stack.callback(self.monitor.close)
+        self.balance = PacketBalance(self.links, self.monitor, order)
+        stack.callback(self._prepare_shutdown)
+        cores = self.layout.graph.cores
+        self.has_core = bool(cores) and cores <= session.nodes_with_counters
+        """Whether the network has a core, and all its nodes count packets."""
+
+    def start_runs(self, sources: Sequence[int], messages: int = 1) -> list[Run]:
+        """Starts a run from each source node, all at the same time."""
+        first_number = len(self.monitor.session.arrivals_ns) + 1
+        orders = []
+        for number, node in enumerate(sources, first_number):
+            seed = derive_seed(self.order.seed, "run", number)
+            orders.append(
+                replace(self.order, run=number, seed=seed, sources=[node], messages=messages)
+            )
+        description = self.describe_network()
+        if not self.monitor.running:
+            for shaper in self.links.list_shapers():
+                shaper.redraw_states()  # a loss burst must not carry over from the last run
+                shaper.late_ms()  # resets earlier lateness, such as that of the network's start
+        self.balance.begin()
+        return self.monitor.start(orders, description)
+
+    def end_runs(self, runs: list[Run]) -> None:
+        """Stops runs, and waits for their last packets, which must not count for the next run."""
+        monitor = self.monitor
+        if not runs:
+            return
+        self.check_link_lateness()
+        impairments = self.links.read_by_direction().values()
+        is_lossy_or_slow = any(each.loss_ratio or each.rate_mbit for each in impairments)
+        monitor.session.findings.is_impaired |= bool(monitor.changes) or is_lossy_or_slow
+        monitor.stop(runs)
+        self._wait_until_drained()
+        if not monitor.running:
+            self.balance.check()
+
+    def _wait_until_drained(self) -> None:
+        """Waits until no packet is in flight, unless some host is still sending."""
+        monitor = self.monitor
+        deadline_s = time.monotonic() + _MAX_DRAIN_S
+        previous = monitor.sample()
+        if not monitor.session.fleet.is_silent_between_runs or monitor.list_gossiping_runs():
+            return
+        while time.monotonic() < deadline_s:
+            time.sleep(_QUIET_S)
+            sample = monitor.sample()
+            is_unchanged = np.array_equal(sample.load.amounts, previous.load.amounts)
+            if is_unchanged and not any(shaper.held() for shaper in self.links.list_shapers()):
+                return
+            previous = sample
+
+    def _prepare_shutdown(self) -> None:
+        """Ends all runs and partitions, because the network outlives the agents."""
+        monitor = self.monitor
+        with suppress(TestbedError):  # the user may have flushed the counters
+            self.end_runs(monitor.running)
+            monitor.sample()
+        with suppress(TestbedError), monitor.lock:
+            monitor.injector.inject("join")
+        monitor.running = []
+        self._describer.record_undescribed_change(monitor.changes)
+
+    def inject_host_fault(self, kind: str, nodes: set[int]) -> None:
+        """Kills or restarts the agents of some nodes. `kind` is "kill" or "restart"."""
+        if nodes:
+            if len(nodes) <= 3:
+                names = ", ".join(self.hosts.list_names(nodes))
+            else:
+                names = f"{len(nodes)} hosts"
+            self.monitor.inject(Change(kind, f"{kind} {names}", tuple(sorted(nodes))))
+
+    def choose_concurrency(self) -> int:
+        """Returns how many rumors may spread at the same time."""
+        self.monitor.check()
+        graph = self.describe_network().graph
+        if not self.monitor.session.run_counters:
+            return 1
+        cost = max((shaper.datagram_cost for shaper in self.links.list_shapers()), default=1)
+        return pace.choose_concurrency(self.order, graph, cost)
+
+    def describe_network(self) -> Description:
+        """Returns a description of the network in its current state."""
+        self.monitor.record_changes()
+        return self._describer.describe(self.links.read_by_direction(), [*self.monitor.changes])
+
+    def check_core(self) -> None:
+        """Raises `UsageError` unless the core load can be measured."""
+        if self.has_core:
+            return
+        graph = self.layout.graph
+        if graph.cores:
+            routers = suggest_names("", self.monitor.session.nodes_with_counters)
+            raise UsageError(f"the network has no core; start the gossip with core=NAME: {routers}")
+        remedies = suggest_core(graph)
+        if len({subnet.router for subnet in graph.subnets}) > 1:
+            remedies += "; for the load between its groups, call measure_spread() and save()"
+        raise UsageError(f"the network has no core{remedies}")
+
+    def check_link_lateness(self) -> str:
+        """Returns a description of how far the shapers have fallen behind since the last call, or
+        "" if they kept up. The description is also stored in the affected runs."""
+        if not self.monitor.running:
+            return ""
+        shapers = self.links.list_shapers()
+        late_s = max((shaper.late_ms() for shaper in shapers), default=0) / 1e3
+        lateness = health.describe_if_late("links were", late_s, self.order.round_s)
+        overload = "; ".join(text for shaper in shapers for text in shaper.list_errors())
+        self._network.has_reported_overload |= bool(overload)
+        lateness = lateness or overload
+        for run in self.monitor.running:
+            if run.closed is None or run.closed.time_ns > self._links_checked_ns:
+                run.link_lateness = run.link_lateness or lateness
+        self._links_checked_ns = time.monotonic_ns()
+        return lateness
+
+    def warn_of_unexplained_loss(self, since_ns: int, until_ns: int = 0) -> None:
+        """Warns if the packet balance has failed in an interval, which ends now by default."""
+        check = self.balance.get_result(since_ns, until_ns or time.monotonic_ns())
+        if check.error:
+            notices.warn(f"no verdict will use these runs: {check.error}")
