@@ -60,7 +60,7 @@ _SUCCESS = re.compile(
     r"\b(pdr|prr|(delivery|reception|success) (ratio|rate|prob\w*|percent|pct))\b"
 )
 """Names of the fraction of packets that arrive."""
-_UNRELATED = re.compile(r"\b(cost|std\w*|sd|dev|var|variance|variation|db|[kmg]?hz)\b")
+_UNRELATED = re.compile(r"\b(cost|std\w*|sd(?! wan)|dev|var|variance|variation|db|[kmg]?hz)\b")
 """Words of costs, spreads and signals."""
 _OTHER_UNIT = re.compile(r" (usd|eur|gbp|k?m|met(er|re)s|ft|miles|days|hours)$")
 """With a unit of money, length or calendar time, a number describes no packets."""

@@ -28,6 +28,7 @@ pytestmark = pytest.mark.long
         ("dropProbability", 0.1, "loss_ratio", 0.1),
         ("lost_packets_pct", 2, "loss_ratio", 0.02),
         ("class_a_loss_percent", 2, "loss_ratio", 0.02),
+        ("sd_wan_loss_percent", 2, "loss_ratio", 0.02),
         ("percent_loss", 2, "loss_ratio", 0.02),
         ("link_latency_ms", 25, "delay_ms", 25),
         ("ms_delay", 25, "delay_ms", 25),
