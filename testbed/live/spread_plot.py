@@ -110,7 +110,7 @@ def _label_changes(axes: Any, marks: Sequence[tuple[float, str, str]]) -> None:
             ha="left",
             va="bottom",
             color=colours.pop() if len(colours) == 1 else theme.GREY,
-            fontsize=theme.TEXT - 2,
+            fontsize=theme.TEXT_SIZE - 2,
             parse_math=False,
             bbox={"facecolor": "white", "edgecolor": "none", "alpha": 0.6, "pad": 1},
         )

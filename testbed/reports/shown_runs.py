@@ -15,7 +15,7 @@ from testbed.records.derived_tables import label_cells, select_cells
 from testbed.records.result_names import read_name
 from testbed.records.tables import RunTables
 from testbed.reports.plots.general import cells as plot_cells
-from testbed.reports.plots.general import layout
+from testbed.reports.plots.general import name_lookup
 from testbed.reports.plots.general.cells import PlotCell
 from testbed.reports.plots.view import View
 from testbed.spelling import join_words, spell_entry
@@ -64,7 +64,7 @@ def _filter_cells(tables: Sequence[RunTables], where: Sequence[tuple[str, str]])
     for name, text in where:
         # A field of an impairment is a setting of the plot only if it varies.
         is_field = "." in name and any(cell_choice.get_setting(c.conditions, name) for c in cells)
-        setting = name if is_field else layout.resolve_setting(comparable, "where", name)
+        setting = name if is_field else name_lookup.resolve_setting(comparable, "where", name)
         matches.setdefault(setting, set()).update(_match_cells(comparable, setting, text))
     if not (kept := set.intersection(*matches.values())):
         options = join_words(spell_entry("where", *pair) for pair in where)

@@ -13,7 +13,7 @@ from testbed.records import atomic_files
 from testbed.records.tables import RunTables
 from testbed.reports import redraw, shown_runs
 from testbed.reports.plots import figures
-from testbed.reports.plots.style import theme
+from testbed.reports.plots.style import image_files, theme
 from testbed.reports.plots.view import ALL_FORMATS, OVERVIEW, View
 from testbed.spelling import spell_option
 from testbed.verdicts.verdict import Verdict
@@ -57,7 +57,7 @@ def save_plot(figure: Figure, file: Path, size: str) -> None:
     """Writes a figure in the format of the file's suffix. Raises `ResultsError`."""
     engine, dpi = figure.get_layout_engine(), figure.dpi
     with theme.use_size(size):
-        [content] = theme.render(figure, [check_output(file)])
+        [content] = image_files.render(figure, [check_output(file)])
     figure.set(layout_engine=engine, dpi=dpi)  # the caller may go on to edit the figure
     try:
         with atomic_files.catch_write_errors(file):

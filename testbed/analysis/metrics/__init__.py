@@ -33,6 +33,7 @@ These arguments classify the metric. Without them, the first three follow from i
 These arguments control how the metric is displayed. Without them, its name and unit are shown.
 
     words="traffic"             on an axis, and in the title of a plot
+    live_words="live hosts missed"      replaces `words` if some hosts are dead
     head="kB sent per host"     its column heading
     shown_as="kB per host"      the unit after a number; `{s}` ends a plural. Seconds are converted
                                 to "ms", and bytes to "kB" or "MB"

@@ -53,6 +53,7 @@ def metric(
     traced: bool = False,
     needs: Condition = always,
     words: str = "",
+    live_words: str = "",
     head: str = "",
     shown_as: str = "",
     axis_unit: str = "",
@@ -68,6 +69,7 @@ def metric(
     value per run, batch or cell. The package's docstring explains the other arguments."""
     display = Display(
         words,
+        live_words,
         head,
         shown_as,
         axis_unit,

@@ -30,6 +30,7 @@ class Display:
     """The package's docstring explains the fields."""
 
     words: str = ""
+    live_words: str = ""
     head: str = ""
     shown_as: str = ""
     axis_unit: str = ""

@@ -13,7 +13,10 @@ from testbed.records.tables import RunTables
 
 
 @metric(
-    unit="seconds", needs=membership.has_reporters, words="time until all hosts detect a failure"
+    unit="seconds",
+    needs=membership.has_reporters,
+    words="time until all hosts detect a failure",
+    live_words="time until all live hosts detect a failure",
 )
 def seconds_to_conviction(tables: RunTables) -> pd.Series[float]:
     """Time from a node's death until all correct nodes have reported it.
@@ -74,6 +77,7 @@ def seconds_to_last_notice(tables: RunTables) -> pd.Series[float]:
     unit="seconds",
     needs=membership.has_reporters,
     words="time until all hosts detect a departure",
+    live_words="time until all live hosts detect a departure",
     shown_in={"detectors": 47},
 )
 def seconds_to_goodbye(tables: RunTables) -> pd.Series[float]:

@@ -20,7 +20,7 @@ def hosts_reached(tables: RunTables) -> pd.Series[float]:
     return outcomes.tabulate_outcomes(tables)["reached"]
 
 
-@metric(unit="nodes", better="less")
+@metric(unit="nodes", better="less", live_words="live hosts missed")
 def hosts_missed(tables: RunTables) -> pd.Series[float]:
     """Correct nodes that are missing a multicast at the end, although they are not cut off."""
     return outcomes.tabulate_outcomes(tables)["missed"]

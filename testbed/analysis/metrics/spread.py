@@ -41,6 +41,7 @@ def _has_spread_time(tables: RunTables) -> pd.Series[bool]:
     unit="periods",
     needs=spread.has_single_multicast,
     words="time to reach half the hosts",
+    live_words="time to reach half the live hosts",
     shown_in={"rounds": 10},
     if_missed="infinite",
 )
@@ -58,6 +59,7 @@ def rounds_to_half(tables: RunTables) -> pd.Series[float]:
     unit="periods",
     needs=spread.has_single_multicast,
     words="time to reach all hosts",
+    live_words="time to reach all live hosts",
     shown_as="round{s}",
     shown_in={"rounds": 20, "programs": 30},
     if_missed="infinite",
@@ -77,6 +79,7 @@ def rounds_to_all(tables: RunTables) -> pd.Series[float]:
     unit="periods",
     needs=spread.has_single_multicast,
     words="time from half of the hosts to all",
+    live_words="time from half of the live hosts to all",
     head="rounds from half to all",
     shown_as="round{s}",
     if_missed="infinite",
@@ -91,6 +94,7 @@ def rounds_second_half(tables: RunTables) -> pd.Series[float]:
     unit="seconds",
     needs=spread.has_single_multicast,
     words="time to reach half the hosts",
+    live_words="time to reach half the live hosts",
     head="ms to half",
     shown_as="ms",
     shown_in={"programs": 10},
@@ -105,6 +109,7 @@ def seconds_to_half(tables: RunTables) -> pd.Series[float]:
     unit="seconds",
     needs=spread.has_single_multicast,
     words="time to reach all hosts",
+    live_words="time to reach all live hosts",
     head="ms to all",
     shown_as="ms",
     shown_in={"at_once": 40, "programs": 20},
@@ -118,6 +123,7 @@ def seconds_to_all(tables: RunTables) -> pd.Series[float]:
 @metric(
     unit="ratio of nodes",
     words="hosts missed",
+    live_words="live hosts missed",
     shown_in={"rounds": 30, "at_once": 10, "programs": 40},
     better="less",
     kind="delivery_share",
@@ -148,7 +154,13 @@ def reach(tables: RunTables) -> pd.Series[float]:
     return shares.where(is_not_stream(tables) & outcomes.has_multicast(tables))
 
 
-@metric(unit="ratio of runs", words="runs that reached all hosts", better="more", kind="run_share")
+@metric(
+    unit="ratio of runs",
+    words="runs that reached all hosts",
+    live_words="runs that reached all live hosts",
+    better="more",
+    kind="run_share",
+)
 def reached_all(tables: RunTables) -> pd.Series[float]:
     """1 if all correct nodes have the multicast at the end, otherwise 0."""
     missed = _read_or_compute(tables, residue)

@@ -18,7 +18,7 @@ from testbed import claims
 from testbed.errors import UsageError
 from testbed.records.tables import RunTables
 from testbed.reports import plots
-from testbed.reports.plots.style import fonts, text_fitting, theme
+from testbed.reports.plots.style import fonts, image_files, text_fitting, theme
 from testbed.reports.plots.view import OVERVIEW, View
 from testbed.verdicts.verdict import Verdict
 
@@ -93,7 +93,7 @@ def draw(
         raise UsageError(f"no plot {name!r} for these runs; {suggest_names(name, fitting())}")
     figure = figures[name]
     if ax is None:
-        theme.use_unicode_powers(figure.axes)
+        image_files.use_unicode_powers(figure.axes)
         fonts.add_fallback_fonts(figure)
         # A notebook shows figures only after pyplot was used, unless they can show themselves.
         vars(figure)["_repr_png_"] = partial(render_png, figure)
@@ -106,14 +106,14 @@ def draw(
             f"pass the axes of plt.subplots(1, {panels}), or omit ax"
         )
     of_user = _find_texts_with_dollars(given)
-    with theme.collect_canvases({[*made].index(figure): given}), theme.use_size(theme.LENT):
+    with theme.collect_canvases({[*made].index(figure): given}), theme.use_size(theme.USER_AXES):
         beside = _draw_figures(tables, [str(plot)], view)[name]
     for legend in beside.legends:
         labels = [text.get_text() for text in legend.get_texts()]
         text_fitting.add_legend_above_axes(
             given[0], [*zip(legend.legend_handles, labels, strict=True)]
         )
-    theme.use_unicode_powers(given)
+    image_files.use_unicode_powers(given)
     if view.title:  # above the legend and the panel's own title
         top = given[0].get_legend() or given[0].title
         place: Any = {"xycoords": (given[0], top), "textcoords": "offset points", "va": "bottom"}

@@ -7,10 +7,11 @@ from typing import Any
 from testbed.errors import UsageError
 from testbed.evaluation.rows import row_settings
 from testbed.records.tables import RunTables
-from testbed.reports.plots.general import labels, layout
+from testbed.reports.plots.general import labels, name_lookup
 from testbed.reports.plots.general.cells import (
     PlotCell,
     cells_of,
+    find_multivalued_settings,
     is_number,
     list_distinct_values,
     make_comparable,
@@ -27,7 +28,7 @@ def find_label_phrases(
     cells = make_comparable(cells_of(tables))
     phrases = {}
     for old, new in pairs:
-        if "=" in new and layout.match_settings(cells, old.strip()):  # as in fan_out=2=Two
+        if "=" in new and name_lookup.match_settings(cells, old.strip()):  # as in fan_out=2=Two
             value, _, new = new.partition("=")
             old = f"{old}={value}"
         label = Label(old.strip(), new.strip())
@@ -41,8 +42,8 @@ def find_label_phrases(
 
 def _find_phrases(label: Label, cells: Sequence[PlotCell]) -> Iterator[str]:
     key, _, typed = (part.strip() for part in label.old.rpartition("="))
-    varied = ["protocol", *layout.find_multivalued_settings(cells)]
-    names = layout.match_settings(cells, key) if key else varied
+    varied = ["protocol", *find_multivalued_settings(cells)]
+    names = name_lookup.match_settings(cells, key) if key else varied
     values = {
         name: value
         for name in names

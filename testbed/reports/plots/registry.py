@@ -22,8 +22,8 @@ from testbed.experiment.files import spreadsheet
 from testbed.records.tables import RunTables
 from testbed.reports.plots.view import BOX, FORMATS, OVERVIEW, WITH_HUE, View, make_file_name, names
 lazy from testbed.reports.plots import label_phrases, plotted_values, scope
-lazy from testbed.reports.plots.style import renaming, theme
-lazy from testbed.reports.plots.style.theme import Begun
+lazy from testbed.reports.plots.style import image_files, renaming, theme
+lazy from testbed.reports.plots.style.image_files import TaskStarter
 
 type Figures = Mapping[str, Figure]
 """As an alias, it does not import matplotlib when a class is defined."""
@@ -69,7 +69,7 @@ def draw(
     of: Mapping[str, Collection[str]] | None = None,
     view: View | None = None,
     formats: Sequence[str] = FORMATS,
-    start_task: Begun = nullcontext,
+    start_task: TaskStarter = nullcontext,
 ) -> dict[str, Path]:
     """Draws plots of the runs into a folder. Returns the path of each plot in the first of the
     `formats`.
@@ -114,7 +114,7 @@ def _copy_plot(path: Path, stem: str, formats: Sequence[str]) -> None:
     """Copies a saved plot's images, data and caption to another name."""
     for ending in (*formats, "csv", "txt"):
         if (file := path.with_suffix(f".{ending}")).exists():
-            theme.write_atomically(file.with_stem(stem), partial(shutil.copyfile, file))
+            image_files.write_atomically(file.with_stem(stem), partial(shutil.copyfile, file))
 
 
 def sketches(
@@ -182,7 +182,7 @@ def _draw_in_memory(
 def write(
     sketched: Iterable[PendingPlot],
     folder: Path,
-    begun: Begun = nullcontext,
+    begun: TaskStarter = nullcontext,
     formats: Sequence[str] = FORMATS,
 ) -> dict[str, Path]:
     """Saves plots into `folder`: each figure in all `formats`, and its data as CSV. Returns the
@@ -198,10 +198,10 @@ def write(
         folder.mkdir(parents=True, exist_ok=True)
         for suffix, figure in figures.items():
             path = folder / f"{name}{suffix}{size_suffix}"
-            paths[name + suffix] = theme.save(figure, path, begun, formats)[0]
+            paths[name + suffix] = image_files.save(figure, path, begun, formats)[0]
             if size_suffix and (caption := theme.captions.get(figure)):
                 write_caption = partial(Path.write_text, data=f"{caption}\n", encoding="utf-8")
-                theme.write_atomically(path.with_suffix(".txt"), write_caption)
+                image_files.write_atomically(path.with_suffix(".txt"), write_caption)
         if hasattr(module, "table"):
             csv_tables = {"": module.table(shown_tables)}
         else:
@@ -215,7 +215,7 @@ def write(
         }
         for suffix, table in csv_tables.items():
             write_csv = partial(spreadsheet.write, _add_clock(table, shown_tables))
-            theme.write_atomically(folder / f"{name}{suffix}{size_suffix}.csv", write_csv)
+            image_files.write_atomically(folder / f"{name}{suffix}{size_suffix}.csv", write_csv)
     return paths
 
 

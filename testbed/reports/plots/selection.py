@@ -93,7 +93,11 @@ def describe_omitted_cells(tables: Sequence[RunTables], drawn: Iterable[Conditio
     settings = dict(zip(cells, long_values.list_settings(cells), strict=True))
     omitted = [settings[cell] for cell in every if cell not in shown]
     which = labels.describe_subset(omitted, [settings[cell] for cell in shown])
-    text = f" Not drawn: the runs with {which}." if which else theme.left_out(len(omitted))
+    text = (
+        f" Not drawn: the runs with {which}."
+        if which
+        else theme.describe_omitted_groups(len(omitted))
+    )
     results = name_drawn_results(tables, shown)
     return f" Only runs from {results} are drawn.{text}" if results else text
 

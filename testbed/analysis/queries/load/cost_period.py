@@ -16,7 +16,8 @@ from testbed.records.tables import RunTables
 
 LAST_DELIVERY, RUN_END = "until the last host had it", "until the runs ended"
 """Values of `cost_until`. Programs compare them, so they never change."""
-UNTIL_LAST = "until the last host received it"
+_LAST_RECEIPT = "the last host received it"
+UNTIL_LAST = f"until {_LAST_RECEIPT}"
 UNTIL_END = "until the runs ended"
 UNTIL_STOPPED = "until the protocol stopped"
 SPREADING, SATURATED = "while the message spreads", "while all hosts gossip"
@@ -35,6 +36,11 @@ def format_count_end(cost_until: str) -> str:
 def format_count_note(cost_until: str) -> str:
     """Returns a note such as "counted until the runs ended"; "" for totals."""
     return f"counted {format_count_end(cost_until)}" if cost_until else ""
+
+
+def shorten_phrase(text: str) -> str:
+    """Returns a text with a shorter wording for the last delivery, which fits on an axis."""
+    return text.replace(_LAST_RECEIPT, "the last delivery")
 
 
 def is_total(runs: pd.DataFrame) -> pd.Series[bool]:
@@ -84,7 +90,7 @@ def find_planned_end(tables: RunTables, runs: pd.DataFrame, cell: Conditions) ->
         return RUN_END
     if not linger:
         return LAST_DELIVERY
-    return f"until {linger} round{'s' if linger > 1 else ''} after the last host received it"
+    return f"until {linger} round{'s' if linger > 1 else ''} after {_LAST_RECEIPT}"
 
 
 def find_last_delivery_ns(tables: RunTables) -> pd.Series[float]:

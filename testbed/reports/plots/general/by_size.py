@@ -19,15 +19,24 @@ from testbed.analysis.stats import growth_classes
 from testbed.analysis.stats.estimates import Estimate
 from testbed.evaluation.rows import cell_row, equal_terms, row_settings
 from testbed.records.tables import RunTables
-from testbed.reports.plots.general import drawing, marks, points, pooling, predictions, scales
+from testbed.reports.plots.general import (
+    drawing,
+    marks,
+    plot_data,
+    points,
+    pooling,
+    predictions,
+    scales,
+)
 from testbed.reports.plots.general.cells import (
     PlotCell,
     cells_of,
     count_combinations,
+    find_varied_settings,
     group_cells,
     make_comparable,
 )
-from testbed.reports.plots.general.layout import Layout, find_varied_settings
+from testbed.reports.plots.general.layout import Layout
 from testbed.reports.plots.style import text_fitting, theme
 from testbed.reports.plots.style.renaming import rename
 from testbed.reports.plots.view import View
@@ -155,10 +164,10 @@ class _SizePlot(drawing.Plot):
     @cached_property
     def parts(self) -> Mapping[str, Mapping[str, Sequence[PlotCell]]]:
         """The named plot has chosen series that can share an axis."""
-        return {metric: {"": self._select_cells_showing(metric)} for metric in self.layout.y}
+        return {metric: {"": self.select_cells_showing(metric)} for metric in self.layout.y}
 
     @cached_property
-    def grid(self) -> Mapping[tuple[int, int], drawing.Panel]:
+    def grid(self) -> Mapping[tuple[int, int], plot_data.Panel]:
         return {(0, 0): super().grid[0, 0]} if self.chart.has_one_panel else super().grid
 
     @cached_property
@@ -173,8 +182,8 @@ class _SizePlot(drawing.Plot):
                     covered.add(cell)
         return covered
 
-    def _select_drawn_cells(self, panel: drawing.Panel) -> list[PlotCell]:
-        return [cell for cell in super()._select_drawn_cells(panel) if cell not in self.covered]
+    def select_drawn_cells(self, panel: plot_data.Panel) -> list[PlotCell]:
+        return [cell for cell in super().select_drawn_cells(panel) if cell not in self.covered]
 
     def _name_series(self, cell: PlotCell, settings: Sequence[str]) -> str:
         return rename(cell.settings[SERIES])
@@ -219,7 +228,7 @@ class _SizePlot(drawing.Plot):
             if runs := self._list_runs(point.cell, point.metric):
                 pen.draw_runs(nodes, runs, self.styles[point.cell])
 
-    def _draw_panel(self, axes: Axes, panel: drawing.Panel, panel_size: Sequence[float]) -> None:
+    def _draw_panel(self, axes: Axes, panel: plot_data.Panel, panel_size: Sequence[float]) -> None:
         for metric in self.layout.y if self.chart.has_one_panel else [panel.metric]:
             super()._draw_panel(axes, panel._replace(metric=metric), panel_size)
         is_log = self.setting_scales["nodes"].log

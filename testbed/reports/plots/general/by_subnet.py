@@ -20,7 +20,7 @@ from testbed.analysis.queries.load import independent_runs
 from testbed.errors import UsageError
 from testbed.evaluation.rows import cell_row, cell_summary, figures, intervals
 from testbed.records.tables import RunTables
-from testbed.reports.plots.general import censoring, labels, layout
+from testbed.reports.plots.general import censoring, labels, name_lookup
 from testbed.reports.plots.general.cells import SUBNET, PlotCell, cells_of
 from testbed.reports.plots.view import View
 from testbed.spelling import join_words, spell_option
@@ -31,7 +31,7 @@ LOCAL, REMOTE, SEVERAL = "source in the same subnet", "source in another subnet"
 
 def is_requested(tables: Sequence[RunTables], view: View) -> bool:
     """Returns whether the view asks for the subnets, and not for a user's setting of that name."""
-    return SUBNET in (view.x, view.hue, view.col) and not layout.match_settings(
+    return SUBNET in (view.x, view.hue, view.col) and not name_lookup.match_settings(
         cells_of(tables), SUBNET
     )
 
@@ -101,7 +101,7 @@ def split_cells(tables: Sequence[RunTables], view: View) -> tuple[list[PlotCell]
 def _check_other_roles(cells: Sequence[PlotCell], view: View, option: str) -> None:
     for role, name in (("x", view.x), ("hue", view.hue), ("col", view.col)):
         is_other_split = name in ("router", "level") or (role == "x" and name in metrics.names())
-        if is_other_split and not layout.match_settings(cells, name):
+        if is_other_split and not name_lookup.match_settings(cells, name):
             options = join_words([option, spell_option(role, name)])
             raise UsageError(f"{options} cannot be combined; draw a plot for each")
 

@@ -32,6 +32,19 @@ SUBNET = "subnet"
 REPETITION = "repetition"
 """An extra setting that numbers cells whose other settings are equal, as when one command was run
 twice."""
+_PRIMARY_SETTINGS = (
+    "evidence",
+    "engine",
+    "protocol",
+    RESULT,
+    "topology",
+    "label",
+    "faults",
+    "kind",
+)
+"""The settings that are listed first, because they decide which other settings a cell has."""
+_DERIVED_SETTINGS = ("network", "round_s", "concurrent", "horizon_rounds", REPETITION)
+"""The settings that are listed last, because other settings usually determine their values."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -267,3 +280,22 @@ def group_cells(
 def count_combinations(cells: Iterable[PlotCell], settings: Sequence[str]) -> int:
     """Counts the distinct combinations of values that these settings have among the cells."""
     return len({cell.key(settings) for cell in cells})
+
+
+def find_varied_settings(cells: Sequence[PlotCell]) -> list[str]:
+    """Returns the settings in which the cells differ."""
+    names = dict.fromkeys(name for cell in cells for name in cell.settings)
+    ordered_names = [
+        *_PRIMARY_SETTINGS,
+        *(name for name in names if name not in (*_PRIMARY_SETTINGS, *_DERIVED_SETTINGS)),
+        *_DERIVED_SETTINGS,
+    ]
+    return [name for name in ordered_names if count_combinations(cells, [name]) > 1]
+
+
+def find_multivalued_settings(cells: Sequence[PlotCell]) -> list[str]:
+    """Returns the varied settings that have several values, and are not only missing in some
+    cells."""
+    return [
+        name for name in find_varied_settings(cells) if len(list_distinct_values(cells, name)) > 1
+    ]

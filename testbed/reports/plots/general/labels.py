@@ -10,6 +10,7 @@ from typing import Any
 from agents.options import describe
 from testbed.analysis import metrics
 from testbed.analysis.metrics.registry import display, traits
+from testbed.analysis.queries.load import cost_period
 from testbed.evaluation.rows import (
     cell_row,
     equal_terms,
@@ -25,14 +26,12 @@ from testbed.reports.plots.general.cells import (
     SUBNET,
     PlotCell,
     count_combinations,
+    find_multivalued_settings,
+    find_varied_settings,
     is_number,
     list_distinct_values,
 )
-from testbed.reports.plots.general.layout import (
-    Layout,
-    find_multivalued_settings,
-    find_varied_settings,
-)
+from testbed.reports.plots.general.layout import Layout
 from testbed.reports.plots.general.verdicts import Claim
 from testbed.reports.plots.style import captions
 from testbed.reports.plots.style.renaming import rename
@@ -71,8 +70,6 @@ _UNITS = {
 """The unit of a setting, by the suffix of its name."""
 _NAME_DOT = re.compile(r"(?<!\d)\.|\.(?!\d)")
 """A dot between the parts of a setting's name, and not in a number."""
-_SUBNET_NAME = re.compile(r"s\d+( \(|$)")
-"""A label that `by_subnet` gives. A user's own setting `subnet` is shown with its name."""
 _MAX_LISTED_VALUES = 6
 """The maximum number of values that a footnote lists."""
 SOURCE_SUBNET = "source_subnet"
@@ -122,7 +119,10 @@ def describe_metric(name: str, cells: Sequence[PlotCell] = ()) -> tuple[str, str
         name.replace("seconds_to", "time_to").replace("rounds_to", "time_to").replace("_", " ")
     )
     is_share = traits(name).is_share and get_unit(name) == metrics.load(name).UNIT
+    has_dead_hosts = any(figures.hosts("dead", cell.row) for cell in cells)
     label = display(name).words or default_label
+    if has_dead_hosts:
+        label = display(name).live_words or label
     if (
         name == load_metric.CROSSINGS
         and cells
@@ -134,9 +134,7 @@ def describe_metric(name: str, cells: Sequence[PlotCell] = ()) -> tuple[str, str
     if name == "t_ave" and cells and cells[0].subnet:
         label = "mean arrival time"
     if len(shares := equal_terms.list_host_shares(name, [cell.row for cell in cells])) == 1:
-        label = label.replace("most hosts", f"{shares[0]} of the hosts")
-    if any(figures.hosts("dead", cell.row) for cell in cells):
-        label = re.sub(r"(?<=all )hosts|(?<=the )hosts|^hosts(?= missed)", "live hosts", label)
+        label = f"time to reach {shares[0]} of the {'live hosts' if has_dead_hosts else 'hosts'}"
     return label, "%" if is_share else get_unit(name)
 
 
@@ -146,8 +144,7 @@ def describe_period(name: str, cells: Sequence[PlotCell]) -> str:
     rows = [cell.row for cell in cells if name in cell.row]
     if equal_terms.mixes_windows(name, rows):
         return "over unequal periods: only some protocols stop"
-    period = run_kinds.describe_load_period(name, rows)
-    return period.replace("the last host received it", "the last delivery")
+    return cost_period.shorten_phrase(run_kinds.describe_load_period(name, rows))
 
 
 def describe_scope(name: str, cells: Sequence[PlotCell]) -> str:
@@ -177,8 +174,7 @@ def describe_axis(name: str, cells: Sequence[PlotCell]) -> tuple[str, str]:
     if equal_terms.mixes_costs(name, rows):  # then the words name protocols
         rows = [cell_row.merge(row, {"protocol": rename(row["protocol"])}) for row in rows]
     label = f"{label} {equal_terms.qualify_costs(name, rows)}".rstrip()
-    # The longer phrase does not fit the height of a panel.
-    return label.replace("the last host received it", "the last delivery"), unit_text
+    return cost_period.shorten_phrase(label), unit_text
 
 
 def format_number(value: float) -> str:
@@ -215,7 +211,7 @@ def format_value(name: str, value: Any) -> str:
 
 def format_setting(name: str, value: Any) -> str:
     """Formats a setting with its value as the names in tables do: `fan_out = 2`, `32 hosts`."""
-    if name in _SELF_EXPLAINING or (name == SUBNET and _SUBNET_NAME.match(str(value))):
+    if name in _SELF_EXPLAINING:
         return format_value(name, value)
     if not name.startswith(("topology.", "protocol.")):
         name = _NAME_DOT.sub(" ", name.removesuffix(".ratio"))
@@ -243,8 +239,15 @@ def describe_group(
             return row_settings.format_label(cell.conditions.protocol, ", ".join(phrases))
         return ", ".join(phrases) or ("default" if settings else "")
 
+    phrases = []
+    for name, value in shown:
+        # The label from `by_subnet` needs no name, unlike a user's own setting `subnet`.
+        is_subnet_label = name == SUBNET and cell.subnet
+        phrases.append(
+            format_value(name, value) if is_subnet_label else format_setting(name, value)
+        )
     values = join_phrases(starmap(format_value, shown)) if bare else None
-    return rename(join_phrases(starmap(format_setting, shown)), shown_as=values)
+    return rename(join_phrases(phrases), shown_as=values)
 
 
 def describe_subset(

@@ -5,31 +5,32 @@ The numeric setting with the most values is the x axis. Protocols and their opti
 and the other settings become panels. The user's choices take precedence.
 """
 
-import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from difflib import get_close_matches
 from typing import Literal
 
 from testbed.analysis import metrics
 from testbed.analysis.metrics.registry import shown_in
 from testbed.errors import UsageError
 from testbed.evaluation.effects import chosen_metrics, row_results
-from testbed.evaluation.effects.groups import advise_label
-from testbed.evaluation.rows import cell_row, cell_summary, equal_terms, figures, load_metric
+from testbed.evaluation.rows import cell_row, equal_terms, figures, load_metric
 from testbed.evaluation.rows.cell_row import Row
 from testbed.reports.plots.general.cells import (
     REPETITION,
     RESULT,
-    SUBNET,
     PlotCell,
     count_combinations,
+    find_varied_settings,
     is_numeric,
     list_distinct_values,
 )
+from testbed.reports.plots.general.name_lookup import (
+    match_settings,
+    resolve_metric,
+    resolve_setting,
+)
 from testbed.reports.plots.view import View
-from testbed.spelling import choose_spelling, spell_option
-from testbed.summary.answer import metric_lines
+from testbed.spelling import spell_option
 
 MAX_LINES = 36
 """The maximum number of lines: each needs its own pair of a marker and a line style."""
@@ -41,19 +42,6 @@ panels."""
 MAX_LEGEND_COLOURS = 9
 """A numeric setting with more values than this is shown by a colour scale, not by legend
 entries."""
-_PRIMARY_SETTINGS = (
-    "evidence",
-    "engine",
-    "protocol",
-    RESULT,
-    "topology",
-    "label",
-    "faults",
-    "kind",
-)
-"""The settings that get a role first, because they decide which other settings a cell has."""
-_DERIVED_SETTINGS = ("network", "round_s", "concurrent", "horizon_rounds", REPETITION)
-"""The settings that get a role last, because other settings usually determine their values."""
 ALWAYS_NAMED = ("evidence", "protocol", "topology", "nodes", "loss_ratio")
 """The settings that labels name whenever they vary, even if another setting already tells the same
 cells apart."""
@@ -64,11 +52,6 @@ _LOAD_METRICS = (
 )
 """The metrics that the panel for load can show, in order of preference. The core comes before
 the busiest link."""
-_COURSE_OF_RUN = {
-    "x": ("round", "rounds", "period", "step", "t", "seconds", "ms"),
-    "y": ("infected", "infections", "informed", "susceptible", "cdf"),
-}
-"""For each axis, the names by which users ask for the spread of a multicast over time."""
 
 
 @dataclass(frozen=True)
@@ -89,43 +72,18 @@ class Layout:
     shade: tuple[str, ...] = ()
     """A numeric setting with too many values for a legend, which is shown by a colour scale."""
     has_curves: bool = False
-    """Whether a plot of a trade-off joins the cells of a series along the setting `x`."""
+    """Whether a trade-off plot joins the cells of a series with a line, in the order of `x`."""
     view: View = field(default_factory=View)
-    """The view that this layout is for. It has the user's scales and labels."""
-
-
-def find_varied_settings(cells: Sequence[PlotCell]) -> list[str]:
-    """Returns the settings in which the cells differ."""
-    names = dict.fromkeys(name for cell in cells for name in cell.settings)
-    ordered_names = [
-        *_PRIMARY_SETTINGS,
-        *(name for name in names if name not in (*_PRIMARY_SETTINGS, *_DERIVED_SETTINGS)),
-        *_DERIVED_SETTINGS,
-    ]
-    return [name for name in ordered_names if count_combinations(cells, [name]) > 1]
-
-
-def find_multivalued_settings(cells: Sequence[PlotCell]) -> list[str]:
-    """Returns the varied settings that have several values, and are not only missing in some
-    cells."""
-    return [
-        name for name in find_varied_settings(cells) if len(list_distinct_values(cells, name)) > 1
-    ]
+    """The user's choices for the plot, including scales and axis labels."""
 
 
 def choose_layout(cells: Sequence[PlotCell], view: View, quantities: Sequence[str] = ()) -> Layout:
     """Chooses the layout for some cells. Raises `UsageError` if the view names a setting or metric
     that the cells lack, or asks for too many lines or panels. `quantities` replace the metrics."""
     x, hue, col = _resolve_roles(cells, view)
-    y, omitted_reach = choose_default_metrics(cells)
-    if quantities:
-        y, omitted_reach = [*dict.fromkeys(quantities)], ""
-    elif view.y or not y:
-        y = [*dict.fromkeys(resolve_metric(cells, name) for name in view.y or ["residue"])]
-        omitted_reach = ""
+    y, omitted_reach = _choose_y(cells, view, quantities)
     claimed = [name for name in list_claimed(cells) if name in y]
-    has_law = any(law["metric"] in y for cell in cells for law in cell.row.get("laws", ()))
-    if has_law and "nodes" not in (*hue, *col) and count_combinations(cells, ["nodes"]) > 1:
+    if _needs_size_axis(cells, y) and "nodes" not in (*hue, *col):
         x = x or ["nodes"]
     unassigned = find_distinguishing_settings(cells, [*x, *hue, *col])
     random_settings = [name for key in view.random for name in match_settings(cells, key)[:1]]
@@ -145,6 +103,26 @@ def choose_layout(cells: Sequence[PlotCell], view: View, quantities: Sequence[st
     shade = tuple(name for name in hue if name not in legend_settings)
     hue = legend_settings
     return Layout(kind, tuple(x), tuple(y), tuple(hue), tuple(col), omitted_reach, shade, view=view)
+
+
+def _choose_y(
+    cells: Sequence[PlotCell], view: View, quantities: Sequence[str]
+) -> tuple[list[str], str]:
+    """Returns the metrics to draw, and the value for `Layout.omitted_reach`."""
+    if quantities:
+        return [*dict.fromkeys(quantities)], ""
+    default_metrics, omitted_reach = choose_default_metrics(cells)
+    if default_metrics and not view.y:
+        return default_metrics, omitted_reach
+    return [*dict.fromkeys(resolve_metric(cells, name) for name in view.y or ["residue"])], ""
+
+
+def _needs_size_axis(cells: Sequence[PlotCell], y: Sequence[str]) -> bool:
+    """Returns whether the cells have several sizes, and the user claims a growth rate for one of
+    the metrics `y`."""
+    growth_claims = (claim for cell in cells for claim in cell.row.get("laws", ()))
+    has_claim = any(claim["metric"] in y for claim in growth_claims)
+    return has_claim and count_combinations(cells, ["nodes"]) > 1
 
 
 def _resolve_roles(cells: Sequence[PlotCell], view: View) -> tuple[list[str], list[str], list[str]]:
@@ -171,7 +149,7 @@ def _select_legend_settings(cells: Sequence[PlotCell], hue: Sequence[str]) -> li
     with_many_values = [
         name
         for name in hue
-        if is_numeric(cells, name) and _compute_share_with_setting(cells, name) == 1
+        if is_numeric(cells, name) and _compute_fraction_with_setting(cells, name) == 1
         if count_combinations(cells, [name]) > MAX_LEGEND_COLOURS
     ]
     return [name for name in hue if name not in with_many_values[:1]]
@@ -262,12 +240,12 @@ def _is_crossed(cells: Sequence[PlotCell], setting: str) -> bool:
     )
     return setting == "protocol" or (
         count_combinations(cells, ["protocol", setting]) == possible_pair_count
-        and _compute_share_with_setting(cells, setting) == 1
+        and _compute_fraction_with_setting(cells, setting) == 1
     )
 
 
-def _compute_share_with_setting(cells: Sequence[PlotCell], setting: str) -> float:
-    """Returns the share of the cells that have a value for a setting."""
+def _compute_fraction_with_setting(cells: Sequence[PlotCell], setting: str) -> float:
+    """Returns the fraction of the cells that have a value for a setting."""
     return sum(cell.settings.get(setting) is not None for cell in cells) / len(cells)
 
 
@@ -279,7 +257,7 @@ def _choose_x(cells: Sequence[PlotCell], unassigned: Sequence[str]) -> list[str]
         for name in unassigned
         if is_numeric(cells, name)
         and len(list_distinct_values(cells, name)) > 1
-        and _compute_share_with_setting(cells, name) > 0.7
+        and _compute_fraction_with_setting(cells, name) > 0.7
     ]
     categorical_settings = [
         name
@@ -345,14 +323,14 @@ def _choose_headline_metrics(rows: Sequence[Row]) -> tuple[list[str], str]:
     if headline.topic is None:
         return [], ""
     reach = headline.topic.metric
-    # A cell in which nothing arrived has no time, and the headline then has none at all.
+    # If nothing arrived in one cell, `headline` has no time metric, so use that of the other cells.
     rows_with_time = [row for row in rows if any(name in row for name in headline.topic.times)]
     time = headline.time or figures.of(rows_with_time).time
     shown_metrics = [
         figure.metric for figure in (time, figures.figure(reach), headline.cost) if figure
     ]
     if any(figures.hosts("cut_off", row) for row in rows) and not figures.is_saturated(rows):
-        # These hosts do not count as missed.
+        # Hosts that a partition cut off do not count as missed, so they need their own panel.
         shown_metrics.insert(shown_metrics.index(reach) + 1, "hosts_cut_off")
     if headline.topic is figures.SINGLE:
         shown_metrics += _choose_load_metric(rows)
@@ -410,139 +388,6 @@ def _covers_all_runs(row: Row, metric: str) -> bool:
         metrics.load(metric).OF == "batch"
         or cell_row.get_entry(row, metric)["n"] == figures.healthy(row)
     )
-
-
-def match_settings(cells: Sequence[PlotCell], name: str) -> list[str]:
-    """Returns the settings that a name typed by the user may refer to. The name may be any key of
-    `--set` or `--over`."""
-    setting_names = [*dict.fromkeys(setting for cell in cells for setting in cell.settings)]
-    if (
-        name == "loss" and len(list_distinct_values(cells, name)) < 2
-    ):  # as the terminal's table calls it
-        return ["loss_ratio"]
-    if name in setting_names:
-        return [name]
-    table, field = name.partition(".")[0], name.rpartition(".")[2]
-    if fault_match := re.fullmatch(r"faults\.(\d+)\.\w+", name):
-        index = int(fault_match[1])
-        kinds = max(([fault.kind for fault in cell.conditions.faults] for cell in cells), key=len)
-        if index >= len(kinds):
-            return []
-        kind, occurrence = kinds[index], kinds[: index + 1].count(kinds[index])
-        name_parts = (
-            ["faults"] if field == "kind" else [f"{kind}.{field}", f"{kind}.{occurrence}.{field}"]
-        )
-        return [match for part in name_parts for match in _match_name_part(setting_names, part)]
-    if table == "topology" and (of_impairment := ".".join(name.split(".")[-2:])) in setting_names:
-        return [of_impairment]
-    if table in ("grid", "run", "protocol", "topology"):
-        return (
-            [f"{table}.{field}"]
-            if f"{table}.{field}" in setting_names
-            else _match_name_part(setting_names, field)
-        )
-    return _match_name_part(setting_names, name)
-
-
-def _match_name_part(setting_names: Sequence[str], part: str) -> list[str]:
-    """Returns the setting named `part`, or else the settings that have `part` between the dots of
-    their names."""
-    return (
-        [part]
-        if part in setting_names
-        else [name for name in setting_names if f".{part}." in f".{name}."]
-    )
-
-
-def resolve_setting(cells: Sequence[PlotCell], role: str, name: str) -> str:
-    """Returns the setting that the user means by `name`. Raises `UsageError` if none or several
-    match."""
-    matches = [
-        setting for setting in match_settings(cells, name) if list_distinct_values(cells, setting)
-    ]
-    varied_settings = find_multivalued_settings(cells)
-    varied_matches = [setting for setting in matches if setting in varied_settings]
-    advice = advise_label([cell.row for cell in cells])
-    varied_words = f"the runs vary {', '.join(varied_settings) or 'nothing'}{advice}"
-    if name == "source" and not varied_matches and name not in matches:  # each fault has a `source`
-        raise UsageError(
-            f"{spell_option(role, name)}: the source was not varied as a setting; {varied_words}"
-        )
-    matches = varied_matches or matches
-    if len(matches) == 1:
-        return matches[0]
-    if matches:
-        raise UsageError(
-            f"{spell_option(role, name)}: this is ambiguous, and could mean "
-            f"{' or '.join(matches)}; choose one"
-        )
-    if role == "x" and not any(setting.startswith(f"{name}_") for setting in varied_settings):
-        _refuse_time_series(role, name)
-    setting_names = {setting for cell in cells for setting in cell.settings}
-    if role != "where":
-        setting_names |= {"router", "level", SUBNET}
-    prefix_matches = [setting for setting in varied_settings if setting.startswith(name)]
-    suggestion = (
-        f" did you mean {' or '.join(prefix_matches)}?"
-        if prefix_matches
-        else _suggest_name(name, [*setting_names, *(metrics.names() if role == "x" else ())])
-    )
-    problem = f"these runs have no such setting;{suggestion}"
-    if name in metrics.names():
-        problem = (
-            f"that is a metric, which only {spell_option('x')} and {spell_option('y')} accept;"
-        )
-    raise UsageError(f"{spell_option(role, name)}: {problem} {varied_words}")
-
-
-def resolve_metric(cells: Sequence[PlotCell], name: str, role: str = "y") -> str:
-    """Returns the metric, or its equivalent in these cells. Raises `UsageError` if they lack it."""
-    [name] = cell_summary.fit_metrics([name], [cell.row for cell in cells])
-    measured_metrics = [
-        metric for metric in metrics.names() if any(metric in cell.row for cell in cells)
-    ]
-    if name in measured_metrics:
-        return name
-    _refuse_time_series(role, name)
-    if name not in metrics.names() and match_settings(cells, name):
-        raise UsageError(
-            f"{spell_option(role, name)}: that is a setting, not a metric; to draw one line per "
-            f"value, use {spell_option('hue', name)}"
-        )
-    if any(equal_terms.is_unmeasurable(name, cell.row) for cell in cells):
-        reason, *_ = metric_lines.explain_unmeasurable_loads([cell.row for cell in cells])
-        raise UsageError(f"{spell_option(role, name)}: {reason}")
-    if not measured_metrics:
-        raise UsageError("all runs are void, so there is nothing to draw; run the experiment again")
-    rows = [cell.row for cell in cells]
-    has_core = any("core_routers" in row for row in rows)
-    if name.startswith("core_") and not has_core and (loads := load_metric.choose_loads(rows)):
-        raise UsageError(
-            f"{spell_option(role, name)}: the network has no core; try "
-            f"{spell_option(role, loads[0].metric)}"
-        )
-    raise UsageError(
-        f"{spell_option(role, name)}: these runs have no such "
-        f"metric;{_suggest_name(name, measured_metrics)} the available metrics are "
-        f"{', '.join(measured_metrics)}"
-    )
-
-
-def _refuse_time_series(role: str, name: str) -> None:
-    """Raises `UsageError` if an unknown name asks for the spread over time, which other plots
-    show."""
-    if name.casefold() in _COURSE_OF_RUN[role]:
-        command = choose_spelling("testbed plot RUN infection_curve", 'plot("infection_curve")')
-        raise UsageError(
-            f"{spell_option(role, name)}: this plot has one point for each cell; for the infected "
-            f"hosts in each round, use {command}, or arrival_times for seconds; for the core's "
-            f"load over time, use {spell_option('x', 'time')}"
-        )
-
-
-def _suggest_name(name: str, valid_names: Sequence[str]) -> str:
-    close_matches = get_close_matches(name.casefold(), valid_names)
-    return f" did you mean {' or '.join(close_matches)}?" if close_matches else ""
 
 
 def _check_value_count(

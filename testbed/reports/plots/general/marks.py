@@ -49,7 +49,7 @@ def choose_styles(
     """
     font_size, protocols = theme.text_size(), list_distinct_values(cells, "protocol")
     series = group_cells(cells, [name for name in settings if name != "evidence"])
-    palette = [theme.nth_style(index) for index in range(theme.STYLES)]
+    palette = [theme.nth_style(index) for index in range(theme.STYLE_COUNT)]
     primary_keys = [*dict.fromkeys(key[:1] for key in series)]
     free_pairs = [
         (style.marker, theme.nth_style((index + shift) % 4).line)
@@ -386,9 +386,11 @@ def _make_infinity_style() -> Style:
     }
 
 
-def make_legend_entries(points: Sequence[Point], sideways: bool) -> list[tuple[Line2D, str]]:
+def make_legend_entries(
+    points: Sequence[Point], sideways: bool, unfinished: str = "no run finished"
+) -> list[tuple[Line2D, str]]:
     """Returns the legend entries for the special marks among these points, such as predictions and
-    lower bounds."""
+    lower bounds. `unfinished` is the label of an infinite mean."""
     special_marks = (
         (
             "prediction",
@@ -406,7 +408,7 @@ def make_legend_entries(points: Sequence[Point], sideways: bool) -> list[tuple[L
             any(point.cell.cheapest and math.isfinite(point.value) for point in points),
         ),
         (
-            "infinite" if any(p.metric in PERCENTILES for p in points) else "no run finished",
+            "infinite" if any(p.metric in PERCENTILES for p in points) else unfinished,
             _make_infinity_style(),
             any(math.isinf(point.value) for point in points),
         ),

@@ -22,12 +22,13 @@ from testbed.reports.plots.general.cells import (
     SUBNET,
     PlotCell,
     cells_of,
+    find_multivalued_settings,
     group_cells,
     make_comparable,
 )
-from testbed.reports.plots.general.drawing import Panel
+from testbed.reports.plots.general.plot_data import Panel
 from testbed.reports.plots.general.points import Point
-from testbed.reports.plots.style import text_fitting, theme
+from testbed.reports.plots.style import mean_intervals, text_fitting, theme
 from testbed.reports.plots.view import View
 from testbed.spelling import spell_option
 
@@ -129,7 +130,9 @@ class TimePlot(drawing.Plot):
         for name in self.layout.y:
             load = _LOADS[name]
             for cell, series in self.by_cell.items():
-                curve = series.average(load.column, per_round=load.is_per_round, level=theme.LEVEL)
+                curve = series.average(
+                    load.column, per_round=load.is_per_round, level=mean_intervals.LEVEL
+                )
                 curve[["mean", "low", "high"]] *= load.factor
                 curves[name, cell] = curve
         return curves
@@ -196,7 +199,7 @@ class TimePlot(drawing.Plot):
         return [*super()._make_legend(), *shades]
 
     def _make_table(self) -> pd.DataFrame:
-        varied = layout.find_multivalued_settings(self.cells)
+        varied = find_multivalued_settings(self.cells)
         settings = dict.fromkeys(["protocol", *(name for name in varied if name != "network")])
         frames = []
         for (name, cell), curve in self.curves.items():
@@ -210,10 +213,10 @@ class TimePlot(drawing.Plot):
 
     def _explain_curves(self) -> Iterator[str]:
         curves = pd.concat(self.curves.values())
-        level = theme.LEVEL if np.isfinite(curves["low"]).any() else None
+        level = mean_intervals.LEVEL if np.isfinite(curves["low"]).any() else None
         counts = [curve["runs"].max() for curve in self.curves.values()]
         lengths = theme.join_distinct(float(f"{each:.3g}") for each in curves["duration_s"])
-        yield f"{theme.describe_run_counts(counts, level)}, in intervals of {lengths} s."
+        yield f"{mean_intervals.describe_run_counts(counts, level)}, in intervals of {lengths} s."
         if any(curve["runs"].nunique() > 1 for curve in self.curves.values()):
             yield "Thin lines: only the runs that had not ended."
         if any(series.is_shared for series in self.by_cell.values()):

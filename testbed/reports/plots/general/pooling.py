@@ -10,7 +10,7 @@ from testbed.analysis.stats.estimates import Estimate
 from testbed.evaluation.rows import cell_row, figures
 from testbed.reports.plots.general.cells import PlotCell
 from testbed.reports.plots.general.censoring import LowerBound
-from testbed.reports.plots.style import theme
+from testbed.reports.plots.style import mean_intervals
 
 
 def pool_cells(cells: Sequence[PlotCell], metrics: Sequence[str]) -> PlotCell:
@@ -40,7 +40,7 @@ def _pool_entries(entries: Sequence[cell_row.Entry]) -> cell_row.Entry:
     samples, mean = int(counts.sum()), float(np.average(means, weights=counts))
     squares = (counts - 1) @ deviations**2 + counts @ (means - mean) ** 2
     error = math.sqrt(squares / (samples - 1) / samples)
-    low, high = Estimate(mean, error, samples - 1).interval(theme.LEVEL)
+    low, high = Estimate(mean, error, samples - 1).interval(mean_intervals.LEVEL)
     return {"mean": mean, "low": max(low, 0.0), "high": high, "n": runs, "draws": samples}
 
 

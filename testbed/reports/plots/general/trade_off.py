@@ -22,16 +22,26 @@ from testbed.errors import UsageError
 from testbed.evaluation.effects import pareto
 from testbed.evaluation.rows import equal_terms, figures
 from testbed.evaluation.rows.row_settings import capitalize
-from testbed.reports.plots.general import drawing, labels, layout, marks, point_names, scales
+from testbed.reports.plots.general import (
+    drawing,
+    labels,
+    layout,
+    marks,
+    name_lookup,
+    plot_data,
+    point_names,
+    scales,
+)
 from testbed.reports.plots.general.cells import (
     PlotCell,
     count_combinations,
+    find_varied_settings,
     group_cells,
     is_numeric,
     list_distinct_values,
     make_comparable,
 )
-from testbed.reports.plots.general.drawing import Panel
+from testbed.reports.plots.general.plot_data import Panel
 from testbed.reports.plots.general.points import Point
 from testbed.reports.plots.general.verdicts import Claim
 from testbed.reports.plots.style import text_fitting, theme
@@ -57,7 +67,7 @@ def draw(cells: Sequence[PlotCell], view: View, note: str = "") -> Figure:
     """Draws the metrics `view.y`, or else the time, against the metric `view.x`. Raises
     `UsageError` if the cells lack a metric or setting, or if no cell has both metrics."""
     cells = make_comparable(cells)
-    x = layout.resolve_metric(cells, view.x, role="x")
+    x = name_lookup.resolve_metric(cells, view.x, role="x")
     default_y = [name for name in layout.choose_default_metrics(cells)[0] if name != x]
     is_time = metrics.load(x).UNIT in ("periods", "seconds")
     y = [name for name in view.y if name != x] or (default_y[-1:] if is_time else default_y[:1])
@@ -79,7 +89,7 @@ def draw(cells: Sequence[PlotCell], view: View, note: str = "") -> Figure:
 def find_conditions(cells: Sequence[PlotCell]) -> list[str]:
     """Returns the varied settings in which rivals agree, such as the size and the loss."""
     options = {name for cell in cells for name in cell.conditions.options}
-    varied = layout.find_varied_settings(cells)
+    varied = find_varied_settings(cells)
     chosen = [name for name in varied if name in (*_CHOSEN_WITH_PROTOCOL, *options)]
     named = [name for name in varied if name in layout.ALWAYS_NAMED and name not in chosen]
     return [*named, *layout.find_distinguishing_settings(cells, ["protocol", *chosen, *named])]
@@ -109,7 +119,7 @@ class TradeOffPlot(drawing.Plot):
         panels = [
             Panel(y, (x,), cells) for y, x, cells in product(y_metrics, self.x_metrics, cell_groups)
         ]
-        rows = math.ceil(len(panels) / min(drawing.MAX_PANELS_PER_ROW[theme.paper_size()], 3))
+        rows = math.ceil(len(panels) / min(plot_data.MAX_PANELS_PER_ROW[theme.paper_size()], 3))
         columns = math.ceil(len(panels) / rows)
         return {divmod(index, columns): panel for index, panel in enumerate(panels)}
 
@@ -197,7 +207,7 @@ class TradeOffPlot(drawing.Plot):
         self.omitted_name_count += point_names.write_names(axes, names, panel_size)
         self._set_panel_title(axes, panel, panel_size)
 
-    def _list_claims(self, panel: Panel) -> list[Claim]:
+    def list_claims(self, panel: Panel) -> list[Claim]:
         """Returns no claims, so that the footnote has them: a metric may be in many panels."""
         return []
 
@@ -297,7 +307,7 @@ def _find_swept_setting(cells: Sequence[PlotCell], view: View) -> str:
     taken = [*filter(None, (view.hue, view.col))]
     assigned = [
         "protocol",
-        *(match for key in taken for match in layout.match_settings(cells, key)),
+        *(match for key in taken for match in name_lookup.match_settings(cells, key)),
     ]
     swept = [
         name

@@ -20,7 +20,7 @@ from testbed.records.tables import RunTables
 from testbed.reports.plots import general, selection
 from testbed.reports.plots.general import by_size
 from testbed.reports.plots.general.predictions import predict_mean
-from testbed.reports.plots.style import captions, theme
+from testbed.reports.plots.style import captions, mean_intervals, theme
 from testbed.verdicts import assumptions as assume
 from testbed.verdicts import predicted_load
 from testbed.verdicts.selection import Arm, select_saturated_arms
@@ -107,7 +107,7 @@ def _describe_growth(series: by_size.Series, name: str) -> str:
     loads, parts = series.estimate_means(LOAD), []
     if len(loads) >= 3 and all(math.isfinite(load.se) for load in loads.values()):
         exponent = estimates.exponent([*loads], [*loads.values()])
-        numbers = exponent.value, *exponent.interval(theme.LEVEL)
+        numbers = exponent.value, *exponent.interval(mean_intervals.LEVEL)
         a, low, high = (round(x, 3) + 0.0 for x in numbers)  # adding 0.0 turns -0.0 into 0.0
         parts.append(f"grows like Nᵃ, a = {a:.3f} [{low:.3f}, {high:.3f}]")
     predicted = {n: predict_mean(cell, LOAD) for n, cell in series.cells.items()}

@@ -16,8 +16,8 @@ from testbed.evaluation.rows import cell_row, figures
 from testbed.evaluation.rows.cell_summary import LEVEL
 from testbed.records.tables import RunTables
 from testbed.reports.plots import general, selection
-from testbed.reports.plots.general import labels, layout, points, predictions
-from testbed.reports.plots.general.cells import group_cells, make_comparable
+from testbed.reports.plots.general import labels, points, predictions
+from testbed.reports.plots.general.cells import find_varied_settings, group_cells, make_comparable
 from testbed.spelling import join_words
 
 TITLE = "which fan-out reaches 99.9% of the hosts?"
@@ -70,7 +70,7 @@ def _describe_sufficient_fan_outs(cells: Sequence[general.PlotCell]) -> str:
     """Returns a sentence for each line that says which fan-outs meet the goal; "" if there are too
     many lines."""
     cells = make_comparable(cells)
-    others = [name for name in layout.find_varied_settings(cells) if name != "fan_out"]
+    others = [name for name in find_varied_settings(cells) if name != "fan_out"]
     others = [
         n
         for n in others

@@ -66,7 +66,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         note += _describe_slowdown(dead, clean)
     elif times := _predict_times(dead, divisor=1, loss_ratio=0.0):
         curves[f"predicted: {_CLEAN}"] = times
-    note += theme.left_out(len(failed) - 1)
+    note += theme.describe_omitted_groups(len(failed) - 1)
     figure = by_size.draw(all_series, by_size.Chart(TITLE, (METRIC,), "C6", note, curves=curves))
     table = plotted_values.read_table(figure)
     is_clean = table[by_size.SERIES].str.endswith(_CLEAN)

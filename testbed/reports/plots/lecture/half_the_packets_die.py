@@ -72,7 +72,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         f"{TITLE}: {factor} times the mean time",
         (METRIC,),
         claim="" if unmet else "C5",
-        note=note + theme.left_out(len(every) - len(all_series)),
+        note=note + theme.describe_omitted_groups(len(every) - len(all_series)),
         curves=curves,
     )
     return by_size.draw(all_series, chart)

@@ -53,7 +53,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         f"Means over n = {theme.join_distinct(numbers['losses'])} losses. The repair is sent "
         f"{arm.options['d1']:g} delays after the first request. "
         f"C1 = {arm.options['c1']:g}, C2 = {arm.options['c2']:g}. "
-        f"{captions.describe_conditions([arm])}{theme.left_out(others)}",
+        f"{captions.describe_conditions([arm])}{theme.describe_omitted_groups(others)}",
     )
     return figure
 

@@ -44,7 +44,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         for arm, differs in zip(own, row_settings.name_variants(own), strict=True):
             name = row_settings.format_label(variant, differs)
             all_series.append(by_size.make_series(tables, arm, name, METRICS))
-    losses = theme.span(len(arm.values("requests", n)) for arm in arms for n in arm.sizes)
+    losses = theme.format_range(len(arm.values("requests", n)) for arm in arms for n in arm.sizes)
     c1, c2 = (theme.join_distinct(f"{arm.options[c]:g}" for arm in arms) for c in ("c1", "c2"))
     chart = by_size.Chart(
         TITLE,

@@ -49,7 +49,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         TITLE,
         METRICS,
         claim="C15",
-        note=note + theme.left_out(len(arms) - 1),
+        note=note + theme.describe_omitted_groups(len(arms) - 1),
         labels=dict.fromkeys(METRICS, "status messages per multicast"),
         yscale="log",
         predict=_predict_reports if arm.meets(*_COUNTED) else None,

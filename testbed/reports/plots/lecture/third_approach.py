@@ -117,7 +117,7 @@ def _draw_delivery_ratio(
     tables: Sequence[RunTables],
     rows: pd.DataFrame,
     losses: Sequence[float],
-    styles: theme.Looks,
+    styles: theme.SeriesStyles,
     labels: Mapping[str, str],
 ) -> Figure:
     """Draws the delivered share of the stream in the largest group against the loss."""

@@ -21,7 +21,7 @@ from testbed.evaluation.rows.row_settings import format_setting
 from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.records.tables import RunTables
 from testbed.reports.plots import general, selection
-from testbed.reports.plots.style import captions, partitions, theme
+from testbed.reports.plots.style import captions, mean_intervals, partitions, theme
 from topologies.links import impairment_effects
 
 TITLE = "CDF of the delivery latency"
@@ -65,7 +65,7 @@ class _Run(NamedTuple):
 def fits(tables: Sequence[RunTables]) -> bool:
     """Whether to draw the plot without a request. Each cell of the largest size must get a line,
     and some latency must be of interest in seconds."""
-    if selection.count_largest_cells(tables) > theme.ROOM:
+    if selection.count_largest_cells(tables) > theme.MAX_CURVES:
         return False
     for cell in general.cells_of(tables):
         row, impairments = cell.row, cell.conditions.impairments
@@ -83,7 +83,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     every, cells = _collect_curves(tables)
     if not every:
         return None
-    curves, cells = every[: theme.ROOM], cells[: theme.ROOM]
+    curves, cells = every[: theme.MAX_CURVES], cells[: theme.MAX_CURVES]
     figure, axes = theme.make_canvas()
     styles = _choose_styles(curves)
     means = [*map(_tabulate_curve, curves)]
@@ -117,8 +117,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes.yaxis.set_major_formatter(theme.make_percent_formatter())
     healing = partitions.mark_healing(axes, tables, cells, unit_ms / 1e3)
     theme.set_title(figure, "", TITLE)
-    runs = theme.describe_run_counts(
-        (len(c.shares) for c in curves), theme.LEVEL if has_bands else None
+    runs = mean_intervals.describe_run_counts(
+        (len(c.shares) for c in curves), mean_intervals.LEVEL if has_bands else None
     )
     theme.set_footnote(
         figure,
@@ -130,7 +130,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     return figure
 
 
-def _choose_styles(curves: Sequence[Curve]) -> theme.Looks:
+def _choose_styles(curves: Sequence[Curve]) -> theme.SeriesStyles:
     """Returns the style of each curve. If several protocols have a few variants, each variant has
     its own pattern of dashes."""
     variants = {(c.row["protocol"], c.name): c.name.removeprefix(c.row["protocol"]) for c in curves}
@@ -170,7 +170,10 @@ def _describe_absent_hosts(curves: Sequence[Curve]) -> str:
 
 def _tabulate_curve(curve: Curve) -> pd.DataFrame:
     steps, step_at = np.unique(curve.shares.T, axis=0, return_inverse=True)
-    means = (theme.make_interval_columns("share", theme.estimate_mean(each)) for each in steps)
+    means = (
+        mean_intervals.make_interval_columns("share", mean_intervals.estimate_mean(each))
+        for each in steps
+    )
     shares = pd.DataFrame(means).clip(0, 1).iloc[step_at.ravel()].reset_index(drop=True)
     return pd.DataFrame({"protocol": curve.name, "ms": curve.ms, **shares})
 

@@ -13,6 +13,7 @@ import numpy as np
 import pandas as pd
 from matplotlib.cbook import boxplot_stats
 from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
 
 from testbed.analysis.stats.estimates import Floats
 from testbed.errors import UsageError
@@ -22,8 +23,9 @@ from testbed.experiment.expect.metric_traits import PERCENTILES
 from testbed.records.tables import RunTables
 from testbed.reports.plots.general import by_kind, drawing, labels, layout, marks, scales
 from testbed.reports.plots.general.cells import PlotCell, cells_of, make_comparable
+from testbed.reports.plots.general.footnote import Footnote
 from testbed.reports.plots.general.points import Point
-from testbed.reports.plots.style import captions, text_fitting, theme
+from testbed.reports.plots.style import captions, theme
 from testbed.reports.plots.view import INK, View
 from testbed.spelling import spell_option
 
@@ -163,33 +165,12 @@ class _BoxPlot(drawing.Plot):
                     f"{count}×", place, xycoords=pen.axes.get_yaxis_transform(), **font
                 )
 
-    def _make_legend(self) -> text_fitting.Entries:
-        entries = super()._make_legend()
-        return [
-            (mark, text.replace("no run finished", "unfinished runs")) for mark, text in entries
-        ]
+    def _make_mark_entries(self) -> list[tuple[Line2D, str]]:
+        points = [*self.points.values()]
+        return marks.make_legend_entries(points, self.is_dot_plot, unfinished="unfinished runs")
 
-    def _describe_sample(self, cell_rows: Sequence[cell_row.Row], has_bars: bool) -> str:
-        runs = theme.span(point.mean.runs for point in self.points.values() if point.mean.runs)
-        text = (
-            f"Boxes: the quartiles and median of {runs} runs. Markers: means. Whiskers reach the "
-            "last run within 1.5 box lengths, and dots are the runs beyond."
-        )
-        if any(math.isinf(point.value) for point in self.points.values()):
-            text += " Unfinished runs count as infinite."
-        for (metric, cell), point in self.points.items():
-            is_cut_short = metric in cell.lower_bounds and not point.omits_delay
-            if is_cut_short and np.isfinite(self.values[metric, cell]).all():
-                return f"{text} The values of runs that were cut short are lower bounds."
-        return text
-
-    def _explain_lower_bounds(self) -> Iterator[str]:
-        if any(point.omits_delay for point in self.points.values()):
-            yield captions.OMITTED_DELAY
-
-    def _list_caveats_on_means(self, has_bars: bool) -> Iterator[str]:
-        """Yields nothing, because a box has no confidence interval."""
-        yield from ()
+    def _make_footnote(self, note: str) -> str:
+        return _BoxFootnote(self).compose(note)
 
     def _make_table(self) -> pd.DataFrame:
         """Returns a row for each box."""
@@ -205,3 +186,32 @@ class _BoxPlot(drawing.Plot):
                     math.inf if statistics[name] > largest else statistics[name]
                 )
         return table
+
+
+@dataclass(frozen=True)
+class _BoxFootnote(Footnote):
+    plot: _BoxPlot
+
+    def _describe_sample(self, cell_rows: Sequence[cell_row.Row], has_bars: bool) -> str:
+        runs = theme.format_range(
+            point.mean.runs for point in self.plot.points.values() if point.mean.runs
+        )
+        text = (
+            f"Boxes: the quartiles and median of {runs} runs. Markers: means. Whiskers reach the "
+            "last run within 1.5 box lengths, and dots are the runs beyond."
+        )
+        if any(math.isinf(point.value) for point in self.plot.points.values()):
+            text += " Unfinished runs count as infinite."
+        for (metric, cell), point in self.plot.points.items():
+            is_cut_short = metric in cell.lower_bounds and not point.omits_delay
+            if is_cut_short and np.isfinite(self.plot.values[metric, cell]).all():
+                return f"{text} The values of runs that were cut short are lower bounds."
+        return text
+
+    def _explain_lower_bounds(self) -> Iterator[str]:
+        if any(point.omits_delay for point in self.plot.points.values()):
+            yield captions.OMITTED_DELAY
+
+    def _list_caveats_on_means(self, has_bars: bool) -> Iterator[str]:
+        """Yields nothing, because a box has no confidence interval."""
+        yield from ()

@@ -23,7 +23,7 @@ from testbed.evaluation.rows.equal_terms import describe_round_lengths
 from testbed.records import computed
 from testbed.records.tables import RunTables
 from testbed.reports.plots import plotted_values, reference_means, selection
-from testbed.reports.plots.general import by_subnet, labels, layout, scales
+from testbed.reports.plots.general import by_subnet, labels, layout, name_lookup, scales
 from testbed.reports.plots.general.cells import SUBNET, PlotCell, group_cells, make_comparable
 from testbed.reports.plots.style import captions, partitions, text_fitting, theme, user_axes
 from testbed.reports.plots.style.renaming import rename
@@ -211,11 +211,15 @@ def _make_footnote(
 ) -> str:
     cells = [each.cell for each in series]
     run_counts = dict.fromkeys(len(each.curves) for each in series)
-    counts = " and ".join(map(str, run_counts)) if len(run_counts) < 3 else theme.span(run_counts)
+    counts = (
+        " and ".join(map(str, run_counts))
+        if len(run_counts) < 3
+        else theme.format_range(run_counts)
+    )
     absences, unit = "", "curve" if hue else "panel"
     if _has_absent_hosts(series):
         absent = [int(n) for each in series for n in np.isnan(each.curves).sum(axis=1)]
-        absences = f"Excluded: {theme.span(absent)} dead or cut-off hosts per run. "
+        absences = f"Excluded: {theme.format_range(absent)} dead or cut-off hosts per run. "
     shown = (
         f"n = {counts} runs per {unit}, each a multicast from one host. "
         f"{'Line: the median run. ' if hue else ''}Band: the middle {BAND[1] - BAND[0]:.0%} of "
@@ -249,7 +253,7 @@ def _group_into_panels(
         cell.conditions: cell for cell in selection.select_cells(tables, by_cell.__contains__)
     }
     cells = make_comparable([*distinct.values()])
-    hue = layout.resolve_setting(cells, "hue", hue)
+    hue = name_lookup.resolve_setting(cells, "hue", hue)
     others = dict.fromkeys(["protocol", *layout.find_distinguishing_settings(cells, [hue])])
     in_titles = [name for name in others if name != hue]
     values = [value for (value,) in group_cells(cells, [hue])]
@@ -294,10 +298,11 @@ def _split_by_subnet(
     if there are too many to tell apart."""
     graph, series = whole.cell.graph, []
     names = by_subnet.name_subnets(graph)
-    if len(names) > theme.STYLES:
+    if len(names) > theme.STYLE_COUNT:
         raise UsageError(
             f"{spell_option('hue', SUBNET)}: there are {len(names)} subnets, but this plot shows "
-            f"at most {theme.STYLES}; omit the plot's name, and use {spell_option('x', SUBNET)}"
+            f"at most {theme.STYLE_COUNT}; omit the plot's name, and use "
+            f"{spell_option('x', SUBNET)}"
         )
     for index, (subnet, name) in enumerate(names.items()):
         hosts = graph.span(subnet)

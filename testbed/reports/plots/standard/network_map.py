@@ -26,7 +26,7 @@ from testbed.analysis.queries.load import loads
 from testbed.evaluation.rows import row_settings, variant_names
 from testbed.records.tables import RunTables
 from testbed.reports.plots import map_layout, selection
-from testbed.reports.plots.style import captions, theme
+from testbed.reports.plots.style import captions, mean_intervals, theme
 from testbed.reports.plots.style.renaming import rename
 from testbed.reports.plots.view import INK, RED
 from topologies.graph import Graph
@@ -173,7 +173,7 @@ def _draw_figure(panels: Sequence[_Panel], left_out: str) -> Figure:
         f"directions{', on the same scale in all maps' if len(panels) > 1 else ''}. Dots are "
         "routers; filled ones have hosts. "
         f"{_explain_hierarchy_marks(panels)}"
-        f"{theme.describe_run_counts(panel.runs for panel in panels)}. "
+        f"{mean_intervals.describe_run_counts(panel.runs for panel in panels)}. "
         + captions.describe_conditions((panel.cell for panel in panels), ("topology", "nodes"))
         + left_out,
     )

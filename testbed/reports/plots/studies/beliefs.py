@@ -64,7 +64,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         "Each panel shows the first run in which a host was unreachable or declared dead. The "
         "shade shows how many of the other hosts saw it that way, from one (pale) to all (dark). "
         f"{captions.describe_conditions(shown, in_seconds=True)}"
-        + theme.left_out(len(arms) - len(shown)),
+        + theme.describe_omitted_groups(len(arms) - len(shown)),
     )
     captions.add_legend(figure, panels, entries)
     return figure

@@ -23,7 +23,7 @@ from testbed.evaluation.rows import row_settings, variant_names
 from testbed.records.tables import RunTables
 from testbed.reports.plots import selection
 from testbed.reports.plots.general import scales
-from testbed.reports.plots.style import captions, named_lines, text_fitting, theme
+from testbed.reports.plots.style import captions, mean_intervals, named_lines, text_fitting, theme
 from testbed.reports.plots.view import INK
 
 KIND = "stream"
@@ -104,8 +104,8 @@ def table(tables: Sequence[RunTables]) -> pd.DataFrame:
         row: dict[str, Any] = {**dict(zip(ARM, arm, strict=True)), "runs": len(arm_runs)}
         for column in (*COLUMNS, "priority_inversions", "duplicates_per_message"):
             values = arm_runs[column].dropna()
-            mean = theme.estimate_mean(values if len(values) else [np.nan])
-            for key, number in theme.make_interval_columns(column, mean).items():
+            mean = mean_intervals.estimate_mean(values if len(values) else [np.nan])
+            for key, number in mean_intervals.make_interval_columns(column, mean).items():
                 row[key] = float(np.clip(number, *traits(column).range))
         rows.append(row | {"cost_until": arm_runs["cost_until"].max()})
     return pd.DataFrame(rows, columns=None if rows else ARM)

@@ -9,7 +9,7 @@ from testbed.claims.rules import proportions
 from testbed.claims.studies.refdbms import PROTOCOL
 from testbed.records.tables import RunTables
 from testbed.reports.plots import selection
-from testbed.reports.plots.style import captions, named_lines, theme
+from testbed.reports.plots.style import captions, mean_intervals, named_lines, theme
 from testbed.reports.plots.style.named_lines import NamedLine
 from testbed.verdicts.selection import Arm
 
@@ -34,12 +34,13 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     axes.set_ylabel("updates in a log")
     theme.set_title(figure, "refdbms", TITLE)
     run = arms[0].cells[0].run
-    counts = theme.describe_run_counts(len(arm.healthy) for arm in arms)
+    counts = mean_intervals.describe_run_counts(len(arm.healthy) for arm in arms)
     theme.set_footnote(
         figure,
         f"{counts}, over all replicas. Dotted: time of the failure. Writers: {run.sources}, each "
         f"with {run.messages} updates, one every {run.interval_s:g} s. "
-        f"{captions.describe_conditions(arms, in_seconds=True)}{theme.left_out(left_out)} {grey}",
+        f"{captions.describe_conditions(arms, in_seconds=True)}"
+        f"{theme.describe_omitted_groups(left_out)} {grey}",
     )
     return figure
 

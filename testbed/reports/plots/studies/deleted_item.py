@@ -15,7 +15,7 @@ from testbed.claims.rules import proportions
 from testbed.claims.studies.clearinghouse import PROTOCOL
 from testbed.records.tables import RunTables
 from testbed.reports.plots import selection
-from testbed.reports.plots.style import captions, named_lines, theme
+from testbed.reports.plots.style import captions, mean_intervals, named_lines, theme
 from testbed.reports.plots.style.named_lines import NamedLine
 from testbed.verdicts.selection import Arm
 
@@ -53,9 +53,10 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     theme.set_title(figure, "clearinghouse", TITLE)
     theme.set_footnote(
         figure,
-        f"{theme.describe_run_counts(len(arm.healthy) for arm in every)}. Dotted: the last "
-        f"update. Grey: the outage. {captions.describe_conditions(every, in_seconds=True)}"
-        f"{theme.left_out(left_out)}",
+        f"{mean_intervals.describe_run_counts(len(arm.healthy) for arm in every)}. "
+        "Dotted: the last update. Grey: the outage. "
+        f"{captions.describe_conditions(every, in_seconds=True)}"
+        f"{theme.describe_omitted_groups(left_out)}",
     )
     captions.add_legend(figure, panels, theme.collect_legend_entries(panels[0], ()))
     return figure

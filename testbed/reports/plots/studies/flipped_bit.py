@@ -16,7 +16,7 @@ from testbed.claims.rules import proportions
 from testbed.claims.studies.state_gossip import NAME_BITS, PROTOCOL
 from testbed.records.tables import RunTables
 from testbed.reports.plots import selection
-from testbed.reports.plots.style import captions, named_lines, theme
+from testbed.reports.plots.style import captions, mean_intervals, named_lines, theme
 from testbed.reports.plots.style.named_lines import NamedLine
 from testbed.verdicts.selection import Arm
 
@@ -65,7 +65,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     wrong[0].set_ylabel("servers with\na wrong state")
     sent[0].set_ylabel("data packets per\nserver per round")
     theme.set_title(figure, "state_gossip", TITLE)
-    counts = theme.describe_run_counts(len(arm.healthy) for arm in every)
+    counts = mean_intervals.describe_run_counts(len(arm.healthy) for arm in every)
     limit = theme.join_distinct(arm.options["news_limit"] for arm in every)
     theme.set_footnote(
         figure,

@@ -21,7 +21,7 @@ from testbed.claims.rules import fault_tolerance
 from testbed.records.tables import RunTables
 from testbed.reports.plots import plotted_values
 from testbed.reports.plots.general import scales
-from testbed.reports.plots.style import captions, theme
+from testbed.reports.plots.style import captions, mean_intervals, theme
 from testbed.reports.plots.view import INK
 from testbed.summary.verdicts import limit_results
 from testbed.verdicts import infection_curves
@@ -197,14 +197,14 @@ def _draw_chart(
     _set_up_axes(axes, chart)
     theme.set_title(figure, limit.claim, chart.title)
     arms = [*runs.arms, *control.arms, *remedied.arms]
-    counts = theme.span(arm.runs - arm.voided for arm in arms)
+    counts = theme.format_range(arm.runs - arm.voided for arm in arms)
     evidence, fan_out = arms[0].conditions["evidence"], arms[0].conditions["fan_out"]
     fan_outs = f"{fan_out:g}"
     if (of_remedy := arms[-1].conditions["fan_out"]) != fan_out:
         fan_outs += f" ({of_remedy:g} with the remedy)"
     sentences = [
         f"Markers: means of {counts} {evidence} runs with fan-out b = {fan_outs}.",
-        f"Bars: {theme.LEVEL:.0%} CI. Expected: {limit.model}.",
+        f"Bars: {mean_intervals.LEVEL:.0%} CI. Expected: {limit.model}.",
         limit.caveat,
         chart.note,
     ]
@@ -223,7 +223,7 @@ def _draw_means(axes: Axes, means: _Means, runs: Runs, look: int, **more: Any) -
     finite = {x: mean for x, mean in means.items() if math.isfinite(mean.value)}
     style = theme.nth_style(look)
     fill = theme.choose_marker_fill(runs.arms[0].conditions["evidence"], style)
-    bars = theme.draw_intervals(
+    bars = mean_intervals.draw_intervals(
         axes, [*finite], finite.values(), style, ls="none", mfc=fill, **more
     )
     plotted_values.record_clock(axes, runs.arms[0].cells)

@@ -17,7 +17,7 @@ from testbed.evaluation.rows import cell_row
 from testbed.evaluation.rows.figures import LOAD
 from testbed.records.tables import RunTables
 from testbed.reports.plots import general, selection
-from testbed.reports.plots.style import theme
+from testbed.reports.plots.style import mean_intervals
 from testbed.verdicts import assumptions as assume
 
 TITLE = "core load and latency as hosts prefer nearer peers"
@@ -51,7 +51,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
 def _add_load(cell: general.PlotCell, load: Estimate) -> general.PlotCell:
     """Returns the cell with a core load per round. Other streams have none, but the calls of
     anti-entropy never stop."""
-    low, high = load.interval(theme.LEVEL)
+    low, high = load.interval(mean_intervals.LEVEL)
     return replace(
         cell, row=cell_row.merge(cell.row, {LOAD: {"mean": load.value, "low": low, "high": high}})
     )

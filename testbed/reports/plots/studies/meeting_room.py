@@ -11,7 +11,7 @@ from testbed.claims.rules import proportions
 from testbed.claims.studies.bayou import PROTOCOL
 from testbed.records.tables import RunTables
 from testbed.reports.plots import selection
-from testbed.reports.plots.style import captions, named_lines, theme
+from testbed.reports.plots.style import captions, mean_intervals, named_lines, theme
 from testbed.reports.plots.style.named_lines import NamedLine
 from testbed.verdicts.selection import Arm
 
@@ -47,11 +47,12 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     theme.set_title(figure, "bayou", TITLE)
     theme.set_footnote(
         figure,
-        f"{theme.describe_run_counts([len(arm.healthy)])}. "
+        f"{mean_intervals.describe_run_counts([len(arm.healthy)])}. "
         f"{'Grey: the partition. ' if outages else ''}The primary may still move a tentative "
         f"booking. Each writer makes {'a booking' if count == 1 else f'{count} bookings'}, "
         "starting at 0 s. "
-        f"{captions.describe_conditions([arm], in_seconds=True)}{theme.left_out(left_out)}",
+        f"{captions.describe_conditions([arm], in_seconds=True)}"
+        f"{theme.describe_omitted_groups(left_out)}",
     )
     return figure
 

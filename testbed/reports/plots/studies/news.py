@@ -23,7 +23,7 @@ CLAIMS = ("usenet",)
 def draw(tables: Sequence[RunTables]) -> Figure | None:
     every = [arm for name in (INN, ASKING) for arm in proportions.select_arms(tables, name)]
     every = selection.split_by_size(every)
-    arms = [arm for arm in every if arm.sizes == every[0].sizes][: theme.ROOM]
+    arms = [arm for arm in every if arm.sizes == every[0].sizes][: theme.MAX_CURVES]
     if len({arm.cells[0].path_loss for arm in arms}) < 2:
         return None
     figure, axes = theme.make_canvas()
@@ -43,7 +43,8 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
     theme.set_footnote(
         figure,
         f"All articles of {theme.join_distinct(len(arm.healthy) for arm in arms)} runs each. "
-        f"{captions.describe_conditions(arms)}{theme.left_out(len(every) - len(arms))}",
+        f"{captions.describe_conditions(arms)}"
+        f"{theme.describe_omitted_groups(len(every) - len(arms))}",
     )
     captions.add_legend(figure, axes, theme.collect_legend_entries(axes, ()))
     return figure

@@ -66,7 +66,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         if len(runs) == 1:
             reached = f"the run {'reaches' if whole else 'does not reach'} all {who}"
         if (absent := nodes - runs["survivors"].astype(int)).any():
-            reached += f"; {theme.span(absent)} are dead or cut off"
+            reached += f"; {theme.format_range(absent)} are dead or cut off"
         entries.append((drawn, f"{_name_line(arm, labels[place])}: {reached}"))
     entries += _draw_faults(axes, steps, nodes, end)
     axes.set_xlim(0, end)

@@ -60,7 +60,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         f"{join_values('nodes')}, fan-out b = {join_values('fan_out')}, loss "
         f"{join_values('loss_ratio', '.0%')} at the receiver and "
         f"{join_values('send_loss_ratio', '.0%')} at the "
-        f"sender.{theme.left_out(len(every) - len(cells))}",
+        f"sender.{theme.describe_omitted_groups(len(every) - len(cells))}",
     )
     captions.add_legend(figure, panels, theme.collect_legend_entries(panels[0], ()))
     return figure

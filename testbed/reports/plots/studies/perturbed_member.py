@@ -86,7 +86,7 @@ def draw(tables: Sequence[RunTables]) -> dict[str, Figure] | None:
 
 
 def _draw_against_sleep_share(
-    tables: Sequence[RunTables], cells: Sequence[Cell], styles: theme.Looks
+    tables: Sequence[RunTables], cells: Sequence[Cell], styles: theme.SeriesStyles
 ) -> Figure:
     numbers = table(tables)
     figure, axes = theme.make_canvas(width=8.6)
@@ -109,7 +109,7 @@ def _draw_against_sleep_share(
     return figure
 
 
-def _draw_over_time(cells: Sequence[Cell], styles: theme.Looks) -> Figure:
+def _draw_over_time(cells: Sequence[Cell], styles: theme.SeriesStyles) -> Figure:
     most = max(cell.asleep for cell in cells)
     shown = [cell for cell in cells if cell.asleep == most]
     lines = []

@@ -54,7 +54,7 @@ def draw(tables: Sequence[RunTables]) -> Figure | None:
         f"Bars: fraction of {theme.join_distinct(len(arm.healthy) for arm in every)} runs "
         "(full width is 100%). "
         f"{captions.describe_conditions(every)}"
-        f"{theme.left_out(len(selection.split_by_size(arms)) - len(every))}",
+        f"{theme.describe_omitted_groups(len(selection.split_by_size(arms)) - len(every))}",
     )
     captions.add_legend(figure, panels, theme.collect_legend_entries(panels[0], ()))
     return figure

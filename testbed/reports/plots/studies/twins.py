@@ -80,13 +80,13 @@ def _make_footnote(pairs: Mapping[str, Sequence[tuple[Arm, Arm]]], pair_count: i
         f"Loss: {theme.format_percent(losses[0])} "
         f"solid{f', {theme.format_percent(losses[-1])} dashed' if len(losses) > 1 else ''}. "
         f"{captions.describe_conditions(arm for pair in every_pair for arm in pair)}"
-        f"{theme.left_out(pair_count - len(every_pair))}"
+        f"{theme.describe_omitted_groups(pair_count - len(every_pair))}"
     )
 
 
 def _format_run_counts(arms: Sequence[Arm]) -> str:
     """Formats the range of the numbers of healthy runs per size."""
-    return theme.span(int(n) for arm in arms for n in arm.healthy.groupby("nodes").size())
+    return theme.format_range(int(n) for arm in arms for n in arm.healthy.groupby("nodes").size())
 
 
 def _select_loss_extremes(pairs: Sequence[tuple[Arm, Arm]]) -> list[tuple[Arm, Arm]]:

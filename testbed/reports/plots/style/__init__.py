@@ -1,1 +1,1 @@
-"""What plots share: the `theme` with its colours and texts, captions, fonts, ticks and legends."""
+"""Code that all plots share: the `theme`, captions, fonts, ticks, legends and `image_files`."""

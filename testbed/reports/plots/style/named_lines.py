@@ -69,7 +69,7 @@ def choose_coloured_arms(arms: Sequence[Arm]) -> list[Arm]:
         protocol, _ = arm
         variant = [each for each in arms if each[0] == protocol].index(arm)
         place = FIRST.index(protocol) if protocol in FIRST else len(FIRST)
-        return theme.is_shipped(protocol), variant, place
+        return theme.has_fixed_style(protocol), variant, place
 
     return sorted(dict.fromkeys(arms), key=rank_arm)[:MOST]
 
@@ -77,7 +77,7 @@ def choose_coloured_arms(arms: Sequence[Arm]) -> list[Arm]:
 def draw(
     axes: Axes,
     lines: Sequence[NamedLine],
-    styles: theme.Looks,
+    styles: theme.SeriesStyles,
     called: Callable[[str, str], str] = row_settings.format_label,
     markers: bool = True,
     names: bool = True,
@@ -125,7 +125,10 @@ def draw(
 
 
 def write_line_names(
-    axes: Axes, lines: Sequence[NamedLine], styles: theme.Looks, called: Callable[[str, str], str]
+    axes: Axes,
+    lines: Sequence[NamedLine],
+    styles: theme.SeriesStyles,
+    called: Callable[[str, str], str],
 ) -> None:
     """Writes the name of each line beside the axes, at the height of its end."""
     ends: dict[Arm, float] = {}

@@ -1,20 +1,13 @@
-"""How every plot looks: colours that everyone can tell apart, also in grey, and the texts that each
-plot must have.
+"""Defines the appearance of all plots: colours, markers, figure sizes, titles and footnotes.
 
-Colours are those of Okabe & Ito (Color Universal Design, 2008); protocols also differ in marker and
-line, so that nothing depends on colour alone.
+The colours are those of Okabe & Ito (Color Universal Design, 2008), which colour-blind readers can
+tell apart. Protocols also differ in marker and line style, so plots remain readable in greyscale.
 """
 
-import math
-import re
-import shutil
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from contextvars import ContextVar
-from functools import partial
-from io import BytesIO
 from itertools import cycle
-from pathlib import Path
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
@@ -22,47 +15,32 @@ import matplotlib as mpl
 import numpy as np
 import scipy
 from matplotlib.axes import Axes
-from matplotlib.axis import Axis
-from matplotlib.backends.backend_agg import FigureCanvasAgg
 from matplotlib.colors import to_hex, to_rgb
 from matplotlib.figure import Figure
 from matplotlib.font_manager import FontProperties
 from matplotlib.lines import Line2D
 from matplotlib.path import Path as Outline
 from matplotlib.textpath import TextPath
-from matplotlib.ticker import FuncFormatter, LogFormatterSciNotation
-from numpy.typing import ArrayLike
+from matplotlib.ticker import FuncFormatter
 
 from testbed.analysis import metrics
-from testbed.analysis.stats import estimates
-from testbed.analysis.stats.estimates import Estimate
 from testbed.reports.plots.style import fonts, renaming
-from testbed.reports.plots.view import COLOURS, FORMATS, INK, PROTOCOL_ORDER, WIDTHS, View
+from testbed.reports.plots.view import COLOURS, INK, PROTOCOL_ORDER, WIDTHS, View
 from testbed.spelling import wrap_lines
 
-Begun = Callable[[Callable[[], bytes]], AbstractContextManager[Callable[[], bytes]]]
-"""A context manager that starts a task, perhaps on another processor, and yields a function that
-waits for its result. An example is `testbed.runner.workers.background.in_background`."""
-
-
-ROOM = 8
-"""The most curves in one panel."""
-LEVEL = 0.95
-"""Of the intervals of means."""
+MAX_CURVES = 8
+"""The maximum number of curves in one panel."""
 GREY = "#5f5f5f"
-DPI = 160
-COMPRESSION = 3
-"""zlib's level for PNG. The usual 6 takes twice as long, and saves next to nothing."""
-TEXT = 12
-"""Size of text, in points: it can be read at a third of the figure's width. Only footnotes are
-smaller."""
+TEXT_SIZE = 12
+"""The font size in points. It remains readable if a figure is scaled to a third of its width. Only
+footnotes are smaller."""
 
 STYLE: Any = {
-    "font.size": TEXT,
+    "font.size": TEXT_SIZE,
     "axes.titlesize": "medium",
-    "axes.titley": 1.0,  # or each drawing measures all tick labels to place the title
+    "axes.titley": 1.0,  # a fixed position saves measuring all tick labels
     "text.hinting": "no_hinting",  # it is slow, and does not show at this resolution
-    "pdf.fonttype": 42,  # embedded TrueType; publishers refuse the default, Type 3
+    "pdf.fonttype": 42,  # embedded TrueType; publishers reject the default, Type 3
     "axes.spines.top": False,
     "axes.spines.right": False,
     "axes.edgecolor": GREY,
@@ -81,10 +59,9 @@ _PAPER: Any = {
     "axes.linewidth": 0.6,
     **{f"{axis}tick.major.width": 0.6 for axis in "xy"},
 }
-"""What differs in a plot for a paper, which is printed at its own size."""
-PRINT_DPI = 400
-LENT = "lent"
-"""The size of a plot in a caller's axes."""
+"""The overrides of `STYLE` for a plot in a paper, which is printed without scaling."""
+USER_AXES = "user_axes"
+"""The size for `use_size` if a plot is drawn into axes that the user supplies."""
 
 
 class SeriesStyle(NamedTuple):
@@ -93,70 +70,68 @@ class SeriesStyle(NamedTuple):
     line: str
 
 
-Looks = Mapping[tuple[str, str], SeriesStyle]
-"""By (protocol, variant), or by other pairs if a plot is not about protocols."""
+SeriesStyles = Mapping[tuple[str, str], SeriesStyle]
+"""Styles by (protocol, variant), or by other pairs if a plot does not compare protocols."""
 
 _STYLES = tuple(map(SeriesStyle, COLOURS, "os^DvPX*h", cycle(("-", "--", "-.", ":"))))
-STYLES = len(_STYLES)
+STYLE_COUNT = len(_STYLES)
 
 
-def nth_style(place: int) -> SeriesStyle:
+def nth_style(index: int) -> SeriesStyle:
     """Returns the style with this index, cycling through all styles. It is for series that are not
     protocols."""
-    return _STYLES[place % len(_STYLES)]
+    return _STYLES[index % len(_STYLES)]
 
 
 def protocol_style(protocol: str, others: Sequence[str] = ()) -> SeriesStyle:
-    """Returns a protocol's style, which is the same in every plot. A user's own protocol gets one
-    that the `others` leave free, if possible."""
+    """Returns a protocol's style. Those in `PROTOCOL_ORDER` have the same style in every plot. Any
+    other protocol gets one that the `others` in the plot do not use, if possible."""
     if protocol in PROTOCOL_ORDER:
         return _STYLES[PROTOCOL_ORDER.index(protocol)]
-    strangers = sorted({*others, protocol} - set(PROTOCOL_ORDER))
+    unlisted = sorted({*others, protocol} - set(PROTOCOL_ORDER))
     pairs = list(zip(PROTOCOL_ORDER, _STYLES, strict=True))
-    # The styles of the main claim's two protocols are given away last, because many plots show
-    # these protocols one after the other.
-    free = [shown for known, shown in (*pairs[2:], *pairs[:2]) if known not in others]
-    # Beside all known protocols, `named_lines` draws these in grey first.
+    # The first two styles are reused last, because their protocols appear in most plots.
+    free = [style for name, style in (*pairs[2:], *pairs[:2]) if name not in others]
+    # If all styles are taken, reuse those of the protocols that `named_lines` turns grey first.
     free = free or [*_STYLES[2:4], *_STYLES[7:3:-1]]
-    return free[strangers.index(protocol) % len(free)]
+    return free[unlisted.index(protocol) % len(free)]
 
 
-def is_shipped(protocol: str) -> bool:
+def has_fixed_style(protocol: str) -> bool:
     """Returns whether a protocol is in `PROTOCOL_ORDER`, and so has a fixed style."""
     return protocol in PROTOCOL_ORDER
 
 
 def variant_styles(
-    arms: Sequence[tuple[str, str]], ways: Sequence[str] = ()
+    series: Sequence[tuple[str, str]], categories: Sequence[str] = ()
 ) -> dict[tuple[str, str], SeriesStyle]:
     """Returns a style for each (protocol, variant). All variants of a protocol have its colour.
 
-    The first variant also has the protocol's marker and line, the others have different ones. Where
-    something other than protocols has variants, `ways` names it, and gets the styles in turn.
+    The first variant also has the protocol's marker and line, and the others have different ones.
+    If the pairs begin with something other than protocols, `categories` lists its values, which get
+    the styles in that order.
     """
-    owners = list(dict.fromkeys(owner for owner, _ in arms))
-    shown = {}
-    for owner in owners:
-        own = nth_style(ways.index(owner)) if ways else protocol_style(owner, owners)
-        place = _STYLES.index(own)
-        alike = [arm for arm in arms if arm[0] == owner]
-        for further, arm in enumerate(alike):
-            other = nth_style(place + further)
-            shown[arm] = SeriesStyle(own.colour, other.marker, other.line)
-    return shown
+    names = list(dict.fromkeys(name for name, _ in series))
+    styles = {}
+    for name in names:
+        base = nth_style(categories.index(name)) if categories else protocol_style(name, names)
+        variants = [key for key in series if key[0] == name]
+        for index, key in enumerate(variants, _STYLES.index(base)):
+            styles[key] = nth_style(index)._replace(colour=base.colour)
+    return styles
 
 
-def line_styles(arms: Sequence[tuple[str, str]]) -> dict[tuple[str, str], SeriesStyle]:
+def line_styles(series: Sequence[tuple[str, str]]) -> dict[tuple[str, str], SeriesStyle]:
     """Returns a style for each (protocol, variant). The variants of a protocol share its colour,
     unless it is the only protocol."""
-    if len({protocol for protocol, _ in arms}) == 1 < len(arms):
-        return {arm: nth_style(place) for place, arm in enumerate(arms)}
-    return variant_styles(arms)
+    if len({protocol for protocol, _ in series}) == 1 < len(series):
+        return {key: nth_style(index) for index, key in enumerate(series)}
+    return variant_styles(series)
 
 
-def choose_marker_fill(evidence: str, look: SeriesStyle) -> str:
+def choose_marker_fill(evidence: str, style: SeriesStyle) -> str:
     """Returns the colour that fills a marker. Markers of simulated runs are hollow."""
-    return look.colour if evidence == "emulated" else "white"
+    return style.colour if evidence == "emulated" else "white"
 
 
 def tint(colour: str, strength: float) -> str:
@@ -178,8 +153,8 @@ HOLLOW = (Line2D([], [], color=GREY, marker="o", mfc="white", lw=0.9), "hollow: 
 
 
 def evidence_label(evidence: str, every: Iterable[str]) -> str:
-    """Returns the suffix ", emulated" or ", simulated" for a series' name; "" if `every` series has
-    the same evidence."""
+    """Returns the suffix ", emulated" or ", simulated" for the name of a series. `every` lists the
+    evidence of all series in the plot; if they are all the same, the suffix is empty."""
     return "" if set(every) <= {evidence} else f", {evidence}"
 
 
@@ -188,23 +163,13 @@ def join_distinct(values: Iterable[Any], word: str = "or") -> str:
     return f" {word} ".join(map(str, sorted(set(values))))
 
 
-def span(counts: Iterable[int]) -> str:
+def format_range(counts: Iterable[int]) -> str:
     """Formats the range of some counts: `8 to 10`, or `10` if all are the same."""
     ends = sorted(set(counts))
     return f"{ends[0]} to {ends[-1]}" if len(ends) > 1 else f"{ends[0]}"
 
 
-def describe_run_counts(counts: Iterable[int], level: float | None = None) -> str:
-    """Returns a phrase on the number of runs behind a plot's means: `Means of 8 or 10 runs`.
-    `level` is that of their intervals, if it shows some; single runs have none."""
-    different = set(counts)
-    if different == {1}:
-        return "Single runs"
-    intervals = "" if level is None else f", with {level:.0%} CIs"
-    return f"Means of {join_distinct(different)} runs{intervals}"
-
-
-def left_out(count: int) -> str:
+def describe_omitted_groups(count: int) -> str:
     """Returns a sentence that `count` groups of runs are not drawn; "" for 0."""
     return f" Not drawn: {count} more group{'s' if count > 1 else ''} of runs." if count else ""
 
@@ -214,8 +179,8 @@ _size: ContextVar[str] = ContextVar("size", default="")
 
 @contextmanager
 def use_size(size: str) -> Iterator[None]:
-    """Sets the size of the plots drawn in this context: a key of `WIDTHS`, `LENT`, or "" for the
-    screen."""
+    """Sets the size of the plots drawn in this context: a key of `WIDTHS`, `USER_AXES`, or ""
+    for the screen."""
     token = _size.set(size)
     try:
         yield
@@ -240,32 +205,32 @@ def text_size() -> float:
 
 def scale_mark(points: float) -> float:
     """Scales the width of a line or marker on the screen with the text, as for a paper."""
-    return points * text_size() / TEXT
+    return points * text_size() / TEXT_SIZE
 
 
 @contextmanager
 def style_context() -> Iterator[None]:
     """Makes matplotlib use the testbed's style at the current size, in this context."""
     style = STYLE | _PAPER if paper_size() else STYLE
-    if _size.get() == LENT:
+    if _size.get() == USER_AXES:
         style = {"text.parse_math": False}
     with mpl.rc_context(style), fonts.hide_glyph_warnings():
         yield
 
 
-_Made = dict[Figure, list[Axes]]
-_canvases: ContextVar[tuple[_Made, Mapping[int, Sequence[Axes]]]] = ContextVar("canvases")
+_Canvases = dict[Figure, list[Axes]]
+_canvases: ContextVar[tuple[_Canvases, Mapping[int, Sequence[Axes]]]] = ContextVar("canvases")
 
 
 @contextmanager
-def collect_canvases(lent: Mapping[int, Sequence[Axes]] | None = None) -> Iterator[_Made]:
-    """Yields a dict that collects the figures and axes that `make_grid_canvas` makes in this
-    context. `lent` are a user's axes for some of its calls, by their number. The figure of such a
-    call takes the title and the footnote, and is not used."""
-    made: _Made = {}
-    token = _canvases.set((made, lent or {}))
+def collect_canvases(user_axes: Mapping[int, Sequence[Axes]] | None = None) -> Iterator[_Canvases]:
+    """Yields a dict that collects the figures and axes that `make_grid_canvas` creates in this
+    context. If `user_axes` has the key n, its nth call (from 0) returns these axes instead of new
+    ones. The title and footnote then go to a figure that is never shown."""
+    canvases: _Canvases = {}
+    token = _canvases.set((canvases, user_axes or {}))
     try:
-        yield made
+        yield canvases
     finally:
         _canvases.reset(token)
 
@@ -280,37 +245,36 @@ def make_canvas(
 ) -> tuple[Figure, Any]:
     """Makes a figure, and returns it with its axes: a list, row by row, if there are several.
 
-    One row shares its y, if it is `shared`. For a paper, the figure is scaled to the paper's width,
-    and in one column the panels stand below each other.
+    With `shared`, the panels of a single row share their y axis. For a paper, the figure is scaled
+    to the paper's width, and at column width the panels are stacked vertically.
     """
-    places = [divmod(place, columns) for place in range(rows * columns)]
+    positions = [divmod(index, columns) for index in range(rows * columns)]
     if paper := paper_width():
         is_stacked = paper_size() == "column"
-        places = [(place, 0) for place in range(len(places))] if is_stacked else places
+        positions = [(index, 0) for index in range(len(positions))] if is_stacked else positions
         # Text shrinks to two thirds, and title and footnote need no room.
         width, height = paper, height / 2 * (columns if is_stacked else 1.2)
-    figure, axes = make_grid_canvas(places, width, height)
-    for other, (_, column) in (
-        zip(axes[1:], places[1:], strict=True) if shared and rows == 1 else ()
-    ):
-        if not other.get_shared_y_axes().get_siblings(other)[1:]:
-            other.sharey(axes[0])
-        if column and other.figure is figure:
-            other.tick_params(which="both", labelleft=False)
+    figure, axes = make_grid_canvas(positions, width, height)
+    if shared and rows == 1:
+        for other, (_, column) in zip(axes[1:], positions[1:], strict=True):
+            if not other.get_shared_y_axes().get_siblings(other)[1:]:
+                other.sharey(axes[0])
+            if column and other.figure is figure:
+                other.tick_params(which="both", labelleft=False)
     return figure, (axes[0] if len(axes) == 1 else axes)
 
 
 def make_grid_canvas(
-    places: Sequence[tuple[int, int]], width: float, height: float
+    positions: Sequence[tuple[int, int]], width: float, height: float
 ) -> tuple[Figure, list[Axes]]:
     """Makes a figure of this size in inches, and returns it with axes at each (row, column)."""
-    made, lent = _canvases.get(({}, {}))
+    canvases, user_axes = _canvases.get(({}, {}))
     with style_context():
         figure = Figure(figsize=(width, height), layout="constrained")
-        rows, columns = (1 + max(each) for each in zip(*places, strict=True))
+        rows, columns = (1 + max(each) for each in zip(*positions, strict=True))
         grid = figure.add_gridspec(rows, columns)
-        axes = [figure.add_subplot(grid[place]) for place in places]
-        made[figure] = axes = [*lent.get(len(made), axes)]
+        axes = [figure.add_subplot(grid[position]) for position in positions]
+        canvases[figure] = axes = [*user_axes.get(len(canvases), axes)]
         for one in axes:
             one.grid(True, which="major", linewidth=text_size() / 15, color=STYLE["grid.color"])
             one.set_axisbelow(True)
@@ -347,15 +311,15 @@ def extend_note(text: str) -> Iterator[None]:
         _note.reset(token)
 
 
-def set_title(figure: Figure, claim: str, says: str) -> None:
-    """Sets a figure's title to the user's title, or else to the text `says` and the claim's id. A
+def set_title(figure: Figure, claim: str, summary: str) -> None:
+    """Sets a figure's title to the user's title, or else to `summary` and the claim's ID. A
     plot for a paper gets only a user's title."""
     if paper_size() and not _title.get():
         return
-    head = _title.get() or says[:1].upper() + says[1:] + (f" ({claim})" if claim else "")
-    size = text_size() + 1 if paper_size() else TEXT + 2
-    head = wrap(head, int(figure.get_figwidth() * 8.5 * ((TEXT + 2) / size)))
-    figure.suptitle(head, x=0.012, ha="left", fontsize=size, fontweight="bold", color=INK)
+    title = _title.get() or summary[:1].upper() + summary[1:] + (f" ({claim})" if claim else "")
+    size = text_size() + 1 if paper_size() else TEXT_SIZE + 2
+    title = wrap(title, int(figure.get_figwidth() * 8.5 * ((TEXT_SIZE + 2) / size)))
+    figure.suptitle(title, x=0.012, ha="left", fontsize=size, fontweight="bold", color=INK)
 
 
 captions: WeakKeyDictionary[Figure, str] = WeakKeyDictionary()
@@ -383,31 +347,6 @@ def collect_legend_entries(axes: Axes, evidence: Iterable[str]) -> list[tuple[An
     return [*((artist, label) for label, artist in once.items()), *hollow]
 
 
-def estimate_mean(values: ArrayLike) -> Estimate:
-    """Returns the mean of some values with its standard error, which is 0 for a single value."""
-    samples = np.asarray(values, dtype=float)
-    return estimates.mean(samples) if len(samples) > 1 else Estimate(float(samples[0]), 0.0)
-
-
-def make_interval_columns(column: str, mean: Estimate) -> dict[str, float]:
-    """Returns a mean and the ends of its interval as the table columns `column`, `column_low` and
-    `column_high`."""
-    low, high = mean.interval(LEVEL)
-    return {column: mean.value, f"{column}_low": low, f"{column}_high": high}
-
-
-def draw_intervals(
-    axes: Axes, at: ArrayLike, means: Iterable[Estimate], look: SeriesStyle, **more: Any
-) -> Any:
-    """Draws means with their intervals at the places `at`."""
-    numbers = [(mean.value, *mean.interval(LEVEL)) for mean in means]
-    middle, low, high = np.array(numbers, dtype=float).reshape(-1, 3).T
-    style: dict[str, Any] = {"marker": look.marker, "ls": look.line, "color": look.colour}
-    style |= {"capsize": 3, **more}
-    errors = np.abs([middle - low, high - middle])
-    return axes.errorbar(at, middle, yerr=errors, **style)
-
-
 def append_unit(words: str, metric: str) -> str:
     """Appends a metric's unit to an axis label: `time to the last node (rounds)`.
 
@@ -416,146 +355,26 @@ def append_unit(words: str, metric: str) -> str:
     return f"{words} ({metrics.load(metric).UNIT.replace('period', 'round')})"
 
 
-def format_percent(share: float, _: object = None) -> str:
-    """Formats a share (0..1) as a percentage, such as 0.5% or 50%."""
-    return f"{100 * share:.3g}%"
+def format_percent(fraction: float, _: object = None) -> str:
+    """Formats a fraction (0..1) as a percentage, such as 0.5% or 50%."""
+    return f"{100 * fraction:.3g}%"
 
 
 def make_percent_formatter() -> FuncFormatter:
-    """Returns a tick formatter that shows shares as percentages."""
+    """Returns a tick formatter that shows fractions as percentages."""
     return FuncFormatter(format_percent)
 
 
 def format_tick(value: float, _: object = None) -> str:
-    """Formats a number on an axis as sizes are formatted: 1,024 or 0.5."""
+    """Formats a tick label with thousands separators: 1,024 or 0.5."""
     return f"{value:,.10g}"
 
 
-def spread_labels(places: Sequence[float], gap: float) -> list[float]:
-    """Moves ascending places as little as possible (least squares) until they are at least `gap`
+def spread_labels(positions: Sequence[float], gap: float) -> list[float]:
+    """Moves ascending positions as little as possible (least squares) until they are at least `gap`
     apart.
 
     `spread_labels([0.0, 0.1, 0.9], 0.2) = [-0.05, 0.15, 0.9]`.
     """
-    steps = gap * np.arange(len(places))
-    return list(scipy.optimize.isotonic_regression(np.asarray(places) - steps).x + steps)
-
-
-def known(value: Any) -> bool:
-    """Returns whether a value is neither None nor NaN. In the table of runs, an option that a
-    protocol lacks is NaN."""
-    return not (value is None or (isinstance(value, float) and math.isnan(value)))
-
-
-def save(
-    figure: Figure,
-    path: Path,
-    start_task: Begun = nullcontext,
-    formats: Sequence[str] = FORMATS,
-) -> list[Path]:
-    """Writes the figure to `path` in each format, and returns the files. The last format is
-    rendered through `start_task`, so that another processor can do that meanwhile."""
-    files = [path.with_suffix(f".{each}") for each in formats]
-    for file, content in zip(files, render(figure, formats, start_task), strict=True):
-        write_atomically(file, partial(Path.write_bytes, data=content))
-    return files
-
-
-def render(figure: Figure, formats: Sequence[str], start_task: Begun = nullcontext) -> list[bytes]:
-    """Fixes the figure's layout, and returns the content of its file in each format."""
-    FigureCanvasAgg(figure)  # it keeps its renderer, so texts are measured once for layout and PNG
-    with style_context():
-        use_unicode_powers(figure.axes)
-        fonts.add_fallback_fonts(figure)
-        if "pdf" in formats and fonts.has_postscript_font(figure):
-            mpl.rcParams["pdf.fonttype"] = 3  # matplotlib would embed it as if it were TrueType
-        if engine := figure.get_layout_engine():
-            # Once for both files: otherwise each would compute the layout again, and draw
-            # everything twice.
-            figure.set_dpi(DPI)
-            engine.execute(figure)
-            figure.set_layout_engine(None)
-        for axes in figure.axes:
-            for axis, along in ((axes.xaxis, "x"), (axes.yaxis, "y")):
-                _hide_overlapping_labels(axis, along)
-        with start_task(partial(_render_figure, figure, formats[-1])) as wait_for_last:
-            return [*(_render_figure(figure, each) for each in formats[:-1]), wait_for_last()]
-
-
-class _Powers(LogFormatterSciNotation):
-    """The labels of a logarithmic axis in Unicode, because `STYLE` typesets no formulas."""
-
-    RAISED = str.maketrans("-0123456789.", "⁻⁰¹²³⁴⁵⁶⁷⁸⁹˙")
-
-    def __call__(self, x: float, pos: int | None = None) -> str:
-        text = super().__call__(x, pos).removeprefix(r"$\mathdefault{").removesuffix("}$")
-        text = text.replace(r"\times", "\N{MULTIPLICATION SIGN}")
-        return re.sub(r"\^\{(.*?)\}", lambda power: power[1].translate(self.RAISED), text)
-
-
-def use_unicode_powers(panels: Iterable[Axes]) -> None:
-    """Makes the logarithmic axes of these panels write powers in Unicode, and not as formulas."""
-    for axes in panels:
-        _replace_power_formatters(axes.xaxis)
-        _replace_power_formatters(axes.yaxis)
-
-
-def _replace_power_formatters(axis: Axis) -> None:
-    for ticker in (axis.major, axis.minor):
-        if isinstance(ticker.formatter, LogFormatterSciNotation):
-            base = getattr(axis.get_transform(), "base", 10)
-            ticker.formatter = _Powers(base, ticker.formatter.labelOnlyBase)
-            ticker.formatter.set_axis(axis)
-
-
-def _render_figure(figure: Figure, file_format: str) -> bytes:
-    """Returns a figure as the bytes of a file. They have no date, so that the same data gives the
-    same file."""
-    options: dict[str, Any] = {
-        "png": {
-            "dpi": PRINT_DPI if paper_size() else DPI,
-            # For readers who cannot see the plot.
-            "metadata": {"Title": figure.get_suptitle().replace("\n", " ")},
-            "pil_kwargs": {"compress_level": COMPRESSION},
-        },
-        "svg": {"metadata": {"Date": None}},
-        "pdf": {"metadata": {"CreationDate": None}},
-    }
-    file = BytesIO()
-    figure.savefig(file, format=file_format, **options[file_format])
-    return file.getvalue()
-
-
-LABEL_GAP = 4.0
-"""The least distance between two labels of an axis, in pixels."""
-
-
-def _hide_overlapping_labels(axis: Axis, along: str) -> None:
-    """Hides each tick label that would overlap the previous one."""
-    end = -math.inf
-    ticks = sorted(axis.get_major_ticks(), key=lambda tick: tick.get_loc())
-    for tick in reversed(ticks) if axis.get_inverted() else ticks:
-        box = tick.label1.get_window_extent()
-        low, high = sorted((getattr(box, f"{along}0"), getattr(box, f"{along}1")))
-        if low == high or not tick.label1.get_visible():
-            continue
-        if low < end + LABEL_GAP:
-            tick.label1.set_visible(False)
-        else:
-            end = high
-
-
-def write_atomically(file: Path, write: Callable[[Path], object]) -> None:
-    """Writes a file under another name until it is complete, so that a killed command leaves no
-    half plot. An existing file keeps its mode."""
-    if file.is_file() or not file.exists():  # a symbolic link stays, unless it leads to a device
-        file = file.resolve()
-    beside = file.with_name(f".partial-{file.name}")
-    try:
-        write(beside)
-        with suppress(OSError):  # vfat has no modes
-            if file.is_file():
-                shutil.copymode(file, beside)
-        beside.rename(file)
-    finally:
-        beside.unlink(missing_ok=True)
+    steps = gap * np.arange(len(positions))
+    return list(scipy.optimize.isotonic_regression(np.asarray(positions) - steps).x + steps)

@@ -17,7 +17,7 @@ from testbed.cli import main
 from testbed.errors import Notice, UsageError
 from testbed.reports.plots import general, plotted_values
 from testbed.reports.plots.general import PlotCell, View
-from testbed.reports.plots.style import theme
+from testbed.reports.plots.style import image_files, theme
 from testbed.reports.plots.view import make_file_name
 from tests.unit.testbed.reports.plots import legibility
 
@@ -87,7 +87,7 @@ def test_growth_is_a_straight_line_unless_the_user_sets_the_scales(
 def test_every_size_has_a_label_in_one_column(result: testbed.Result, sizes: list[int]) -> None:
     with theme.use_size("column"):
         figure = draw_growth(result, sizes, [float])
-        theme.render(figure, ["svg"])
+        image_files.render(figure, ["svg"])
     labels = [text.get_text() for text in figure.axes[0].get_xticklabels()]
     assert labels == [f"{size:,}" for size in sizes]
     assert legibility.faults(figure) == []

@@ -19,7 +19,7 @@ from testbed.reports import plots
 from testbed.reports.plots import plotted_values, selection
 from testbed.reports.plots.general import scales
 from testbed.reports.plots.studies import beliefs
-from testbed.reports.plots.style import named_lines, renaming, theme
+from testbed.reports.plots.style import image_files, named_lines, renaming, theme
 from tests import synthetic
 from tests.plain_epidemic import draw
 from tests.tiers import further
@@ -213,14 +213,16 @@ def drawn(
     tmp_path_factory: pytest.TempPathFactory,
 ) -> dict[Path, Figure]:
     """The figures of each plot, with all texts in their places, by their files."""
-    figures, save = [], theme.save
+    figures, save = [], image_files.save
 
-    def kept(figure: Figure, path: Path, start_task: theme.Begun, formats: list[str]) -> list[Path]:
+    def kept(
+        figure: Figure, path: Path, start_task: image_files.TaskStarter, formats: list[str]
+    ) -> list[Path]:
         figures.append(figure)
         return save(figure, path, start_task, formats)
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(theme, "save", kept)
+        patch.setattr(image_files, "save", kept)
         runs, folder = simulated[request.param] or tables, tmp_path_factory.mktemp("plots")
         files = plots.draw(runs, folder, [request.param]).values()
     return dict(zip(files, figures, strict=True))
@@ -252,7 +254,7 @@ def test_each_size_keeps_its_label_in_a_column(sizes: tuple[int, ...]) -> None:
     with theme.use_size("column"), theme.style_context():
         figure, axes = theme.make_canvas()
         scales.set_up_size_axis(axes, sizes)
-        theme.render(figure, ["svg"])
+        image_files.render(figure, ["svg"])
         assert [label.get_text() for label in axes.get_xticklabels()] == [f"{n:,}" for n in sizes]
         assert legibility.faults(figure) == []
 

@@ -14,7 +14,7 @@ from matplotlib import font_manager
 
 from testbed.cli import main
 from testbed.errors import Notice
-from testbed.reports.plots.style import fonts, theme
+from testbed.reports.plots.style import fonts, image_files, theme
 from tests.unit.testbed.reports.plots.small_runs import Runs
 
 pytestmark = pytest.mark.long
@@ -38,7 +38,7 @@ def render_title(title: str) -> tuple[list[str], list[warnings.WarningMessage]]:
         warnings.simplefilter("always", UserWarning)  # notices, and warnings on missing glyphs
         figure, axes = theme.make_canvas()
         text = axes.set_title(title)
-        theme.render(figure, ["png", "pdf"])
+        image_files.render(figure, ["png", "pdf"])
     return text.get_fontfamily(), caught
 
 
@@ -90,5 +90,5 @@ def test_only_truetype_fonts_are_embedded_as_truetype(
     monkeypatch.setattr(font_manager.fontManager, "ttflist", [*font_manager.fontManager.ttflist])
     figure, axes = theme.make_canvas()
     axes.set_title(letter)
-    [pdf] = theme.render(figure, ["pdf"])
+    [pdf] = image_files.render(figure, ["pdf"])
     assert (b"/FontFile2" in pdf, b"/Type3" in pdf) == (is_truetype, not is_truetype)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from testbed.reports.plots.style import theme
+from testbed.reports.plots.style import image_files, mean_intervals, theme
 
 
 def test_texts_at_one_place_are_moved_apart_evenly_and_others_stay() -> None:
@@ -27,13 +27,13 @@ def test_a_full_disk_leaves_the_previous_plot_intact(tmp_path: Path) -> None:
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     with pytest.raises(OSError, match="No space left"):
-        theme.write_atomically(file, full)
+        image_files.write_atomically(file, full)
     assert [path.read_text() for path in tmp_path.iterdir()] == ["before"]
 
 
 def test_a_plot_is_written_through_a_link_whose_target_is_missing(tmp_path: Path) -> None:
     (link := tmp_path / "overview.svg").symlink_to("paper.svg")
-    theme.write_atomically(link, lambda path: path.write_text("new"))
+    image_files.write_atomically(link, lambda path: path.write_text("new"))
     assert link.is_symlink() and (tmp_path / "paper.svg").read_text() == "new"
 
 
@@ -47,9 +47,12 @@ def test_a_long_title_stays_inside_its_figure() -> None:
 
 
 def test_a_plot_says_how_many_runs_its_means_have():
-    assert theme.describe_run_counts([10, 8, 10], 0.95) == "Means of 8 or 10 runs, with 95% CIs"
-    assert theme.describe_run_counts([4]) == "Means of 4 runs"
-    assert theme.describe_run_counts([1, 1], 0.95) == "Single runs"
+    assert (
+        mean_intervals.describe_run_counts([10, 8, 10], 0.95)
+        == "Means of 8 or 10 runs, with 95% CIs"
+    )
+    assert mean_intervals.describe_run_counts([4]) == "Means of 4 runs"
+    assert mean_intervals.describe_run_counts([1, 1], 0.95) == "Single runs"
 
 
 @pytest.mark.ci_cases(1)
@@ -64,7 +67,7 @@ def test_labels_of_an_axis_are_never_written_over_each_other(
     axes.set(
         **{f"{along}ticklabels": [f"{theme.format_percent(n / 200)} lost" for n in range(ticks)]}
     )
-    theme.save(figure, tmp_path / "plot")
+    image_files.save(figure, tmp_path / "plot")
     shown = [
         label for label in getattr(axes, f"{along}axis").get_ticklabels() if label.get_visible()
     ]
@@ -86,5 +89,5 @@ def test_rows_that_are_listed_from_the_top_keep_their_names(tmp_path: Path) -> N
     figure, axes = theme.make_canvas()
     axes.barh(names, [1, 2, 3])
     axes.invert_yaxis()
-    theme.save(figure, tmp_path / "plot")
+    image_files.save(figure, tmp_path / "plot")
     assert [label.get_text() for label in axes.get_yticklabels()] == names

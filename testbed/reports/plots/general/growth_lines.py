@@ -1,7 +1,7 @@
-"""The lines of the laws that a user claims, such as `rounds_to_all = O(log N)`.
+"""Fits a line to each growth rate that a user claims, such as `rounds_to_all = O(log N)`.
 
-A line is fitted to the smaller sizes, and continued to the largest size. So a last mean above
-the line shows the excess.
+The line is fitted to the smaller sizes, and extrapolated to the largest size. A last mean above the
+line therefore shows that the metric grows faster than claimed.
 """
 
 import math
@@ -25,17 +25,17 @@ _DASHES = ((0, (1, 0.7)), (0, (2.5, 1)), (0, (3, 0.7, 1, 0.7)))
 """In a legend, a solid line would look like the mark of a prediction."""
 
 
-class LawLine(NamedTuple):
-    """One law, fitted to one series of sizes."""
+class GrowthLine(NamedTuple):
+    """One growth rate, fitted to one series of sizes."""
 
     metric: str
-    law: str
+    growth_rate: str
     cells: Sequence[PlotCell]
     values: dict[float, float]
     """By the number of hosts, in the unit of the plot."""
 
 
-def fit_lines(cells: Sequence[PlotCell], layout: Layout) -> Iterator[LawLine]:
+def fit_lines(cells: Sequence[PlotCell], layout: Layout) -> Iterator[GrowthLine]:
     """Yields a line for each claim and series, if the x axis has the size."""
     if layout.kind != "lines" or layout.x != ("nodes",):
         return
@@ -45,25 +45,25 @@ def fit_lines(cells: Sequence[PlotCell], layout: Layout) -> Iterator[LawLine]:
             yield from _fit_series(series, metric)
 
 
-def _fit_series(cells: Sequence[PlotCell], metric: str) -> Iterator[LawLine]:
-    """Yields the fitted line of each law that is claimed for a metric in one series of sizes. There
-    is none if a mean is missing, is only a lower bound, or has no standard error."""
-    claims = (law for cell in cells for law in cell.row.get("laws", ()) if law["metric"] == metric)
-    for law in dict.fromkeys(claim["law"] for claim in claims):
+def _fit_series(cells: Sequence[PlotCell], metric: str) -> Iterator[GrowthLine]:
+    """Yields the fitted line of each growth rate that is claimed for a metric in a series of sizes.
+    There is none if a mean is missing, is only a lower bound, or has no standard error."""
+    claims = (claim for cell in cells for claim in cell.row.get("laws", ()))
+    for rate in dict.fromkeys(claim["law"] for claim in claims if claim["metric"] == metric):
         means = {
             cell.row["nodes"]: figures.figure(metric).mean(cell.row).estimate for cell in cells
         }
         is_known = all(math.isfinite(mean.value + mean.se) for mean in means.values())
         is_censored = any(metric in cell.lower_bounds for cell in cells)
-        if is_known and not is_censored and (predict := growth_tests.fit_line(means, law)):
+        if is_known and not is_censored and (predict := growth_tests.fit_line(means, rate)):
             sizes = sorted({*means, *map(round, np.geomspace(min(means), max(means), 32))})
-            yield LawLine(metric, law, cells, {nodes: predict(nodes) for nodes in sizes})
+            yield GrowthLine(metric, rate, cells, {nodes: predict(nodes) for nodes in sizes})
 
 
-def choose_style(law: str, lines: Sequence[LawLine], colour: str) -> Style:
-    """Returns the style of a pale line behind the means. The laws of a plot differ in dashes."""
-    laws = [*dict.fromkeys(line.law for line in lines)]
-    dashes = _DASHES[laws.index(law) % len(_DASHES)]
+def choose_style(growth_rate: str, lines: Sequence[GrowthLine], colour: str) -> Style:
+    """Returns the style of a pale line behind the means. Each growth rate has its own dashes."""
+    rates = [*dict.fromkeys(line.growth_rate for line in lines)]
+    dashes = _DASHES[rates.index(growth_rate) % len(_DASHES)]
     return {
         "color": theme.tint(colour, 0.45),
         "ls": dashes,
@@ -72,8 +72,8 @@ def choose_style(law: str, lines: Sequence[LawLine], colour: str) -> Style:
     }
 
 
-def make_legend_entries(lines: Sequence[LawLine]) -> list[tuple[Line2D, str]]:
+def make_legend_entries(lines: Sequence[GrowthLine]) -> list[tuple[Line2D, str]]:
     return [
-        (Line2D([], [], **choose_style(law, lines, INK)), rename(f"claimed: {law}"))
-        for law in dict.fromkeys(line.law for line in lines)
+        (Line2D([], [], **choose_style(rate, lines, INK)), rename(f"claimed: {rate}"))
+        for rate in dict.fromkeys(line.growth_rate for line in lines)
     ]
