@@ -1,6 +1,8 @@
 """Collects the results of runs in memory until they are written to a checkpoint on the disk.
 
-The emulator and the simulator's engine `event` both use this buffer.
+The emulator and the simulator's engine `event` both use this buffer. A *batch* is a group of runs
+whose packets are counted together. The *core* consists of the routers that connect the subnets. A
+*boot* is the serial number of a network within its experiment.
 """
 
 import math
@@ -199,17 +201,15 @@ class RunTableBuffer:
         batch_number, has_core = self._get_last_batch_number() + 1, bool(cell.graph().cores)
         self.samples += collector.make_counter_rows(samples, batch_number)
         for (from_ns, before), (until_ns, after) in pairwise(samples):
-            packets, byte_count = (
-                sum(getattr(count, name) for count in after)
-                - sum(getattr(count, name) for count in before)
-                for name in ("packets", "bytes")
-            )
+            packets = sum(count.packets for count in after) - sum(count.packets for count in before)
+            byte_count = sum(count.bytes for count in after) - sum(count.bytes for count in before)
+            duration_ns = until_ns - from_ns if busy_ns is None else busy_ns
             self.batches.append(
                 {
                     **run_columns,
                     "batch": batch_number,
                     "cell": cell.index,
-                    "rounds": (until_ns - from_ns if busy_ns is None else busy_ns) / 1e9 / round_s,
+                    "rounds": duration_ns / 1e9 / round_s,
                     "core_packets": packets if has_core else math.nan,
                     "core_bytes": byte_count if has_core else math.nan,
                 }
@@ -227,23 +227,25 @@ class RunTableBuffer:
     def shared_tables(self, runs: pd.DataFrame) -> dict[str, pd.DataFrame]:
         """Returns the buffered tables that the emulator and the simulator build in the same way:
         the packet counts and, if there are new networks, `hosts`. The table `runs` says which runs
-        are void; their batches are marked void too."""
+        are void (excluded from the analysis); their batches are marked void too."""
         batches = pd.DataFrame(self.batches, columns=list(collector.BATCH_COLUMNS))
         tables = {
             "counters": pd.DataFrame(self.samples, columns=list(collector.SAMPLE_COLUMNS)),
             "batches": mark_void_batches(batches, runs),
             **loads.make_tables(self._loads),
-            **({"hosts": pd.concat(self.hosts, ignore_index=True)} if self.hosts else {}),
         }
+        if self.hosts:
+            tables["hosts"] = pd.concat(self.hosts, ignore_index=True)
         if self._series:
             tables["timeline"] = pd.DataFrame(self._series, columns=list(COLUMNS["timeline"]))
         return tables
 
 
 def is_read_each_round(cell: Cell) -> bool:
-    """Returns whether the core is read while the multicasts or streams of a cell run."""
-    changes = cell.run.kind == "stream" or any(fault.is_timed for fault in cell.faults)
-    return changes and bool(cell.graph().cores)
+    """Returns whether the core's counters are read in each round of a cell's runs. That is done if
+    the load may change over time: in streams, and under faults at given times."""
+    may_change = cell.run.kind == "stream" or any(fault.is_timed for fault in cell.faults)
+    return may_change and bool(cell.graph().cores)
 
 
 def crossing_time_s(cell: Cell) -> float:

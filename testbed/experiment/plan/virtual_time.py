@@ -2,7 +2,7 @@
 
 Only the agents' clock jumps, see `testbed.emulator.hosts.skipping_process`. So nothing else may
 keep time during a run, and nothing but the seed may decide what happens to a datagram. Rates and
-queue limits are left out; `testbed.runner.emulation.neglected_limits` checks that afterwards.
+queue limits are left out; `testbed.runner.emulation.ignored_limits` checks that afterwards.
 """
 
 from collections.abc import Iterable

@@ -19,7 +19,7 @@ from testbed.experiment.plan.link_state import find_fixed_concurrency, runs_inte
 from testbed.experiment.plan.replicates import Replicate, compute_spacing_s
 from testbed.experiment.probes import protocol_traits
 from testbed.progress import Progress
-from testbed.runner.emulation.ending import EndDetector
+from testbed.runner.emulation.end_detector import EndDetector
 from testbed.runner.emulation.load_meter import LoadMeter
 
 POLL_TIMEOUT_S = 0.02
@@ -55,7 +55,7 @@ class Dissemination:
         self._end_detector = EndDetector(session, cell, round_s, self.fault_injector)
         self._session = session
         self._batch = batch
-        """The runs to carry out, with the timeline of their faults."""
+        """The runs to execute, with the timeline of their faults."""
         self._node_count = cell.nodes
         self._meter = meter
         self._progress = progress
@@ -84,7 +84,7 @@ class Dissemination:
         that have just ended.
         """
         self.fault_injector.begin()
-        if self._batch.timeline.settled:
+        if self._batch.timeline.settled:  # no fault occurs after the start
             # One new multicast at a time keeps the load even.
             next_start_s = time.monotonic()
             while self._waiting_runs or self._active_runs:
@@ -113,7 +113,7 @@ class Dissemination:
             start_on_agents(new_runs)
             self.fault_injector.start_ns = self._batch.replicates[0].start_ns
             if new_runs[0] is self._batch.replicates[0]:
-                self._meter.follow(new_runs[0])
+                self._meter.begin_time_series(new_runs[0])
         for replicate in new_runs:
             self._active_runs[replicate.order.run] = _ActiveRun(
                 replicate, Horizon.for_run(replicate)
@@ -121,7 +121,8 @@ class Dissemination:
 
     def _poll_agents(self, timeout_s: float) -> None:
         """Records the infections that agents report within `timeout_s`, and updates the progress
-        display. The death of an agent voids all active runs. Also reads the core when due."""
+        display. The death of an agent voids all active runs. Also reads the core's counters when
+        that is due."""
         timeout_s = min(timeout_s, (self._meter.due_ns - self._session.now_ns()) / 1e9)
         for number, node in self._session.infections(max(0.0, min(timeout_s, POLL_TIMEOUT_S))):
             if run := self._active_runs.get(number):

@@ -1,7 +1,7 @@
 """Estimates how long the cells of an experiment take on emulated hosts."""
 
 from dataclasses import replace
-from math import inf, log, log1p
+from math import ceil, inf, log, log1p
 
 from testbed.experiment import Cell, Experiment
 from testbed.experiment.plan import saturation
@@ -13,15 +13,17 @@ from testbed.records import loads
 EXPECTED_ROUNDS = 7
 """The typical number of rounds that a multicast takes to reach all nodes."""
 
-_SKIPPING_DATAGRAMS_PER_S = 10_000
+_VIRTUAL_TIME_DATAGRAMS_PER_S = 10_000
 """The approximate rate of datagrams that one processor handles with `clock = "skip"`."""
 
-_LEAST_PROGRAM_STARTS = 5
-"""Fewer samples give a very wide confidence interval."""
+_MIN_PROGRAM_STARTS = 5
+"""Each start of an external program is one sample, and fewer samples give a very wide confidence
+interval."""
 
 _RUNS_PER_PROGRAM_START = 5
-"""A start takes several seconds. With five sizes of 80 runs, C1 still gets the 59 samples that can
-show a reliability of 95%."""
+"""Runs share a start of an external program, because it takes several seconds. With five group
+sizes of 80 runs each, the latency claim (C1) still gets the 59 samples that it needs to show a
+reliability of 95%."""
 
 _PROGRAM_START_S = 7.0
 """The usual time to start an external program, measure its idle traffic, and wait for that traffic
@@ -30,12 +32,12 @@ again after the runs."""
 
 def expected_s(cell: Cell) -> float:
     """Estimates the seconds that a cell takes, for the progress bar."""
-    return start_s(cell) + playing_s(cell)
+    return estimate_setup_s(cell) + estimate_runs_s(cell)
 
 
-def expected_with_claims_s(cell: Cell) -> float:
+def estimate_with_claims_s(cell: Cell) -> float:
     """Estimates the seconds that a cell takes if the user has claims, so that an external program
-    starts anew for each run."""
+    is restarted for each run."""
     program = catalog.find(cell.protocol_source)
     starts_s = cell.run.repeats * (_PROGRAM_START_S + program.settle_s) if program else 0.0
     return expected_s(cell) + starts_s
@@ -43,48 +45,48 @@ def expected_with_claims_s(cell: Cell) -> float:
 
 def count_program_starts(experiment: Experiment, cell: Cell) -> int:
     """Returns how often an external program is started for a cell's multicasts. The runs of one
-    start count as one sample, so for a user's claims only concurrent runs share one."""
-    at_once = cell.run.concurrent or 1
+    start count as one sample, so if the user has claims, only concurrent runs share a start."""
+    concurrent_runs = cell.run.concurrent or 1
     if experiment.expect:
-        least, runs_per_start = loads.MEASUREMENTS, at_once
+        min_starts, runs_per_start = loads.MEASUREMENTS, concurrent_runs
     else:
-        least = 1 if cell.faults else _LEAST_PROGRAM_STARTS
-        runs_per_start = max(at_once, _RUNS_PER_PROGRAM_START)
-    return min(cell.run.repeats, max(least, -(-cell.run.repeats // runs_per_start)))
+        min_starts = 1 if cell.faults else _MIN_PROGRAM_STARTS
+        runs_per_start = max(concurrent_runs, _RUNS_PER_PROGRAM_START)
+    return min(cell.run.repeats, max(min_starts, ceil(cell.run.repeats / runs_per_start)))
 
 
-def start_s(cell: Cell) -> float:
-    """Estimates a cell's share of the seconds for building and removing its network. Most networks
+def estimate_setup_s(cell: Cell) -> float:
+    """Estimates a cell's part of the seconds for building and removing its network. Most networks
     are shared by two cells."""
     return 0.2 + 0.002 * cell.nodes
 
 
-def playing_s(cell: Cell) -> float:
+def estimate_runs_s(cell: Cell) -> float:
     """Estimates the seconds that the runs of a cell take, without building the network."""
     run, round_s = cell.run, cell.run.planned_round_s
     if run.clock == "skip":
-        return _estimate_datagrams(cell) / _SKIPPING_DATAGRAMS_PER_S
+        return _estimate_datagrams(cell) / _VIRTUAL_TIME_DATAGRAMS_PER_S
     concurrent_runs = compute_concurrency(cell, round_s)
     if run.kind == "saturated":
         runs, periods = saturation.plan_runs(cell, concurrent_runs, in_real_time=True)
-        return -(-runs // concurrent_runs) * (periods + run.warmup_rounds) * round_s
+        return ceil(runs / concurrent_runs) * (periods + run.warmup_rounds) * round_s
     if run.kind == "stream":
         rounds: float = EXPECTED_ROUNDS + run.linger_rounds
         if run.duration_s or not run.messages:
             rounds = run.horizon_rounds
         stream_s = warm_up_s(cell) + run.sending_s() + rounds * round_s
-        return -(-run.repeats // concurrent_runs) * stream_s
+        return ceil(run.repeats / concurrent_runs) * stream_s
     rounds = min(_estimate_rounds_to_all(cell) + run.linger_rounds, run.horizon_rounds)
     if not (find_fixed_concurrency(cell) or cell.faults):
         return run.repeats * compute_spacing_s(cell) + rounds * round_s
     return run.repeats / min(concurrent_runs, run.repeats) * rounds * round_s
 
 
-def planned_s(experiment: Experiment, cell: Cell) -> float:
+def estimate_planned_s(experiment: Experiment, cell: Cell) -> float:
     """Estimates the seconds of a cell's runs at the sending rate in the experiment file, even if
     the rate was lowered since. The progress bar corrects for a slower machine by itself."""
     (planned_rate,) = (c.run.datagrams_per_s for c in experiment.cells if c.index == cell.index)
-    return playing_s(replace(cell, run=replace(cell.run, datagrams_per_s=planned_rate)))
+    return estimate_runs_s(replace(cell, run=replace(cell.run, datagrams_per_s=planned_rate)))
 
 
 def _estimate_datagrams(cell: Cell) -> float:
@@ -106,10 +108,8 @@ def _estimate_datagrams(cell: Cell) -> float:
 
 def _estimate_rounds_to_all(cell: Cell) -> float:
     """Estimates the rounds that push needs to reach N nodes: ln N (1/ln(1+f) + 1/f), where f is the
-    fan-out times the share of packets that arrive. Returns infinity if all packets are lost."""
+    fan-out times the fraction of packets that arrive. Returns infinity if all packets are lost."""
     effective_fan_out = int(cell.options.get("fan_out", 1)) * (1 - cell.loss_ratio)
-    return (
-        log(cell.nodes) * (1 / log1p(effective_fan_out) + 1 / effective_fan_out)
-        if effective_fan_out
-        else inf
-    )
+    if not effective_fan_out:
+        return inf
+    return log(cell.nodes) * (1 / log1p(effective_fan_out) + 1 / effective_fan_out)

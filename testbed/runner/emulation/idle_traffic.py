@@ -1,4 +1,4 @@
-"""Measures a program's idle traffic, and waits until its traffic is back at that rate.
+"""Measures an external program's idle traffic, and waits until its traffic returns to that rate.
 
 A program does not report when it is done with a multicast, so this is inferred from the routers'
 counters. They are read in steps of equal length. Every measurement lasts a whole number of steps,
@@ -18,13 +18,13 @@ IDLE_STEPS = 5
 that a program is done."""
 
 _CONFIDENCE_LEVEL = 0.99
-"""The confidence level of the interval for idle traffic. With a lower level, chance would often be
-mistaken for a retransmission."""
+"""The confidence level of the interval for idle traffic. With a lower level, random variation would
+often be mistaken for a retransmission."""
 
 _START_OFFSET_STEPS = 0.37
-"""The share of a step by which the idle measurement is delayed. Heartbeats are in phase with the
+"""The fraction of a step by which the idle measurement is delayed. Heartbeats are in phase with the
 program's start. Without the delay, a heartbeat could coincide with a reading, and fall on either
-side of it by chance."""
+side of it at random."""
 
 
 def choose_step_s(idle_s: float, period_s: float | None) -> float:
@@ -46,15 +46,14 @@ class IdleTraffic:
     ) -> None:
         """Measures the idle traffic. `read_at` waits until a time, and reads the routers.
         `count_packets` returns the packet totals of a reading; each total is watched separately."""
-        self._read_at, self._count_packets, self._step_ns = (
-            read_at,
-            count_packets,
-            round(step_s * 1e9),
-        )
+        self._read_at = read_at
+        self._count_packets = count_packets
+        self._step_ns = round(step_s * 1e9)
         self._tail_steps: int | None = None
-        """The most steps for which the program kept sending after a run. None until it is seen to
-        stop."""
-        self._was_cut_short = False
+        """The largest number of steps for which the program kept sending after a run. None until it
+        is seen to stop."""
+        self._gave_up_last_time = False
+        """Whether the last call of `wait_until_idle` returned before the traffic was idle."""
         self.measure(start_ns, _START_OFFSET_STEPS)
 
     def measure(self, start_ns: int, offset_steps: float) -> None:
@@ -71,25 +70,25 @@ class IdleTraffic:
     def wait_until_idle(
         self,
         before: Snapshot,
-        ended: Snapshot,
+        after: Snapshot,
         horizon_ns: int,
         *,
         is_fault_free: bool,
     ) -> tuple[Snapshot, bool]:
         """Waits until the traffic is back at the idle rate. Returns the last reading, and whether
-        the traffic was idle by then. It gives up if the program keeps sending after the horizon, or
-        at the first extra traffic if it also gave up last time.
+        the traffic was idle by then. It gives up if the program keeps sending after `horizon_ns`,
+        or at the first extra traffic if it also gave up last time.
 
-        `before` and `ended` are the readings before and after the runs of this measurement.
+        `before` and `after` are the readings before and after the runs of this measurement.
 
-        The first measurement waits long, and so learns the program's pauses. So do later ones,
-        unless the program has always fallen silent at once and the network `is_fault_free` (no
-        faults and no loss).
+        The first call waits for `IDLE_STEPS` idle steps, to learn how long the program pauses. So
+        do later ones, unless the program has always stopped sending at once and the network
+        `is_fault_free` (no faults and no loss).
         """
         is_silent = not any(each.rate for each in self._rates)
         is_known_to_stop = is_silent and is_fault_free and self._tail_steps == 0
         required_idle_steps = 1 if is_known_to_stop else IDLE_STEPS
-        start_ns, idle_readings = ended.time_ns, [ended]
+        start_ns, idle_readings = after.time_ns, [after]
         if not is_silent:
             start_ns += (before.time_ns - start_ns) % self._step_ns
             idle_readings = [self._read_at(start_ns)]
@@ -99,20 +98,23 @@ class IdleTraffic:
             idle_readings.append(reading := self._read_at(start_ns + step * self._step_ns))
             # Sparse extra packets show only in the sum of all steps. A late heartbeat cancels out
             # over two steps.
+            two_steps_ago = idle_readings[-3:][0]
             if any(
                 self._exceeds_idle_rate(self._rates, earlier, reading)
-                for earlier in (idle_readings[0], idle_readings[-3:][0])
+                for earlier in (idle_readings[0], two_steps_ago)
             ):
-                if self._was_cut_short or (
-                    last_busy_step and idle_readings[0].time_ns > horizon_ns
-                ):
-                    self._was_cut_short, self._tail_steps = True, None
+                is_past_horizon = last_busy_step and idle_readings[0].time_ns > horizon_ns
+                if self._gave_up_last_time or is_past_horizon:
+                    self._gave_up_last_time, self._tail_steps = True, None
                     return reading, False
                 # A timer that backs off doubles its pause, which is known only to within a step.
                 pause = step - last_busy_step
                 required_idle_steps = max(required_idle_steps, 2 * (pause + 1) if pause > 1 else 1)
                 idle_readings, last_busy_step = [reading], step
-        self._was_cut_short, self._tail_steps = False, max(self._tail_steps or 0, last_busy_step)
+        self._gave_up_last_time, self._tail_steps = (
+            False,
+            max(self._tail_steps or 0, last_busy_step),
+        )
         return idle_readings[-1], True
 
     def _has_startup_traffic(self) -> bool:

@@ -1,7 +1,8 @@
-"""The rules that decide which late runs are repeated, for experiments and interactive networks.
+"""Decides which late runs are repeated, for experiments and scripts.
 
-A run is *late* if its agents or links fell too far behind their schedule; that makes it void.
-Whether a run is repeated depends on its lateness, never on its result.
+A run is *late* if its agents or links fell too far behind their schedule; that makes it void, which
+excludes it from the analysis. Whether a run is repeated depends on its lateness, never on its
+result.
 """
 
 import pandas as pd
@@ -10,8 +11,8 @@ from testbed.records.fidelity import health
 from testbed.runner.emulation.load_control import ATTEMPTS
 
 PART_S = 5.0
-"""A saturated cell is measured in parts of about this many seconds. If the machine was busy for a
-moment, only one part is repeated."""
+"""A saturated cell, in which all hosts gossip continuously, is measured in parts of about this many
+seconds. If the machine was busy for a moment, only one part is repeated."""
 
 
 def needs_repeat(runs: pd.DataFrame, attempt: int, *, counted_together: bool = False) -> bool:
@@ -19,7 +20,7 @@ def needs_repeat(runs: pd.DataFrame, attempt: int, *, counted_together: bool = F
     lateness, and an attempt is left.
 
     `attempt` counts from 0. `counted_together` says that the routers kept one packet count for all
-    runs. One void run then spoils the count of the others, and is already too many.
+    runs. One void run then invalidates the count of the others, and is already too many.
     """
     return attempt + 1 < ATTEMPTS and health.cell_void_for_lateness(runs, together=counted_together)
 

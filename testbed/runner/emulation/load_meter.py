@@ -2,6 +2,8 @@
 
 The packets of agents carry their run number, so each run is counted separately. The packets of an
 external program do not, so its runs are counted together, as one batch.
+
+The *core* consists of the routers that connect the subnets. Its load is recorded over time too.
 """
 
 import math
@@ -22,11 +24,11 @@ from testbed.runner.run_tables import RunTableBuffer, is_read_each_round
 _ANY_RUN = -1
 """The key in `Snapshot.counts` for the packets of an external program, which have no run number."""
 
-_LEAD_NS = 2_000_000
+_READ_AHEAD_NS = 2_000_000
 """In real time, the core is read this long before a round ends. Otherwise the reading would compete
 with the faults and synchronous rounds that are due then, and split their packets at random."""
 
-_REST = 9
+_PAUSE_FACTOR = 9
 """In real time, a reading is followed by a pause that is this many times as long. So a large core
 is read less often than once per round, and does not make the agents late."""
 
@@ -58,37 +60,38 @@ class LoadMeter:
         self._tables = tables
         self.due_ns = math.inf
         """When `read_if_due` will next read the core, on the agents' clock."""
-        self._followed: Replicate | None = None
+        self._series_run: Replicate | None = None
+        """The run in whose rounds the core is read; None if no time series is recorded."""
         self._series: list[_CoreLoads] = []
         """The readings during the current runs."""
-        self._reading_ns = 0
+        self._reading_cpu_ns = 0
         """The CPU time that the last of these readings took."""
 
-    def follow(self, run: Replicate) -> None:
+    def begin_time_series(self, run: Replicate) -> None:
         """Schedules readings of the core in the rounds of a run that has just started, if its cell
-        has a series. They also cover the runs that share the network with it."""
+        needs the load over time. They also cover the runs that share the network with it."""
         if is_read_each_round(run.cell):
-            self._followed = run
+            self._series_run = run
             self._schedule_reading(run.start_ns)
 
     def _schedule_reading(self, after_ns: int) -> None:
-        assert self._followed is not None
-        start_ns, round_s = self._followed.start_ns, self._followed.order.round_s
-        lead_ns = 0 if self._session.skipping else _LEAD_NS
-        next_ns = load_series.find_next_reading_ns(after_ns + lead_ns - start_ns, round_s)
-        self.due_ns = start_ns + next_ns - lead_ns
+        assert self._series_run is not None
+        start_ns, round_s = self._series_run.start_ns, self._series_run.order.round_s
+        ahead_ns = 0 if self._session.skipping else _READ_AHEAD_NS
+        next_ns = load_series.find_next_reading_ns(after_ns + ahead_ns - start_ns, round_s)
+        self.due_ns = start_ns + next_ns - ahead_ns
 
     def read_if_due(self, fault_in_s: float = math.inf) -> None:
         """Reads the core if that is due. The reading waits if it would delay a fault, which is due
         in `fault_in_s` seconds."""
         now_ns = self._session.now_ns()
-        if now_ns < self.due_ns or fault_in_s * 1e9 < self._reading_ns:
+        if now_ns < self.due_ns or fault_in_s * 1e9 < self._reading_cpu_ns:
             return
         began_ns = time.thread_time_ns()
         self._series.append(self._sum_core(self.read(all_routers=False)))
         if not self._session.skipping:
-            self._reading_ns = time.thread_time_ns() - began_ns
-        self._schedule_reading(now_ns + (1 + _REST) * self._reading_ns)
+            self._reading_cpu_ns = time.thread_time_ns() - began_ns
+        self._schedule_reading(now_ns + (1 + _PAUSE_FACTOR) * self._reading_cpu_ns)
 
     def _sum_core(self, snapshot: Snapshot) -> _CoreLoads:
         loads_by_key = {}
@@ -100,12 +103,12 @@ class LoadMeter:
         self, counter_key: int, run: Replicate, before: Snapshot, after: Snapshot
     ) -> None:
         """Records the core's load over time, from the readings between `before` and `after`."""
-        if self._followed is None:
+        if self._series_run is None:
             return
         first_ns, last_ns = before.time_ns - run.start_ns, after.time_ns - run.start_ns
         if counter_key != _ANY_RUN:
             # Agents send only during their run. Its last interval gets the packets that were
-            # still under way at its end.
+            # still in flight at its end.
             last_ns = run.stop_ns - run.start_ns
             if self._session.skipping or not run.order.warm_up_s:
                 first_ns = 0
@@ -118,15 +121,15 @@ class LoadMeter:
 
     def read(self, *, all_routers: bool = True) -> Snapshot:
         """Reads the packet counters of all routers, or without `all_routers` only the counters
-        needed for the core's load. If there is no core, the root router stands in for it."""
+        needed for the core's load. If there is no core, the root router is read instead."""
         session, graph, snapshot = self._session, self._session.graph, Snapshot()
-        other_routers = [*sorted(graph.detour_routers), *(graph.numbers if all_routers else ())]
-        for router in dict.fromkeys([*sorted(graph.cores or [graph.core.name]), *other_routers]):
+        routers = sorted(graph.cores or [graph.core.name]) + sorted(graph.detour_routers)
+        if all_routers:
+            routers.extend(graph.numbers)
+        for router in dict.fromkeys(routers):
             if session.run_counters is None:
-                time_ns, counts_by_run = (
-                    time.monotonic_ns(),
-                    {_ANY_RUN: session.counters.read(router)},
-                )
+                time_ns = time.monotonic_ns()
+                counts_by_run = {_ANY_RUN: session.counters.read(router)}
             else:
                 time_ns, counts_by_run = session.run_counters.read(router)
             snapshot.times_ns[router] = session.now_ns() if session.skipping else time_ns
@@ -190,7 +193,7 @@ class LoadMeter:
         full_snapshots: Sequence[int],
     ) -> None:
         """Records the packets of saturated runs between successive snapshots. `full_snapshots` are
-        the indexes of the snapshots that cover all routers, and not only the core."""
+        the indices of the snapshots that cover all routers, and not only the core."""
         routers = [router.name for router in self._session.graph.routers]
         for counter_key, group in self._group_runs(runs):
             start_ns = group[0].start_ns
@@ -234,7 +237,7 @@ class LoadMeter:
     def _clear_counters(self, runs: Sequence[Replicate]) -> None:
         """Frees the routers' counters for the next runs. Voids these runs if a router could not
         count them."""
-        self._followed, self._series, self.due_ns = None, [], math.inf
+        self._series_run, self._series, self.due_ns = None, [], math.inf
         if self._session.run_counters is not None:
             errors = self._session.run_counters.clear()
             for run in runs:

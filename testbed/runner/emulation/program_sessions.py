@@ -1,8 +1,8 @@
 """Runs the sessions of an external program, which may fail in ways that a protocol cannot.
 
-A program that does not start or cannot work voids only its own cells, and its logs are kept. If
-none of its output on a terminal matches the patterns in its description, it gets a second attempt
-with a pipe.
+A *session* is one running network with a process of the program on each host. A program that does
+not start or cannot work voids only its own cells, and its logs are kept. If none of its output on a
+terminal matches the patterns in its description, it gets a second attempt with a pipe.
 """
 
 import warnings
@@ -28,7 +28,7 @@ from testbed.runner.emulation.tables import EmulationTables, NetworkResults
 Logs = dict[str, bytes]
 """The output of each host, by the name of its file."""
 
-_PIPE_CAVEAT = (
+_PIPE_WARNING = (
     "no output line matched when it ran on a terminal, so it was run with a pipe, where it must "
     "flush each line; set terminal = false in its description to skip the first attempt"
 )
@@ -54,14 +54,15 @@ class ProgramSessions:
         self._seed = seed
         self._progress = progress
         self.findings = ProgramFindings()
-        """The diagnosis of the program in the present session."""
+        """The diagnosis of the program in the current session."""
         self.piped_programs: set[str] = set()
-        """The programs whose lines match only if they have no terminal."""
+        """The programs whose output matches their patterns only through a pipe, not on a
+        terminal."""
         self._error_by_setup: dict[object, str] = {}
         """The error of each program that cannot work, by the `setup` in which it has failed."""
 
     def begin_network(self, cells: Sequence[Cell]) -> None:
-        """Forgets the findings about the previous network's program."""
+        """Discards the diagnosis of the previous network's program."""
         self.findings = ProgramFindings(any(map(_is_impaired, cells)))
 
     def run(
@@ -85,8 +86,8 @@ class ProgramSessions:
             if self._has_runs(boot) or self._is_only_source_of_results(cells[0].protocol_source):
                 raise
             if setup in self._error_by_setup:
-                cause, lines_to_paste = split_message(str(error))
-                warnings.warn(f"{cause}; its runs are void{lines_to_paste}", Notice, stacklevel=1)
+                cause, suggested_lines = split_message(str(error))
+                warnings.warn(f"{cause}; its runs are void{suggested_lines}", Notice, stacklevel=1)
             self._void_cells(boot, cells, str(error))
 
     def complete_report(
@@ -97,9 +98,8 @@ class ProgramSessions:
         reachable."""
         if self.findings.error_at_end:
             raise BrokenProgram(self.findings.error_at_end)
-        expects_reports = any(
-            cell.run.messages for cell in cells
-        ) and not self._have_all_runs_failed(boot)
+        has_multicasts = any(cell.run.messages for cell in cells)
+        expects_reports = has_multicasts and not self._have_all_runs_failed(boot)
         if expects_reports and not self._tables.network.has_reports:
             reason = explain_missing_reports(program, self.findings.is_impaired)
             report.complaints.insert(0, f"{cells[0].protocol}: {reason}")
@@ -149,9 +149,9 @@ class ProgramSessions:
                 if has_pipe_helped:
                     raise
                 self.piped_programs.remove(source)
-                logs |= first_logs  # in a pipe, the program may have held its lines back
+                logs |= first_logs  # in a pipe, the program may have buffered its output
                 raise error from None
-            self.findings.add_caveat(f"program {program.name}: {_PIPE_CAVEAT}")
+            self.findings.add_caveat(f"program {program.name}: {_PIPE_WARNING}")
 
     def _may_pipe_help(self, program: Program, source: str, error: SessionError) -> bool:
         """Returns whether a session has failed only because no output line matched, while the
@@ -181,7 +181,8 @@ class ProgramSessions:
         )
 
     def _forget_session(self) -> None:
-        """Discards the runs and findings of a failed session, and its idle measurement (run 0)."""
+        """Discards the runs and the diagnosis of a failed session, and its idle measurement (run
+        0)."""
         tables = self._tables
         tables.drop({0, *(each.order.run for each in tables.replicates)})
         tables.pending.events.clear()

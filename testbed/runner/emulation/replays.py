@@ -1,5 +1,8 @@
-"""Compares runs on hosts with their replays in the simulator, host by host, for the claim
-`twins`."""
+"""Replays emulated runs in the simulator, and compares when fault host received the multicast.
+
+A replay gets the packet losses and delays that were recorded in the emulated run. The built-in
+claim `twins`, which says that both engines agree, uses the result.
+"""
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
@@ -19,7 +22,7 @@ from testbed.simulator.events.unicast_paths import Network
 from topologies.links import impairment_effects
 
 MAX_REPLAYS_PER_CELL = 40
-"""The maximum number of runs that are replayed for each cell."""
+"""The maximum number of runs that are replayed for fault cell."""
 _SUPPORTED_SETTINGS = (
     *EFFORT,
     *WINDOW,
@@ -31,23 +34,23 @@ _SUPPORTED_SETTINGS = (
     "congestion_control",
     "clock",
 )
-"""The settings of `[run]` that a replay follows, or that do not change the course of a run."""
+"""The settings of `[run]` that a replay reproduces, or that do not change the course of a run."""
 
 
 def add_replay_columns(
     runs: pd.DataFrame, replicates: Sequence[Replicate], events: pd.DataFrame
 ) -> pd.DataFrame:
-    """Returns the table `runs` with two more columns: how each run compares with its replay
+    """Returns the table `runs` with two more columns: how fault run compares with its replay
     (`replay`), and the replay's rounds to the last infection (`replay_rounds`)."""
-    replicate_by_run, events_by_run = (
-        {each.order.run: each for each in replicates},
-        events.groupby("run"),
-    )
+    replicate_by_run = {replicate.order.run: replicate for replicate in replicates}
+    events_by_run = events.groupby("run")
     results = {}
     for _, numbers in runs[~runs["voided"]].groupby("cell")["run"]:
         cell = replicate_by_run[numbers.iloc[0]].cell
         network = Network(cell.graph())
-        for run in numbers.head(MAX_REPLAYS_PER_CELL) if _is_replayable(cell, network) else ():
+        if not _is_replayable(cell, network):
+            continue
+        for run in numbers.head(MAX_REPLAYS_PER_CELL):
             results[run] = _compare_with_replay(
                 network, replicate_by_run[run], events_by_run.get_group(run)
             )
@@ -59,19 +62,15 @@ def _is_replayable(cell: Cell, network: Network) -> bool:
     """Returns whether a cell can be replayed. That requires that the seed determines everything
     except packet loss, lateness, and the hosts that are dead from the start."""
     run = cell.run
+    has_only_loss = impairment_effects.make_support_test(*impairment_effects.LOSS, "corrupt_ratio")
     return (
         cell.protocol_source in twins.PROTOCOLS
         and cell.timing == "free"
         and run.payload_bytes <= MAX_SMALL
         and all(info.name in _SUPPORTED_SETTINGS for info in run._changed())
-        and all(
-            map(
-                impairment_effects.make_support_test(*impairment_effects.LOSS, "corrupt_ratio"),
-                network.graph.impairments(),
-            )
-        )
-        and all(each.kind == "kill" and 0 in (each.at_s, each.at_round) for each in cell.faults)
-        and not any(each.for_s or each.for_rounds for each in cell.faults)
+        and all(map(has_only_loss, network.graph.impairments()))
+        and all(fault.kind == "kill" and 0 in (fault.at_s, fault.at_round) for fault in cell.faults)
+        and not any(fault.for_s or fault.for_rounds for fault in cell.faults)
     )
 
 
@@ -81,10 +80,10 @@ def _compare_with_replay(
     """Replays a run in the simulator. Returns "same", "late" (the infection times agree only with
     the hosts' recorded lateness) or "different", and the replay's rounds to the last infection."""
     order, deliveries = replicate.order, events[events["event"] == "deliver"]
-    host_times_ns = dict(zip(deliveries["host"], deliveries["time_ns"], strict=True))
-    round_ns, last_ns = order.round_s * 1e9, max(host_times_ns.values())
-    is_complete = len(host_times_ns) + len(replicate.faulty) == network.nodes
-    if not is_complete:  # compare until a round before the end, while all hosts still listened
+    emulated_times_ns = dict(zip(deliveries["host"], deliveries["time_ns"], strict=True))
+    round_ns, last_ns = order.round_s * 1e9, max(emulated_times_ns.values())
+    is_complete = len(emulated_times_ns) + len(replicate.faulty) == network.nodes
+    if not is_complete:  # compare until a round before the end, when all agents were still running
         last_ns = max(last_ns, int(events["time_ns"].max() - round_ns))
     recording = _make_recording(events, sorted(replicate.faulty), last_ns)
     until_ns = int(last_ns + replicate.cell.run.horizon_rounds * round_ns)
@@ -100,24 +99,26 @@ def _compare_with_replay(
         )
         return replay(simulation, recording, until_ns, lateness=lateness)
 
-    def matches_hosts(times: Mapping[int, int]) -> bool:
+    def matches_emulation(times: Mapping[int, int]) -> bool:
         max_difference_ns = max(
-            abs(times.get(host, inf) - time_ns) for host, time_ns in host_times_ns.items()
+            abs(times.get(host, inf) - time_ns) for host, time_ns in emulated_times_ns.items()
         )
-        has_extra_infection = any(times[host] <= last_ns for host in times.keys() - host_times_ns)
+        has_extra_infection = any(
+            times[host] <= last_ns for host in times.keys() - emulated_times_ns
+        )
         return not has_extra_infection and bool(max_difference_ns <= twins.SAME_ROUNDS * round_ns)
 
     replayed = replay_infections(lateness=False)
     rounds = max(replayed.values()) / round_ns
-    if matches_hosts(replayed):
+    if matches_emulation(replayed):
         return twins.SAME, rounds
-    return twins.LATE if matches_hosts(
-        replay_infections(lateness=True)
-    ) else twins.DIFFERENT, rounds
+    if matches_emulation(replay_infections(lateness=True)):
+        return twins.LATE, rounds
+    return twins.DIFFERENT, rounds
 
 
 def _make_recording(events: pd.DataFrame, dead: list[int], last_ns: int) -> Recording:
-    """Extracts what a replay needs: when each datagram arrived, and how late each round began.
+    """Extracts what a replay needs: when fault datagram arrived, and how late fault round began.
     Sends after `last_ns` are left out, because their receivers may have stopped."""
     sent: dict[Datagram, list[int]] = defaultdict(list)
     received: dict[Datagram, list[int]] = defaultdict(list)
@@ -142,7 +143,7 @@ def _make_recording(events: pd.DataFrame, dead: list[int], last_ns: int) -> Reco
 
 
 def _match_receipts_to_sends(sent_ns: list[int], received_ns: list[int]) -> list[int | None]:
-    """Returns the time at which each of several equal datagrams was received; None if it was lost.
+    """Returns the time at which fault of several equal datagrams was received; None if it was lost.
     Each receipt is paired with the nearest unpaired send."""
     arrivals_ns: list[int | None] = [None] * len(sent_ns)
     for time_ns in received_ns[: len(sent_ns)]:

@@ -1,14 +1,14 @@
 """Runs each cell, and repeats the runs that are void only because the machine was busy.
 
-`late_runs` selects these runs. With `clock = "skip"` (virtual time on real hosts), no run is late.
+`late_runs` selects these runs. With `clock = "skip"` (virtual time), no run is late.
 But the testbed may count a slow datagram as lost, and advance the clock before it arrives. Only
 then is such a cell repeated, with the same seeds.
 
 In real time, the retry depends on the cell:
 
 - If most runs of a protocol were late, it uses fewer datagrams per second, longer rounds or two
-  drivers per core. If the machine paused only once, the next cell returns to the earlier pace.
-- Programs set their own pace, so they are retried with fewer concurrent runs.
+  drivers per core. If the machine paused only once, the next cell returns to the earlier rate.
+- External programs set their own sending rate, so they are retried with fewer concurrent runs.
 - For streams with a fixed round length, only the late batches are repeated.
 """
 
@@ -27,18 +27,18 @@ from testbed.experiment.plan.link_state import find_fixed_concurrency
 from testbed.experiment.plan.replicates import Replicate, compute_concurrency
 from testbed.progress import Progress
 from testbed.records.fidelity import health
-from testbed.runner.emulation import neglected_limits
-from testbed.runner.emulation.duration import planned_s, playing_s
+from testbed.runner.emulation import ignored_limits
+from testbed.runner.emulation.duration import estimate_planned_s, estimate_runs_s
 from testbed.runner.emulation.late_runs import PART_S, needs_repeat, select_disturbed
 from testbed.runner.emulation.load_control import ATTEMPTS, LoadController
 from testbed.runner.emulation.tables import EmulationTables
 from testbed.runner.emulation.workloads import Workloads
 
 PART_ROUNDS = 5
-"""A steady saturated cell is measured in parts that last about `PART_S` seconds or about this many
-rounds, whichever is longer."""
+"""A saturated cell whose load is constant over time is measured in parts that last about `PART_S`
+seconds or about this many rounds, whichever is longer."""
 
-SHORT_S = 30.0
+MAX_REPEATED_PROGRAM_S = 30.0
 """The longest duration of an external program's cell that is still repeated when it is late. A
 longer cell would probably be late in the next attempt as well."""
 
@@ -74,7 +74,7 @@ class Retries:
         they are saturated.
         """
         if virtual_time.uses_skip_clock(cell):
-            self._run_with_skipping_clock(cell)
+            self._run_in_virtual_time(cell)
             return
         if cell.run.kind == "dissemination" and not cell.faults:
             self._run_fault_free_multicasts(cell)
@@ -85,7 +85,7 @@ class Retries:
         for part in self._split_saturated_cell(cell):
             self._run_until_on_time(part)
 
-    def _run_with_skipping_clock(self, cell: Cell) -> None:
+    def _run_in_virtual_time(self, cell: Cell) -> None:
         """Runs a cell with `clock = "skip"`. Repeats it, a limited number of times, if a datagram
         arrived after it had been counted as lost. The checkpoint of the previous cell has already
         started a new count of losses."""
@@ -98,8 +98,9 @@ class Retries:
             session.wait_until_idle()  # lets any delayed datagram arrive
             replicates = self._tables.replicates[first_index:]
             has_delayed_datagram = session.skip_failure == OVERTAKEN
-            for replicate in replicates if has_delayed_datagram else ():
-                replicate.reasons = [OVERTAKEN]
+            if has_delayed_datagram:
+                for replicate in replicates:
+                    replicate.reasons = [OVERTAKEN]
             runs = {replicate.order.run for replicate in replicates}
             events = self._tables.read_events(session.trace, self._boot)
             if not has_delayed_datagram or attempt + 1 == ATTEMPTS:
@@ -107,36 +108,33 @@ class Retries:
             self._discard_for_repeat(cell, runs, len(runs))
             session.discard_losses()
         events = events[events["run"].isin(runs)]
-        self._tables.pending.limits_left_out += neglected_limits.check_spare_capacity(
+        self._tables.pending.ignored_limits += ignored_limits.check_spare_capacity(
             cell, replicates, events
         )
         table = self._tables.make_run_table(replicates, events, is_preliminary=True)
         self._progress.judged(len(table), int(table["voided"].sum()))
 
     def _split_saturated_cell(self, cell: Cell) -> Iterator[Cell]:
-        """Yields a saturated cell in parts with fewer runs, so that lateness spoils only one
+        """Yields a saturated cell in parts with fewer runs, so that lateness invalidates only one
         part. Each part is sized just before it runs, from the load controller's current rate and
         round length. Other cells are yielded whole."""
         if cell.run.kind != "saturated":
             yield cell
             return
-        is_steady, first_concurrency, round_s = (
-            saturation.is_steady(cell),
-            1,
-            cell.run.planned_round_s,
-        )
+        is_steady = saturation.is_steady(cell)  # whether the load is constant over time
+        first_concurrency, round_s = 1, cell.run.planned_round_s
         if not is_steady:  # all its runs have the length that the first part gets
-            limited_cell = self._load_controller.set(cell)
-            round_s = self._load_controller.round_of(limited_cell)
+            limited_cell = self._load_controller.limit_rate(cell)
+            round_s = self._load_controller.choose_round_s(limited_cell)
             first_concurrency = compute_concurrency(limited_cell, round_s)
         min_runs, max_periods = saturation.plan_runs(
             cell, first_concurrency, in_real_time=True, round_s=round_s
         )
         rounds_left = min_runs * max_periods
-        planned_round_s = planned_s(self._experiment, cell) / rounds_left
+        planned_round_s = estimate_planned_s(self._experiment, cell) / rounds_left
         while rounds_left > 0:
-            limited_cell = self._load_controller.set(cell)
-            round_s = self._load_controller.round_of(limited_cell)
+            limited_cell = self._load_controller.limit_rate(cell)
+            round_s = self._load_controller.choose_round_s(limited_cell)
             concurrent_runs = compute_concurrency(limited_cell, round_s)
             runs, periods = min(concurrent_runs, ceil(rounds_left / max_periods)), max_periods
             if is_steady and cell.run.repeats == saturation.AUTO_REPEATS:  # runs may be shorter
@@ -145,28 +143,30 @@ class Retries:
                 parts_left = ceil(rounds_left / runs / max(PART_S / round_s, PART_ROUNDS))
                 periods = min(max_periods, ceil(rounds_left / runs / parts_left))
             part = saturation.set_run_plan(cell, runs, periods)
-            # Each part has its own warm-up, so it may take more than its share of the plan.
-            share_s = planned_round_s * min(runs * periods, rounds_left)
-            self._progress.expect(planned_s(self._experiment, part) - share_s)
+            # Each part has its own warm-up, so it may take longer than planned.
+            planned_part_s = planned_round_s * min(runs * periods, rounds_left)
+            self._progress.expect(estimate_planned_s(self._experiment, part) - planned_part_s)
             yield part
             rounds_left -= runs * periods
 
     def _run_until_on_time(self, cell: Cell) -> None:
         """Runs a whole cell, and repeats it a limited number of times while too many runs are late.
         A long cell of an external program runs only once."""
-        is_too_long_to_repeat = self._session.program is not None and playing_s(cell) > SHORT_S
+        is_too_long_to_repeat = (
+            self._session.program is not None and estimate_runs_s(cell) > MAX_REPEATED_PROGRAM_S
+        )
         for attempt in count():
             first_index = len(self._tables.replicates)
             self._session.mark_losses()
             limited_cell, cpu_before_s = (
-                self._load_controller.set(cell),
+                self._load_controller.limit_rate(cell),
                 self._session.read_cpu_time_s(),
             )
             self._workloads.run_whole_cell(limited_cell)
             runs, _ = self._check_runs(self._tables.replicates[first_index:])
             if self._session.program is None:
                 self._load_controller.learn_from(runs)
-                self._load_controller.leave_room(
+                self._load_controller.limit_cpu_utilization(
                     limited_cell, runs, self._session.read_cpu_time_s() - cpu_before_s
                 )
             if is_too_long_to_repeat or not needs_repeat(runs, attempt):
@@ -177,12 +177,13 @@ class Retries:
 
     def _run_fixed_round_streams(self, cell: Cell, round_s: float) -> None:
         """Runs the streams of a cell that has a fixed round length. If too many runs were late,
-        repeats only the batches with late runs, unless datagrams were lost without a cause. The
-        load of such a cell cannot be lowered, so repeating the other batches would gain nothing."""
+        repeats only the batches with late runs, unless datagrams were lost for an unknown reason.
+        The load of such a cell cannot be lowered, so repeating the other batches would gain
+        nothing."""
         pending_batches, kept_runs = [*self._workloads.make_batches(cell, round_s)], pd.DataFrame()
         for attempt in count():
             self._session.mark_losses()
-            self._workloads.run_streams(self._load_controller.set(cell), pending_batches)
+            self._workloads.run_streams(self._load_controller.limit_rate(cell), pending_batches)
             new_runs, _ = self._check_runs(
                 [replicate for batch in pending_batches for replicate in batch.replicates]
             )
@@ -190,7 +191,7 @@ class Retries:
             self._load_controller.learn_from(new_runs)
             if not needs_repeat(all_runs, attempt):
                 break
-            if self._session.lossless():  # otherwise nobody knows which batch lost datagrams
+            if self._session.lossless():  # otherwise any batch may have lost the datagrams
                 late_runs = set(new_runs.loc[new_runs["voided"], "run"])
                 pending_batches = [
                     batch for batch in pending_batches if not late_runs.isdisjoint(batch.runs)
@@ -208,17 +209,17 @@ class Retries:
         """Runs the multicasts of a cell without faults. If too many were late, repeats the runs
         that overlapped with a busy period of the machine.
 
-        If these runs are the majority, or if datagrams were lost without a cause, the whole cell is
-        repeated at a lower load. An external program sets its own sending rate, so its runs are
-        repeated with fewer concurrent multicasts instead.
+        If these runs are the majority, or if datagrams were lost for an unknown reason, the whole
+        cell is repeated at a lower load. An external program sets its own sending rate, so its runs
+        are repeated with fewer concurrent multicasts instead.
         """
         has_agents = self._session.program is None
         limited_cell, batch, kept_runs = cell, None, pd.DataFrame()
         for attempt in count():
             if batch is None:
-                limited_cell = self._load_controller.set(cell) if has_agents else cell
+                limited_cell = self._load_controller.limit_rate(cell) if has_agents else cell
                 (batch,) = self._workloads.make_batches(
-                    limited_cell, self._load_controller.round_of(limited_cell)
+                    limited_cell, self._load_controller.choose_round_s(limited_cell)
                 )
             self._session.mark_losses()
             round_s, cpu_before_s = (
@@ -230,16 +231,15 @@ class Retries:
             all_runs = pd.concat([kept_runs, new_runs], ignore_index=True)
             if has_agents:
                 self._load_controller.learn_from(new_runs)
-                self._load_controller.leave_room(
+                self._load_controller.limit_cpu_utilization(
                     limited_cell, new_runs, self._session.read_cpu_time_s() - cpu_before_s
                 )
             if not needs_repeat(all_runs, attempt, counted_together=not has_agents):
                 break
-            runs_to_repeat = (
-                select_disturbed(new_runs, events)
-                if has_agents
-                else health.find_disturbed_runs(new_runs, events)
-            )
+            if has_agents:
+                runs_to_repeat = select_disturbed(new_runs, events)
+            else:
+                runs_to_repeat = health.find_disturbed_runs(new_runs, events)
             if has_agents and (
                 len(runs_to_repeat) > len(new_runs) / 2 or not self._session.lossless()
             ):
@@ -251,7 +251,7 @@ class Retries:
                 batch = batch.again(runs_to_repeat, self._tables.run_numbers)
                 kept_runs = all_runs[~all_runs["run"].isin(runs_to_repeat)]
                 if has_agents:
-                    limited_cell = self._load_controller.set(cell)
+                    limited_cell = self._load_controller.limit_rate(cell)
                 else:
                     concurrent_runs = 1 if find_fixed_concurrency(cell) else 2
                     limited_cell = replace(cell, run=replace(cell.run, concurrent=concurrent_runs))
@@ -267,7 +267,7 @@ class Retries:
             f"{cell.protocol}, {cell.nodes} nodes: {len(runs)} runs repeated, because the machine "
             "was busy"
         )
-        self._progress.expect(planned_s(self._experiment, cell) * len(runs) / total_runs)
+        self._progress.expect(estimate_planned_s(self._experiment, cell) * len(runs) / total_runs)
 
     def _check_runs(self, replicates: Sequence[Replicate]) -> tuple[pd.DataFrame, pd.DataFrame]:
         """Returns a table of these runs in which the void ones are marked, and their events."""

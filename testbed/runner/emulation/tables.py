@@ -41,8 +41,8 @@ class PendingResults:
     """The number of late runs that were discarded and repeated."""
     capture_warnings: list[str] = field(default_factory=list)
     """Warnings about captures in which packets are missing."""
-    limits_left_out: list[dict[str, Any]] = field(default_factory=list)
-    """An entry for each cell whose rates or queue limits `clock = "skip"` has left out."""
+    ignored_limits: list[dict[str, Any]] = field(default_factory=list)
+    """An entry for each cell whose rates or queue limits were ignored in virtual time."""
     accounting_errors: list[str] = field(default_factory=list)
     """The errors from the final check of each finished network, which compares the packets that
     were sent, received and dropped."""
@@ -66,10 +66,10 @@ class NetworkResults:
 
 
 class EmulationTables(RunTableBuffer):
-    """Buffers the runs on hosts and their trace events until the next checkpoint.
+    """Buffers emulated runs and their trace events until the next checkpoint.
 
     The base class holds the results of any run: `replicates`, the routers' counts, and
-    the `checkpoints` on the disk. This class adds the results that need hosts.
+    the `checkpoints` on the disk. This class adds the results that only emulation has.
     """
 
     def __init__(self, checkpoints: Checkpoints | None = None) -> None:
@@ -127,7 +127,7 @@ class EmulationTables(RunTableBuffer):
         self.pending.repeated_cells += 1
         self.pending.repeated_runs += len(runs)
         self.discarded_runs[cell.index] += len(runs)
-        if self.planned_runs:  # the next numbers belong to another network
+        if self.planned_runs:  # the following run numbers are reserved for another network
             self.continue_after(min(runs) - 1 + self.planned_runs)
 
 

@@ -1,8 +1,8 @@
-"""The three workloads of a cell on emulated hosts: dissemination, saturation and streams.
+"""Runs the workload of a cell on emulated hosts: dissemination, saturation or streams.
 
 In a *dissemination*, a number of multicasts spread at the same time, until each has reached every
-node or its horizon. In a *saturated* cell, every node gossips several multicasts in each round. In
-a *stream*, sources send many multicasts.
+node or its time limit. In a *saturated* cell, every node gossips several multicasts in each round.
+In a *stream*, sources send many multicasts.
 
 The packet counters of all routers are read before and after a group of disseminations or streams.
 In streams and under timed faults, the core is also read in each round. In a saturated cell, the
@@ -34,16 +34,16 @@ from testbed.progress import Progress
 from testbed.records import loads
 from testbed.records.fidelity import health
 from testbed.runner.emulation.dissemination import POLL_TIMEOUT_S, Dissemination
-from testbed.runner.emulation.duration import count_program_starts, planned_s
-from testbed.runner.emulation.ending import EndDetector
+from testbed.runner.emulation.duration import count_program_starts, estimate_planned_s
+from testbed.runner.emulation.end_detector import EndDetector
 from testbed.runner.emulation.idle_traffic import IdleTraffic, choose_step_s
 from testbed.runner.emulation.load_control import LoadController
 from testbed.runner.emulation.load_meter import LoadMeter, Snapshot
-from testbed.runner.emulation.skipping_run import SkippingRun
 from testbed.runner.emulation.tables import EmulationTables
+from testbed.runner.emulation.virtual_time_run import VirtualTimeRun
 from testbed.runner.run_tables import crossing_time_s
 
-EVE_S = 0.05
+READ_MARGIN_S = 0.05
 """The margin between a reading of the routers' counters and a stream's first multicast. The reading
 is made after the protocol's warm-up, so that the warm-up's packets are not counted."""
 
@@ -83,7 +83,7 @@ class Workloads:
         self._idle_traffic: IdleTraffic | None = None
         self._idle_s = idle_s
         self._program_starts = 0
-        """How many starts of an external program have served runs."""
+        """How often an external program has been started for runs."""
 
     def make_batches(self, cell: Cell, round_s: float) -> Iterator[Batch]:
         """Makes the batches of a cell. Their runs get the next free numbers."""
@@ -98,13 +98,15 @@ class Workloads:
         if cell.run.kind == "saturated":
             self._run_saturated(cell)
         elif uses_skip_clock(cell):
-            self._run_with_skipping_clock(cell)
+            self._run_in_virtual_time(cell)
         elif cell.run.kind == "stream":
-            self.run_streams(cell, [*self.make_batches(cell, self._load_controller.round_of(cell))])
+            self.run_streams(
+                cell, [*self.make_batches(cell, self._load_controller.choose_round_s(cell))]
+            )
         else:
             self._run_multicast_batches(cell)
 
-    def _run_with_skipping_clock(self, cell: Cell) -> None:
+    def _run_in_virtual_time(self, cell: Cell) -> None:
         """Runs the multicasts or streams of a cell one after the other, in virtual time (`clock =
         "skip"`). Faults are injected anew for each run. Only if all faults take effect before the
         start, and there is no warm-up, do several runs share one injection."""
@@ -115,11 +117,11 @@ class Workloads:
             can_share_faults = batch.timeline.settled and not batch.replicates[0].order.warm_up_s
             group_size = max(1, max_countable_runs) if can_share_faults else 1
             for first in range(0, len(batch.replicates), group_size):
-                self._run_skipping_group(
+                self._run_virtual_time_group(
                     replace(batch, replicates=batch.replicates[first : first + group_size])
                 )
 
-    def _run_skipping_group(self, batch: Batch) -> None:
+    def _run_virtual_time_group(self, batch: Batch) -> None:
         """Runs a group of runs with `clock = "skip"`. They share one injection of faults, and one
         pair of counter readings."""
         cell, round_s = batch.replicates[0].cell, batch.replicates[0].order.round_s
@@ -129,14 +131,14 @@ class Workloads:
         for replicate in batch.replicates:
             self._start_runs([replicate])
             fault_injector.start_ns = replicate.start_ns
-            run = SkippingRun(
+            run = VirtualTimeRun(
                 self._session, batch, replicate, fault_injector, self._meter, self._progress
             )
             if replicate.order.warm_up_s:
                 run.warm_up()
                 first_reading = self._meter.read()
             run.run_to_end()
-            self._progress.advance(planned_s(self._experiment, cell) / cell.run.repeats)
+            self._progress.advance(estimate_planned_s(self._experiment, cell) / cell.run.repeats)
         fault_injector.start_ns = batch.replicates[0].start_ns
         fault_injector.end()
         self._record_faults(cell, batch, fault_injector)
@@ -144,7 +146,7 @@ class Workloads:
 
     def _run_multicast_batches(self, cell: Cell) -> None:
         """Runs all multicasts of a cell, batch by batch."""
-        round_s = self._load_controller.round_of(cell)
+        round_s = self._load_controller.choose_round_s(cell)
         for batch in self.make_batches(cell, round_s):
             self.run_multicasts(cell, batch, round_s)
 
@@ -152,8 +154,9 @@ class Workloads:
         """Runs one batch of multicasts, and counts the packets that the routers forward meanwhile.
 
         The batch is split into groups if the routers have too few counters for all its runs, or
-        cannot tell the runs apart, as with an external program. On links with rates, runs that take
-        turns get a group each, because a run's backlog passes the routers before the next run.
+        cannot tell the runs apart, as with an external program. On links with rate limits, runs
+        that are not concurrent get separate groups, because a run's backlog passes the routers
+        before the next run.
         """
         if self._session.program:
             self._run_program_batch(cell, batch, round_s)
@@ -173,7 +176,7 @@ class Workloads:
     def _run_multicast_group(self, cell: Cell, batch: Batch, round_s: float) -> None:
         """Runs multicasts between two readings of the routers' counters, and records their packets
         and faults."""
-        planned_run_s = planned_s(self._experiment, cell) / cell.run.repeats
+        planned_run_s = estimate_planned_s(self._experiment, cell) / cell.run.repeats
         first_reading = self._meter.read()
         dissemination = Dissemination(
             self._session, batch, cell, round_s, self._meter, self._progress
@@ -204,7 +207,7 @@ class Workloads:
         self._prepare_programs(cell, batch)
         idle_traffic = self._idle_traffic
         assert idle_traffic is not None
-        planned_run_s = planned_s(self._experiment, cell) / cell.run.repeats
+        planned_run_s = estimate_planned_s(self._experiment, cell) / cell.run.repeats
         group = batch.replicates
         dissemination = Dissemination(
             self._session, batch, cell, round_s, self._meter, self._progress
@@ -235,8 +238,9 @@ class Workloads:
         self._meter.add_program(cell, [*readings, final_reading], group)
 
     def _prepare_programs(self, cell: Cell, batch: Batch) -> None:
-        """Gives a batch a start of the programs for itself, and measures their idle traffic. A
-        program may choose its neighbours only once, and remember hosts that it declared dead."""
+        """Starts an external program afresh for a batch, and measures its idle traffic. A restart
+        is needed because a program may choose its neighbours only once, and remember hosts that it
+        declared dead."""
         program, meter = self._session.program, self._meter
         if program is None:
             return
@@ -254,7 +258,8 @@ class Workloads:
                 meter.read_at, meter.count_program_packets, step_s, time.monotonic_ns()
             )
         else:
-            # Otherwise each first multicast would meet the program's timers in the same phase.
+            # Otherwise each first multicast would have the same phase relative to the program's
+            # timers.
             offset_steps = Random(batch.replicates[0].order.seed).random()
             self._idle_traffic.measure(time.monotonic_ns(), offset_steps)
         meter.add_program(cell, self._idle_traffic.readings)
@@ -269,11 +274,9 @@ class Workloads:
 
     def _run_saturated(self, cell: Cell) -> None:
         """Runs a saturated cell, in groups of as many runs as can take place at once."""
-        round_s = (
-            cell.run.planned_round_s
-            if uses_skip_clock(cell)
-            else self._load_controller.round_of(cell)
-        )
+        round_s = cell.run.planned_round_s
+        if not uses_skip_clock(cell):
+            round_s = self._load_controller.choose_round_s(cell)
         concurrent_runs = compute_concurrency(cell, round_s)
         # In real time, the caller has already split the cell and set `repeats`.
         total_runs, periods = saturation.plan_runs(
@@ -289,8 +292,8 @@ class Workloads:
         """Runs these saturated runs together, and counts their packets for `periods` rounds.
         `total_runs` is the number of runs in their cell."""
         cell, round_s = replicates[0].cell, replicates[0].order.round_s
-        planned_group_s = planned_s(self._experiment, cell) * len(replicates) / total_runs
-        self._session.wait_until_idle()  # earlier runs must leave no queue or burst behind
+        planned_group_s = estimate_planned_s(self._experiment, cell) * len(replicates) / total_runs
+        self._session.wait_until_idle()  # earlier runs must leave no queued packets
         self._session.shaping.redraw_states()
         batch = make_saturated_batch(cell, replicates)
         fault_injector = FaultInjector(self._session, cell.faults, batch.timeline, round_s)
@@ -298,11 +301,10 @@ class Workloads:
         self._start_runs(replicates)
         fault_injector.start_ns = replicates[0].start_ns
         snapshots = []
-        min_periods_apart = (
-            1
-            if uses_skip_clock(cell)
-            else math.ceil(READ_INTERVAL_PER_LINK_S * len(self._session.graph.links) / round_s)
-        )
+        min_periods_apart = 1
+        if not uses_skip_clock(cell):
+            min_interval_s = READ_INTERVAL_PER_LINK_S * len(self._session.graph.links)
+            min_periods_apart = math.ceil(min_interval_s / round_s)
         separately_counted_runs = total_runs if self._session.run_counters else 1
         all_router_periods = loads.choose_reading_periods(
             periods, max(1, min_periods_apart), separately_counted_runs
@@ -360,7 +362,7 @@ class Workloads:
         drained before and after them. Datagrams that are sent while the protocol warms up are not
         counted.
         """
-        round_s = self._load_controller.round_of(cell)
+        round_s = self._load_controller.choose_round_s(cell)
         program = self._session.program
         for batch in planned_batches:
             self._prepare_programs(cell, batch)
@@ -381,12 +383,12 @@ class Workloads:
             fault_injector.start_ns = group[0].start_ns
             if group[0].order.warm_up_s:
                 reading_s = READ_TIME_PER_LINK_S * len(self._session.graph.links)
-                self._session.wait_until(fault_injector.start_ns / 1e9 - EVE_S - reading_s)
+                self._session.wait_until(fault_injector.start_ns / 1e9 - READ_MARGIN_S - reading_s)
                 first_reading = self._meter.read()
             self._wait_for_streams(group, round_s, fault_injector)
             early_reading = self._read_if_rate_limited(cell)
             if early_reading is None and (program or not cell.run.messages):
-                # The restart of dead hosts is no part of the run.
+                # The restart of dead hosts is not part of the run.
                 early_reading = self._meter.read()
             fault_injector.end(revives=program is None)
             self._record_faults(cell, batch, fault_injector)
@@ -396,7 +398,7 @@ class Workloads:
             duration_ns = last_reading.time_ns - group[0].start_ns if program else 0
             self._meter.add_totals(group, first_reading, last_reading, duration_ns)
             self._progress.advance(
-                planned_s(self._experiment, cell) * len(group) / cell.run.repeats
+                estimate_planned_s(self._experiment, cell) * len(group) / cell.run.repeats
             )
 
     def _wait_for_streams(
@@ -405,17 +407,19 @@ class Workloads:
         """Injects the faults of running streams, waits until each stream is over, and stops it.
 
         A node has *settled* when it has delivered every multicast of the stream, or declared it
-        lost. A stream is complete when every node has settled or failed for good.
+        lost. A stream is complete when every node has settled or failed permanently.
         """
         active_runs = {replicate.order.run: replicate for replicate in group}
         horizons = {number: Horizon.for_run(stream) for number, stream in active_runs.items()}
         end_detector = EndDetector(self._session, group[0].cell, round_s, fault_injector)
-        self._meter.follow(group[0])
+        self._meter.begin_time_series(group[0])
         while active_runs:
             due_ns = min(self._meter.due_ns, *(horizon.next_ns for horizon in horizons.values()))
             timeout_s = (due_ns - time.monotonic_ns()) / 1e9
             if any(horizon.phase is Phase.STOPPING for horizon in horizons.values()):
-                timeout_s = min(timeout_s, POLL_TIMEOUT_S)  # no report announces silence
+                timeout_s = min(
+                    timeout_s, POLL_TIMEOUT_S
+                )  # agents do not report that a run is quiet
             timeout_s = min(timeout_s, fault_injector.next_s - fault_injector.seconds())
             settlements = self._session.settlements(timeout_s=min(max(timeout_s, 0.001), 0.5))
             fault_injector.advance()
@@ -483,8 +487,9 @@ class Workloads:
             self._tables.timelines.append(
                 {**batch.facts(), "played": fault_injector.executed_steps}
             )
-            for replicate in batch.replicates if fault_injector.lateness_error else ():
-                replicate.reasons.append(fault_injector.lateness_error)
+            if fault_injector.lateness_error:
+                for replicate in batch.replicates:
+                    replicate.reasons.append(fault_injector.lateness_error)
 
     def _void_if_links_late(self, replicates: Sequence[Replicate]) -> None:
         """Voids these runs if the emulated links released packets too long after their configured
@@ -492,7 +497,7 @@ class Workloads:
         start."""
         late_s = self._session.shaping.late_ms() / 1e3
         if self._session.program is None:
-            self._load_controller.note_links(late_s / replicates[0].order.round_s)
+            self._load_controller.record_link_lateness(late_s / replicates[0].order.round_s)
         for replicate in replicates:
             if reason := health.describe_if_late("packets", late_s, replicate.order.round_s):
                 replicate.reasons.append(reason)

@@ -276,7 +276,7 @@ class PlanExecutor:
     folder: Path
     progress: Progress
     crew: ClusterWorkers | None = None
-    pace: LoadController = field(default_factory=LoadController)
+    load_controller: LoadController = field(default_factory=LoadController)
     _read: dict[str, RunTables] = field(default_factory=dict)
 
     @cached_property
@@ -541,7 +541,7 @@ class PlanExecutor:
             seed=self._derive_seed(step),
             folder=self.folder,
             progress=self.progress,
-            pace=self.pace,
+            load_controller=self.load_controller,
             resume=self.ledger.resumed,
             processes=self._workers,
         )

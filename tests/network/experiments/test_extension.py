@@ -50,7 +50,7 @@ def test_new_runs_take_the_round_that_auto_chose_for_their_cell(
 ):
     quiet = {"results": tmp_path, "plots": False, "progress": False}
     small = {"protocols": "push", "nodes": 4, "clock": "real", "round_s": "auto", **quiet}
-    monkeypatch.setattr(load_control, "SHORTEST_S", 0.45)  # as on a busy machine
+    monkeypatch.setattr(load_control, "MIN_ROUND_S", 0.45)  # as on a busy machine
     first = testbed.run(name, **{length: 2}, **small)
     monkeypatch.undo()
     whole = testbed.run(name, **{length: 6}, extend=first, **quiet).tables

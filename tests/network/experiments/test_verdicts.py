@@ -200,5 +200,5 @@ def test_the_progress_bar_ends_with_the_work_at_a_slow_pace(name: str, tmp_path:
     pace.datagrams_per_s = 1000
     loaded = experiment.load(name, settings=("nodes=8", "repeats=10", "rounds=10"))
     counted.expect(sum(map(expected_s, loaded.cells)))
-    emulate(loaded, seed=1, folder=tmp_path, progress=counted, pace=pace)
+    emulate(loaded, seed=1, folder=tmp_path, progress=counted, load_controller=pace)
     assert counted.done == pytest.approx(counted.expected)

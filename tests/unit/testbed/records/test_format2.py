@@ -116,7 +116,7 @@ def test_an_unfinished_validation_goes_on_with_its_own_code_only(
     path.write_text("\n".join([json.dumps(json.loads(header) | same), *lines]) + "\n")
     ran = stored / "ran.txt"  # experiments that skip run in other processes
 
-    def emulate(experiment: Experiment, *, pace: object = None, **more: Any) -> Path:
+    def emulate(experiment: Experiment, *, load_controller: object = None, **more: Any) -> Path:
         with ran.open("a") as file:
             print(experiment.name, file=file)
         return simulation.simulate(experiment, **more)

@@ -7,7 +7,7 @@ import pytest
 from testbed import experiment
 from testbed.experiment import Cell
 from testbed.experiment.plan import saturation
-from testbed.runner.emulation.duration import playing_s
+from testbed.runner.emulation.duration import estimate_runs_s
 
 SATURATED = '[grid]\nnodes = 8\n[protocol.push]\nretention = "forever"\n[run]\nkind = "saturated"\n'
 QUEUE = "core=rate_mbit=0.02"
@@ -47,7 +47,7 @@ def test_plan_runs_chooses_the_number_and_length_of_runs_for_each_clock(
 
 
 def test_the_estimate_of_the_duration_has_the_long_runs(tmp_path: Path) -> None:
-    assert playing_s(load(tmp_path, QUEUE)) == 3 * 101 * 0.5
+    assert estimate_runs_s(load(tmp_path, QUEUE)) == 3 * 101 * 0.5
 
 
 @pytest.mark.long

@@ -19,7 +19,7 @@ from testbed.experiment.plan.orders import SessionReport
 from testbed.experiment.plan.replicates import Replicate, replicates
 from testbed.progress import Plain, Progress
 from testbed.runner.emulation import networks
-from testbed.runner.emulation.duration import playing_s
+from testbed.runner.emulation.duration import estimate_runs_s
 from testbed.runner.emulation.load_control import ATTEMPTS
 from testbed.runner.emulation.networks import Emulation
 from testbed.runner.emulation.workloads import Workloads
@@ -33,7 +33,14 @@ def emulation() -> Emulation:
 
 def workloads(tables: Emulation, session: Any = None) -> Workloads:
     return Workloads(
-        session, tables, tables.pace, Progress(), experiment=LATENCY, seed=1, boot=0, idle_s=5
+        session,
+        tables,
+        tables.load_controller,
+        Progress(),
+        experiment=LATENCY,
+        seed=1,
+        boot=0,
+        idle_s=5,
     )
 
 
@@ -50,7 +57,7 @@ def test_late_links_void_only_the_runs_of_their_batch() -> None:
     mine = emulation()
     for each in (early, late):
         workloads(mine, session)._void_if_links_late(each)
-    assert mine.pace._links_late_share == 25 / 200
+    assert mine.load_controller._links_late_ratio == 25 / 200
     assert [each.reasons for each in early] == [[], []]
     assert [each.reasons for each in late] == [["packets 25 ms late at p99, limit 20 ms"]] * 2
 
@@ -58,7 +65,7 @@ def test_late_links_void_only_the_runs_of_their_batch() -> None:
 @pytest.mark.parametrize("late", ["", "step kill of fault 0 45 ms late, limit 40 ms"])
 def test_a_step_that_came_late_voids_every_run_of_its_batch(late: str) -> None:
     batch = Batch(Timeline((), (0,), {}, {}, {}), runs(first=1, round_s=0.4))
-    player: Any = SimpleNamespace(windows=[], unplugged={3}, late=late, played=[])
+    player: Any = SimpleNamespace(windows=[], unplugged={3}, lateness_error=late, executed_steps=[])
     mine = emulation()
     faulty = cast(Cell, SimpleNamespace(faults=["a kill"]))
     workloads(mine)._record_faults(faulty, batch, cast(FaultInjector, player))
@@ -77,14 +84,14 @@ def test_a_stopped_agent_voids_only_the_affected_runs() -> None:
 
 def test_a_long_delay_by_late_runs_is_reported_once_for_all_experiments(capsys) -> None:
     first, cell = Emulation(LATENCY, 1, Plain(), 0), LATENCY.cells[0]
-    second = Emulation(LATENCY, 1, Plain(), 0, first.pace)
+    second = Emulation(LATENCY, 1, Plain(), 0, first.load_controller)
     first._report_delay(cell, 600)  # slow, but no run was late
     first.discard(cell, {1})
-    first._report_delay(cell, playing_s(cell) + 100)
+    first._report_delay(cell, estimate_runs_s(cell) + 100)
     assert capsys.readouterr().err == ""
-    second.pace.learn(1.0, 0.1, 1.0)
+    second.load_controller.learn(1.0, 0.1, 1.0)
     for _ in range(2):
-        second._report_delay(cell, playing_s(cell) + 80)
+        second._report_delay(cell, estimate_runs_s(cell) + 80)
     (line,) = capsys.readouterr().err.splitlines()
     assert line.endswith("has cost 3 minutes so far. With --set clock=skip, no run is late.")
 

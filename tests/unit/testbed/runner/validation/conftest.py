@@ -17,7 +17,7 @@ def ran(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """The experiments run so far; each is simulated in place of an emulation."""
     names: list[str] = []
 
-    def emulate(experiment: Experiment, *, pace: object = None, **more: Any) -> Path:
+    def emulate(experiment: Experiment, *, load_controller: object = None, **more: Any) -> Path:
         names.append(experiment.name)
         return simulation.simulate(experiment, **more)
 

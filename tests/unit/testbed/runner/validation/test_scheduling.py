@@ -37,7 +37,9 @@ class Hosts:
         self.file = file
         self.before: dict[str, Callable[[], object]] = {}
 
-    def emulate(self, experiment: Experiment, *, pace: object = None, **more: Any) -> Path:
+    def emulate(
+        self, experiment: Experiment, *, load_controller: object = None, **more: Any
+    ) -> Path:
         self._note(f"+{experiment.name}")
         self.before.get(experiment.name, lambda: None)()
         path = simulation.simulate(experiment, **more)

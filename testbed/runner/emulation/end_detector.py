@@ -41,20 +41,17 @@ class EndDetector:
         return replicate.order.until_quiet and not self._is_quiet(replicate, now_ns)
 
     def record_end(self, replicate: Replicate, now_ns: int) -> None:
-        """Records the end of a run. Call it before the agents get the command to stop."""
+        """Records the end of a run. Call it before the agents receive the command to stop."""
         replicate.stop_ns = now_ns
         if replicate.order.until_quiet and self._is_quiet(replicate, now_ns):
             last_message_ns = self._session.activity(replicate.order.run).last_message_ns
             replicate.note_quiet(last_message_ns)
 
     def _is_quiet(self, replicate: Replicate, now_ns: int) -> bool:
-        activity, fault_state = (
-            self._session.activity(replicate.order.run),
-            self._fault_injector.state,
-        )
-        if activity.busy - fault_state.failed or fault_state.holds_messages(
-            self._fault_injector.playback
-        ):
+        activity = self._session.activity(replicate.order.run)
+        fault_state = self._fault_injector.state
+        sending_nodes = activity.busy - fault_state.failed
+        if sending_nodes or fault_state.holds_messages(self._fault_injector.playback):
             return False
         if self._has_queues and self._session.shaping.held():
             self._last_queued_ns = now_ns

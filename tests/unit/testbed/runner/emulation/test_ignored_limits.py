@@ -10,7 +10,7 @@ from testbed import experiment
 from testbed.analysis.queries import cell_conditions
 from testbed.analysis.queries.load import link_utilization
 from testbed.reports.terminal import clock_lines
-from testbed.runner.emulation import neglected_limits
+from testbed.runner.emulation import ignored_limits
 
 
 def longest_wait_ms(setting, rows):
@@ -72,7 +72,7 @@ def test_a_burst_across_the_end_of_a_round_must_fit_into_the_queue(second_ms, is
     times_ns = [499 * 10**6] * 5 + [second_ms * 10**6] * 5
     sends = {"event": "send", "run": 1, "time_ns": times_ns, "host": 0, "peer": 1, "bytes": 83}
     run = SimpleNamespace(order=SimpleNamespace(round_s=0.5), reasons=[])
-    entries = neglected_limits.check_spare_capacity(cell, [run], pd.DataFrame(sends))
+    entries = ignored_limits.check_spare_capacity(cell, [run], pd.DataFrame(sends))
     assert (bool(run.reasons), bool(entries)) == (is_void, not is_void)
 
 

@@ -1,8 +1,9 @@
 """Runs the networks of an experiment with `clock = "skip"` at the same time, each in its own lab.
 
-In virtual time, a busy processor cannot change the result, and one network keeps only one processor
-busy. Each network numbers its runs as if the earlier networks had run before it, and checkpoints
-are read in the order of their runs. So the tables equal a serial run's tables.
+A *lab* is a set of private Linux namespaces. In virtual time, a busy processor cannot change the
+result, and one network keeps only one processor busy. Each network numbers its runs as if the
+earlier networks had run before it, and checkpoints are read in the order of their runs. So the
+tables equal a serial run's tables.
 
 Because run numbers are fixed in advance, a finished cell never waits in memory for an earlier
 network. A retried cell gets numbers above all planned ones.
@@ -27,7 +28,7 @@ from testbed.runner.workers.process_pool import call_in_lab
 from testbed.runner.workers.work_queue import WorkerProgress, WorkQueue
 
 HOST_BYTES = 750_000
-"""The memory that one host needs, mostly in the kernel. 8,192 hosts take some 6 GB."""
+"""The memory that one host needs, mostly in the kernel. 8,192 hosts take about 6 GB."""
 
 
 def is_live_display(progress: Progress) -> bool:
@@ -48,6 +49,7 @@ def count_workers(cells: Sequence[Cell]) -> int:
 
 
 def count_runs(cells: Sequence[Cell]) -> int:
+    """Returns the number of planned runs of these cells."""
     return sum(map(costs.count_runs, cells))
 
 

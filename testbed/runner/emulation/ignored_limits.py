@@ -1,8 +1,8 @@
 """Checks that the runs of a cell with `clock = "skip"` stayed well below its links' limits.
 
-That clock ignores the links' rates and queue sizes. The rule `SPARE_CAPACITY` of the verdicts
-decides whether that matters. Each run is assumed to have the links to itself, as it has in real
-time on links with limits.
+That clock ignores the links' rates and queue sizes. The result is still valid if the links
+were nearly idle, as `testbed.verdicts.assumptions.SPARE_CAPACITY` defines. Each run is assumed to
+have the links to itself, as it has in real time on links with limits.
 """
 
 from collections.abc import Sequence
@@ -33,10 +33,12 @@ def check_spare_capacity(
     link_use = link_utilization.compute_use(sends, round_s, graph)
     conditions = replace(parse_conditions(asdict(cell)), link_use=link_use)
     if SPARE_CAPACITY.holds(conditions):
-        neglected_ms = link_use.transmission_ms + link_utilization.estimate_longest_wait_ms(
+        ignored_delay_ms = link_use.transmission_ms + link_utilization.estimate_longest_wait_ms(
             sends, graph
         )
-        return [{"limits": limits, "busy_ratio": link_use.busy_ratio, "neglected_ms": neglected_ms}]
+        return [
+            {"limits": limits, "busy_ratio": link_use.busy_ratio, "neglected_ms": ignored_delay_ms}
+        ]
     assert SPARE_CAPACITY.instead is not None
     reason = (
         f"clock = skip ignored {' and '.join(limits)}, but {SPARE_CAPACITY.instead(conditions)}"

@@ -1,7 +1,7 @@
-"""Follows one multicast or one stream to its end, on hosts with `clock = "skip"`.
+"""Runs one emulated multicast or stream to its end in virtual time (`clock = "skip"`).
 
-Each decision is taken at the same instant as in `testbed.runner.simulation.workloads`, so that
-hosts and simulator have the same records.
+The clock advances only on command, and skips idle time. Each decision is taken at the same instant
+as in `testbed.runner.simulation.workloads`, so that emulation and simulation give the same records.
 """
 
 from math import inf
@@ -17,7 +17,7 @@ from testbed.progress import Progress
 from testbed.runner.emulation.load_meter import LoadMeter
 
 
-class SkippingRun:
+class VirtualTimeRun:
     """Advances the virtual clock for one run that has already started. Times are nanoseconds on the
     agents' clock."""
 
@@ -41,15 +41,20 @@ class SkippingRun:
         self._forgets_on_restart = not self._is_stream and protocol_traits.forgets_on_restart(
             replicate.cell
         )
-        self._faults_await_infections = any(s.infected is not None for s in batch.timeline.steps)
+        self._faults_await_infections = any(
+            step.infected is not None for step in batch.timeline.steps
+        )
+        """Whether a fault is triggered when some fraction of the nodes has the multicast."""
         self._done_nodes: set[int] = set()
-        """The nodes that have the multicast, or have settled the stream."""
+        """The nodes that have the multicast, or have *settled* the stream: they have delivered each
+        of its multicasts or declared it lost."""
         self._ever_done_nodes: set[int] = set()
+        """The same, including the nodes that lost the multicast in a restart."""
 
     def run_to_end(self) -> None:
-        """Moves the clock until the run is over, and stops the run."""
+        """Advances the clock until the run is over, and stops the run."""
         replicate, horizon = self._replicate, Horizon.for_run(self._replicate)
-        self._meter.follow(replicate)
+        self._meter.begin_time_series(replicate)
         is_complete = False
         while horizon.phase in (Phase.SPREADING, Phase.LINGERING):
             if is_complete:
@@ -72,7 +77,7 @@ class SkippingRun:
         self._session.stop([replicate.order.run])
 
     def warm_up(self) -> None:
-        """Moves the clock to just before the first multicast of a stream."""
+        """Advances the clock to just before the first multicast of a stream."""
         self._advance_clock(self._replicate.start_ns - 1)
 
     def _advance_until_complete(self, until_ns: int) -> bool:
@@ -92,9 +97,9 @@ class SkippingRun:
         return not self._advance_clock(self._clock.now_ns, "quiet")
 
     def _advance_clock(self, until_ns: int, goal: str = "") -> bool:
-        """Moves the clock to `until_ns`, and injects the faults and reads the core when they are
+        """Advances the clock to `until_ns`, and injects the faults and reads the core when they are
         due. Returns true if the `goal` ("infected", "settled" or "quiet") is reached first. The
-        clock of a void run does not move."""
+        clock of a void run does not advance."""
         self._collect_reports()
         is_after_reading = False
         while not self._replicate.reasons:
@@ -119,7 +124,8 @@ class SkippingRun:
                 self._meter.read_if_due()
             elif self._find_next_fault_ns() <= self._clock.now_ns:
                 self._inject_due_faults()
-            elif self._clock.now_ns >= until_ns or goal == "quiet":  # or packets multiply
+            elif self._clock.now_ns >= until_ns or goal == "quiet":
+                # A wait for silence ends early if the number of packets in flight keeps growing.
                 break
         return False
 
@@ -153,26 +159,22 @@ class SkippingRun:
 
     def _find_exempt_nodes(self) -> frozenset[int]:
         """Returns the failed nodes for which a stream does not wait."""
-        waits_for_all = (
-            self._fault_injector.playback.returning or not self._replicate.order.messages
-        )
-        return frozenset() if waits_for_all else self._fault_injector.faulty
+        if self._fault_injector.playback.returning or not self._replicate.order.messages:
+            return frozenset()
+        return self._fault_injector.faulty
 
     def _count_done_nodes(self) -> int:
-        return (
-            len(self._done_nodes | self._find_exempt_nodes())
-            if self._is_stream
-            else len(self._done_nodes)
-        )
+        if self._is_stream:
+            return len(self._done_nodes | self._find_exempt_nodes())
+        return len(self._done_nodes)
 
     def _collect_reports(self) -> None:
-        """Records the nodes that have got the multicast or finished the stream, and the failures of
-        agents. Updates the progress display."""
+        """Records the nodes that have received the multicast or finished the stream, and the
+        failures of agents. Updates the progress display."""
         session, replicate = self._session, self._replicate
         infected, settled = session.infections(0), session.settlements(0)
-        nodes = {
-            n for run, n in (settled if self._is_stream else infected) if run == replicate.order.run
-        }
+        reports = settled if self._is_stream else infected
+        nodes = {node for run, node in reports if run == replicate.order.run}
         if nodes:
             self._done_nodes |= nodes
             self._ever_done_nodes |= nodes
