@@ -148,7 +148,7 @@ class Played:
         late = next(self._late, set())
         ticks = pd.DataFrame({"run": self.batches[-1].runs, "event": "tick", "value": 1e6})
         ticks.loc[ticks.index.isin(late), "value"] = self._late_ns
-        found = ticks.assign(time_ns=1, host=0, reason=0)
+        found = ticks.assign(time_ns=1, host=0, reason=0, origin=0, sequence=0)
         self.emulation.pending.events.append(found)
         return found
 
