@@ -180,7 +180,7 @@ def _ledger(data: bytes) -> None:
     _file("validation/unfinished-1.jsonl", data)
     try:
         with resumption.resume(SCRATCH, {}, None) as ledger:
-            assert all((path / "manifest.json").is_file() for path in ledger.whole.values())
+            assert all((path / "manifest.json").is_file() for path in ledger.run_dirs.values())
     except RunError as error:
         assert "\n" not in str(error)
 

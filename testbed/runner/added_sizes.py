@@ -71,9 +71,10 @@ def load_with_needed_sizes(
 
 def _complete_sizes(experiment: Experiment, sizes: list[int], least: int = 0) -> list[int]:
     """Returns the sizes that all claimed growth rates need. None is added below `least`."""
-    laws = {bound.grows for bound in experiment.expect if bound.grows}
-    for law in sorted(laws, key=lambda law: law != growth_laws.LOG):  # it needs the most hosts
-        sizes = growth_laws.complete_sizes(sizes, law, least)
+    growth_rates = {bound.grows for bound in experiment.expect if bound.grows}
+    # O(log N) comes first, because it needs the most hosts.
+    for growth_rate in sorted(growth_rates, key=lambda rate: rate != growth_laws.LOG):
+        sizes = growth_laws.complete_sizes(sizes, growth_rate, least)
     return sizes
 
 

@@ -1,7 +1,7 @@
 """Checks before any run that an experiment can decide the user's claims.
 
-A claim on cells that the experiment lacks is refused, and so is a law on too few sizes. Other
-claims that cannot hold get a notice, because the runs may still refute them or answer others.
+A claim on cells that the experiment lacks is rejected, and so is a growth rate with too few sizes.
+Other claims that cannot hold get a notice, because the runs may still refute them or decide others.
 """
 
 import math
@@ -58,28 +58,18 @@ def check_claims(
     planned = [
         [*map(cell_conditions.parse_conditions, each.manifest()["cells"])] for each in trials
     ]
-    everywhere = [cell for cells in planned for cell in cells]
+    all_cells = [cell for cells in planned for cell in cells]
     bounds = dict.fromkeys(bound for trial in trials for bound in trial.expect)
     notices: list[str] = []
     lacking_runs: dict[int, list[str]] = {}
-    # The advice for O(log N) has the most hosts, and so serves all laws.
+    # The advice for O(log N) has the most hosts, and so serves all growth rates.
     for bound in sorted(bounds, key=lambda each: each.grows != growth_laws.LOG):
-        _check_named_cells(bound, everywhere, verb, arguments)
-        extra = trials[0].baseline
-        judged = [[c for c in cells if cell_choice.is_about(bound, c, extra)] for cells in planned]
-        if (bound.cells or bound.baseline) and not any(judged):
-            remedy = (
-                "add a protocol or a value to compare" if bound.baseline else ("select other cells")
-            )
-            raise UsageError(f"{format_expect_argument(bound)}: no cell is left to test; {remedy}")
-        for cell in chain(*judged):
-            _check_formula(bound, cell)
-        if bound.grows:
-            _check_sizes(bound, [*filter(None, judged)], trials[0].fixed_size_topologies)
+        _check_named_cells(bound, all_cells, verb, arguments)
+        tested = _check_tested_cells(bound, planned, trials[0])
         if not warn:
             continue
-        baselines = [cell for cell in everywhere if cell_choice.is_baseline(bound, cell)]
-        cells = [*(cell for cells in judged for cell in cells), *baselines]
+        baselines = [cell for cell in all_cells if cell_choice.is_baseline(bound, cell)]
+        cells = [*tested, *baselines]
         notices += _describe_missing_metric(bound, cells)
         if bound.baseline and depends_on_stopping(bound.metric):
             notices += _describe_endless_baseline(bound, trials, planned, verb, arguments)
@@ -100,6 +90,26 @@ def check_claims(
         )
     for notice in dict.fromkeys(notices):
         warnings.warn(notice, Notice, stacklevel=1)
+
+
+def _check_tested_cells(
+    bound: Bound, planned: Sequence[Sequence[Conditions]], experiment: Experiment
+) -> list[Conditions]:
+    """Returns the cells on which a claim will be tested. Raises `UsageError` if they cannot decide
+    it. `planned` has the cells of each trial, and `experiment` is the first trial."""
+    by_trial = []
+    for cells in planned:
+        if own := [c for c in cells if cell_choice.is_about(bound, c, experiment.baseline)]:
+            by_trial.append(own)
+    if (bound.cells or bound.baseline) and not by_trial:
+        remedy = "add a protocol or a value to compare" if bound.baseline else "select other cells"
+        raise UsageError(f"{format_expect_argument(bound)}: no cell is left to test; {remedy}")
+    tested = [*chain(*by_trial)]
+    for cell in tested:
+        _check_formula(bound, cell)
+    if bound.grows:
+        _check_sizes(bound, by_trial, experiment.fixed_size_topologies)
+    return tested
 
 
 def _name_bound(bound: Bound) -> str:
@@ -153,14 +163,14 @@ def _describe_endless_baseline(
 ) -> Iterator[str]:
     """Yields a notice if a protocol that stops is compared with one that needs a stopping rule."""
     rules: dict[str, dict[str, str]] = {}
-    judged: dict[str, Cell] = {}
+    tested: dict[str, Cell] = {}
     for cell, own in zip(chain(*(each.cells for each in trials)), chain(*planned), strict=True):
         if cell_choice.is_baseline(bound, own):
             rules[own.protocol] = unequal_sides.find_stopping_rule(own.protocol, own.options)
         elif cell_choice.is_about(bound, own) and not find_missing_metric(bound, own):
-            judged.setdefault(own.protocol, cell)
+            tested.setdefault(own.protocol, cell)
     for name, rule in rules.items():
-        if rule and name not in judged and any(map(_has_total_costs, judged.values())):
+        if rule and name not in tested and any(map(_has_total_costs, tested.values())):
             command = _suggest_addition([], {k: [v] for k, v in rule.items()}, verb, arguments)
             advice = spelling.choose_spelling(command, f"add {format_settings(rule)}")
             yield (
@@ -256,7 +266,7 @@ def _suggest_addition(
 def _check_sizes(
     bound: Bound, trials: Sequence[Sequence[Conditions]], fixed_size: Collection[str]
 ) -> None:
-    """Raises `UsageError` if a protocol has too few group sizes to judge a claimed growth law, or
+    """Raises `UsageError` if a protocol has too few group sizes to test a claimed growth rate, or
     if a sweep puts them into different trials. `fixed_size` names the topologies that take no
     `nodes`."""
     sizes_by_trial = [{cell.nodes for cell in cells} for cells in trials]
@@ -278,7 +288,7 @@ def _check_sizes(
 
 
 def _advise_sizes(bound: Bound, cells: Sequence[Conditions], fixed_size: Collection[str]) -> str:
-    """Returns, as text for the user, enough group sizes to judge a growth law. It is a setting only
+    """Returns, as text for the user, enough group sizes to test a growth rate. It is a setting only
     if `nodes` sets the size, because a parameter of the topology may scale it in any way."""
     subnets = max(map(_count_subnets, cells))
     fan_outs = [n for cell in cells if isinstance(n := cell.options.get("fan_out"), int)]

@@ -1,4 +1,4 @@
-"""Concludes a saved experiment: summarizes its runs, judges its claims and draws its plots."""
+"""Summarizes the runs of a saved experiment, evaluates its claims and draws its plots."""
 
 import fcntl
 import json

@@ -1,4 +1,4 @@
-"""The numbers of message types in the tables of a run directory.
+"""Assigns the numbers of message types in the tables of a run directory.
 
 A user's protocol may use a TYPE of any other protocol. In the tables, each further protocol with
 such a type has its own numbers, so whoever reads them need not know the protocol.

@@ -1,4 +1,4 @@
-"""Words the notes that are printed below the table and the verdicts of a result."""
+"""Writes the notes that are printed below the table and the verdicts of a result."""
 
 import os
 import shlex

@@ -1,4 +1,5 @@
-"""Runs in batches. The runs of a batch start together and share one timeline of faults.
+"""Divides the runs of a cell into batches, whose runs start together and share one timeline of
+faults.
 
 In virtual time, each run draws its own random faults. In real time, several multicasts of a cell
 spread at once, and a killed agent is dead for all of them. So the faults are drawn once for a

@@ -1,4 +1,5 @@
-"""Finds the places that a spreading multicast loads more than a saturated run shows, in a dry run.
+"""Uses a dry run to find routers and links whose load is higher while a multicast spreads than in a
+saturated run.
 
 A saturated run counts after its warm-up, when every host has the multicast. It misses the packets
 that a host forwards on its first copy, and an early phase with other targets.

@@ -1,4 +1,4 @@
-"""Links whose treatment of a packet depends on earlier packets.
+"""Finds links whose treatment of a packet depends on earlier packets.
 
 On hosts, runs at the same time share such a link. They wait in each other's queues, and they use up
 each other's bursts, so that each run sees nearly independent loss. In the simulator, each run has

@@ -1,4 +1,4 @@
-"""What a session is given and returns: the command that starts a run, and the final report.
+"""Defines the command that starts a run, and the final report of a session.
 
 A session is one emulated network with its agents, from start to shutdown.
 """

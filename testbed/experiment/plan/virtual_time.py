@@ -1,4 +1,4 @@
-"""Which cells can run on hosts with `clock = "skip"`.
+"""Decides which cells can be emulated in virtual time (`clock = "skip"`).
 
 Only the agents' clock jumps, see `testbed.emulator.hosts.skipping_process`. So nothing else may
 keep time during a run, and nothing but the seed may decide what happens to a datagram. Rates and

@@ -1,4 +1,4 @@
-"""Runs the jobs of a campaign on the workers of a Dask cluster.
+"""Runs the jobs of a sweep or a validation on the workers of a Dask cluster.
 
 Dask decides which worker runs a job, and repeats a job if its worker dies. This module checks the
 workers, hands out jobs, and writes each run directory as soon as it arrives. So no finished run is
@@ -26,7 +26,7 @@ from testbed.errors import TestbedError, UsageError
 from testbed.records import provenance
 from testbed.runner.remote import dask_worker, job_archive
 from testbed.runner.remote.job import Job
-from testbed.runner.workers.process_pool import Answer, Pool
+from testbed.runner.workers.process_pool import Pool, TaskResult
 lazy from testbed.runner.remote.connection import connect
 
 CONNECT_S = 10
@@ -34,7 +34,7 @@ EXAMINE_S = 60
 """The time for the check of a worker. It first loads the testbed, which takes half a minute on a
 busy machine."""
 
-_LOOK_S = 2.0
+_POLL_S = 2.0
 
 LOST_S = 20.0
 """A scheduler that does not answer for this long is taken for dead."""
@@ -280,14 +280,14 @@ class Cluster[Task](Pool[Task]):
 
     def __init__(
         self,
-        crew: ClusterWorkers,
+        cluster: ClusterWorkers,
         job: Callable[[Task], Job],
         keep: Callable[[Task, Path], Any],
         to: Path,
     ) -> None:
         """`job` makes the job for a task. Run directories are written below the folder `to`, and
-        `keep` computes a task's answer from its run directory."""
-        self._cluster = crew
+        `keep` computes a task's result from its run directory."""
+        self._cluster = cluster
         self._job = job
         self._keep = keep
         self._to = to
@@ -314,20 +314,20 @@ class Cluster[Task](Pool[Task]):
         )
         self._busy[future] = task, began, {*self._cluster.workers}
 
-    def answers(self) -> Iterator[Answer[Task]]:
-        """Waits until a job ends, and yields the answers of all that have ended.
+    def collect_results(self) -> Iterator[TaskResult[Task]]:
+        """Waits until a job ends, and yields the results of all that have ended.
 
         Raises `ClusterError` if no scheduler or no worker is left.
         """
-        seen = looked = monotonic()
+        seen = polled = monotonic()
         while not (ended := [future for future in self._busy if future.done()]):
             sleep(0.05)
-            if monotonic() - looked > _LOOK_S:
-                looked = monotonic()
+            if monotonic() - polled > _POLL_S:
+                polled = monotonic()
                 if self._refresh_workers():
-                    seen = looked
+                    seen = polled
                     self._resubmit_orphaned_jobs()
-                elif looked - seen > LOST_S:
+                elif polled - seen > LOST_S:
                     raise self._make_lost_error()
         for future in ended:
             task, began, able = self._busy.pop(future)
@@ -335,7 +335,7 @@ class Cluster[Task](Pool[Task]):
             if path is None:
                 self._submit_job(task, began)
                 continue
-            yield Answer(task, self._keep(task, path), monotonic() - began, self._cluster.crowd)
+            yield TaskResult(task, self._keep(task, path), monotonic() - began, self._cluster.crowd)
 
     def _fetch_result(self, future: Any, able: set[str]) -> Any:
         """Returns the result of a job that has ended. Returns None if all workers that may run the
@@ -343,7 +343,7 @@ class Cluster[Task](Pool[Task]):
         seen = monotonic()
         while True:
             try:
-                return future.result(timeout=_LOOK_S)
+                return future.result(timeout=_POLL_S)
             except TimeoutError:
                 if self._refresh_workers():
                     seen = monotonic()

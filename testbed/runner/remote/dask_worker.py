@@ -1,4 +1,5 @@
-"""The functions that the workers of a Dask cluster carry out. They import this module by its name.
+"""Defines the functions that the workers of a Dask cluster execute. They import this module by its
+name.
 
 Each job runs in a process of its own. The reason is that a lab is forked, and a worker has threads.
 """

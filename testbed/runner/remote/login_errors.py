@@ -1,4 +1,5 @@
-"""Says why a login failed, and what helps. The patterns are messages of OpenSSH's ssh."""
+"""Explains why an SSH login failed, and how to fix it. The patterns are messages of OpenSSH's
+ssh."""
 
 import re
 import shlex

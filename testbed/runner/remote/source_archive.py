@@ -1,4 +1,4 @@
-"""The code that `testbed remote setup` sends: a clone without tests, results and docs.
+"""Packs the code that `testbed remote setup` sends: a clone without tests, results and docs.
 
 A wheel has the files of the clone's own folder in `testbed/clone/` (setup.py puts them there).
 """

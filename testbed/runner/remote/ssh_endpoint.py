@@ -1,4 +1,4 @@
-"""Answers a request on a remote machine. The text of this script is sent with each request.
+"""Handles a request on a remote machine. The text of this script is sent with each request.
 
 The machine's own Python runs it. It needs Python 3.7 and the standard library, so it works before
 the testbed is set up there. The arguments name the request, and its data comes on standard input.

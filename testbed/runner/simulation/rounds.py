@@ -1,4 +1,4 @@
-"""The engines of synchronous rounds behind `testbed simulate`.
+"""Runs the round-based simulators for `testbed simulate`.
 
 `rounds` draws every node. `counts` draws only the number of infected nodes, so a run of 2^32 nodes
 takes about a second.

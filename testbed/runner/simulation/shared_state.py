@@ -1,4 +1,4 @@
-"""Notices users' protocols that carry state from one run to the next.
+"""Detects users' protocols that carry state from one run to the next.
 
 A protocol should keep its state in its object. One that has a counter or a random generator in its
 module must be simulated in a single process: forked ones would all draw the same numbers.

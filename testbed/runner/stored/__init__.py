@@ -4,5 +4,5 @@
 `repetition` stores what reproduces a result, and `extension` plans the runs of `--extend`.
 `stored_result` compares a repeat or an extension with the manifest, and `network_changes` describes
 the differences between their networks. `stored_files` finds the user's files or makes a working
-copy.
+copy, and `command_inputs` chooses which of them a command reads.
 """

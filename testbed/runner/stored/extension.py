@@ -63,7 +63,7 @@ class Extension:
         self._option = spelling.spell_option("extend", name)
         if unfinished.is_unfinished(self._run_dir):
             resume = spelling.spell_option("resume", True)
-            self._refuse("this run is unfinished", f"finish it first, with {resume}")
+            self._reject("this run is unfinished", f"finish it first, with {resume}")
         self._manifest = run_directory.read_manifest(self._run_dir)
         self._check_origin(evidence, engine)
         self.stored = StoredResult(self._run_dir, self._manifest, self._option)
@@ -74,14 +74,14 @@ class Extension:
         cells = self._manifest["experiment"]["cells"]
         self._cells: dict[str, StoredCell] = {_make_cell_key(cell): cell for cell in cells}
         if len(self._cells) < len(cells):
-            self._refuse("it has two cells with the same conditions")
+            self._reject("it has two cells with the same conditions")
 
     def check_seed(self, typed: int | None) -> int:
         """Returns the stored run's seed, from which the new runs derive theirs. Raises `UsageError`
         if the user has `typed` another one."""
         seed = int(self._manifest["seed"])
         if typed not in (None, seed):
-            self._refuse(
+            self._reject(
                 f"this run has the seed {seed}", f"leave out {spelling.spell_option('seed')}"
             )
         return seed
@@ -116,25 +116,7 @@ class Extension:
         wanted.sources.has_modules |= any(each.sources.has_modules for each in earlier)
         renumberings = self._extends.get("renumberings", 0)
         renumberings += len(grid) > len(self._cells)
-        missing, whole, indices = [], [], []
-        for index, cell in enumerate(grid):
-            stored = self._cells.get(_make_cell_key(asdict(cell)))
-            plan = self._plan_saturated_runs if cell.run.kind == "saturated" else _plan_runs
-            done, more, total = plan(cell, stored)
-            entry = stored or _to_stored_cell(asdict(cell))
-            if cell.timers:  # those of a shipped protocol are only found once there is a bound
-                entry = {**entry, "timers": [*map(asdict, cell.timers)]}
-            if any(each.dead_ratio is not None for each in grid):
-                entry = {"dead_ratio": 0.0, **entry}
-            whole.append({**entry, "index": index, "run": {**entry["run"], **total}})
-            indices += [[stored["index"], index]] if stored else []
-            if more:
-                first = done + renumberings * _REPEATS_PER_NUMBERING
-                rest = replace(cell.run, **more)
-                new = replace(cell, index=index, run=rest, first_repeat=first)
-                missing.append(
-                    self.stored.with_stored_auto_values(new, stored["index"]) if stored else new
-                )
+        missing, whole, indices = self._plan_cells(grid, renumberings)
         kept = {key: self._manifest["experiment"][key] for key in ("name", "baseline")}
         added = replace(wanted, cells=tuple(missing), budget_s=0.0, **kept)
         self._check_addition(added, complete := replace(added, cells=tuple(grid)), typed)
@@ -153,6 +135,38 @@ class Extension:
             "indices": indices,
         }
         return with_arguments(added, typed, self._manifest["arguments"], extends=extends)
+
+    def _plan_cells(
+        self, grid: Sequence[Cell], renumberings: int
+    ) -> tuple[list[Cell], list[StoredCell], list[list[int]]]:
+        """Compares the cells of the extended experiment (`grid`) with the stored ones.
+
+        Returns the cells of the missing runs, the manifest's entries for all cells, and the old and
+        new index of each stored cell. `renumberings` counts the extensions that have added cells.
+        """
+        missing: list[Cell] = []
+        whole: list[StoredCell] = []
+        indices: list[list[int]] = []
+        for index, cell in enumerate(grid):
+            stored = self._cells.get(_make_cell_key(asdict(cell)))
+            plan = self._plan_saturated_runs if cell.run.kind == "saturated" else _plan_runs
+            done, more, total = plan(cell, stored)
+            entry = stored or _to_stored_cell(asdict(cell))
+            if cell.timers:  # those of a built-in protocol are only found once there is a bound
+                entry = {**entry, "timers": [*map(asdict, cell.timers)]}
+            if any(each.dead_ratio is not None for each in grid):
+                entry = {"dead_ratio": 0.0, **entry}
+            whole.append({**entry, "index": index, "run": {**entry["run"], **total}})
+            if stored:
+                indices.append([stored["index"], index])
+            if more:
+                first = done + renumberings * _REPEATS_PER_NUMBERING
+                rest = replace(cell.run, **more)
+                new = replace(cell, index=index, run=rest, first_repeat=first)
+                missing.append(
+                    self.stored.with_stored_auto_values(new, stored["index"]) if stored else new
+                )
+        return missing, whole, indices
 
     def _qualify_keys(self, command: Arguments) -> dict[str, Any]:
         """Returns an earlier command with full keys for its options and parameters. With another
@@ -257,31 +271,31 @@ class Extension:
                 remedy = "to analyse them again, use: " + spelling.choose_spelling(
                     f"testbed show {shlex.join(words)}", f"testbed.load({self._name!r}).{call}"
                 )
-            self._refuse("it already contains all these runs", remedy)
+            self._reject("it already contains all these runs", remedy)
         claim_checks.check_claims([whole])
 
-    def _refuse(self, reason: str, remedy: str = "") -> NoReturn:
-        anew = f"start a new run without {spelling.spell_option('extend')}"
-        raise UsageError(f"{self._option}: {reason}; {remedy or anew}")
+    def _reject(self, reason: str, remedy: str = "") -> NoReturn:
+        general_remedy = f"start a new run without {spelling.spell_option('extend')}"
+        raise UsageError(f"{self._option}: {reason}; {remedy or general_remedy}")
 
     def _check_origin(self, evidence: str, engine: str) -> None:
         manifest = self._manifest
         if "claims" in manifest and "experiment" not in manifest:
             example = spelling.spell_option("extend", "latency")
-            self._refuse("this result is a validation", f"name your experiment, as in {example}")
+            self._reject("this result is a validation", f"name your experiment, as in {example}")
         if "arguments" not in manifest:
-            self._refuse("this result is not from `run` or `simulate` of this version")
+            self._reject("this result is not from `run` or `simulate` of this version")
         if manifest["evidence"] != evidence:
             verb = "run" if manifest["evidence"] == "emulated" else "simulate"
-            self._refuse(
+            self._reject(
                 f"its runs are {manifest['evidence']}", f"use {spelling.spell_subcommand(verb)}"
             )
         if stale := manifest.get("stale_data"):
-            self._refuse(f"its runs may have used an earlier version of {stale[0]}")
+            self._reject(f"its runs may have used an earlier version of {stale[0]}")
         if model := {manifest.get("engine", ""), engine} - {"", "event"}:
-            self._refuse(f"the {min(model)} engine samples all runs of a cell together")
+            self._reject(f"the {min(model)} engine samples all runs of a cell together")
         if change := origin.describe_version_change(manifest):
-            self._refuse(change, "rerun the command in its manifest, and extend the new result")
+            self._reject(change, "rerun the command in its manifest, and extend the new result")
 
     def _check_protocols(self, earlier: Sequence[Experiment], wanted: Experiment) -> None:
         """Raises `UsageError` if a stored protocol's name now stands for other code, such as
@@ -292,7 +306,7 @@ class Extension:
         for name, (words, identity) in _identify_protocols(wanted).items():
             if name in stored and stored[name][1] != identity:
                 reason = f"the code of {name} was {stored[name][0]} and is now {words}"
-                self._refuse(reason, advise_comparison())
+                self._reject(reason, advise_comparison())
 
     def _select_runnable_cells(self, experiment: Experiment, is_named: bool) -> list[Cell]:
         """Returns an experiment's cells without the cells that the stored run has left out, such as
@@ -314,12 +328,11 @@ class Extension:
 
         return [cell for cell in experiment.cells if not was_left_out(cell)]
 
-    def _arrange_cells(
+    def _collect_cells(
         self, earlier: Sequence[Experiment], wanted: Sequence[Experiment], typed: Arguments
-    ) -> tuple[list[Cell], bool]:
-        """Returns the stored cells in their order with the `wanted` cells among them, and whether
-        these add more than sizes. A new size joins its series of sizes, and a new series follows
-        the other cells of its protocol. Of two equal cells, the later one counts."""
+    ) -> dict[str, Cell]:
+        """Returns the stored cells and the `wanted` ones, by `_make_cell_key`. Of two equal cells,
+        the later one counts."""
         cells = []
         for each in (*earlier, *wanted):
             loaded = self._select_runnable_cells(each, _names_protocols(typed))
@@ -330,9 +343,17 @@ class Extension:
         # An original and its copy may have other files beside them, so all cells use the same one.
         code = {cell.protocol: cell.protocol_source for cell in cells}
         cells = [replace(cell, protocol_source=code[cell.protocol]) for cell in cells]
-        latest = {_make_cell_key(asdict(cell)): cell for cell in cells}
+        return {_make_cell_key(asdict(cell)): cell for cell in cells}
+
+    def _arrange_cells(
+        self, earlier: Sequence[Experiment], wanted: Sequence[Experiment], typed: Arguments
+    ) -> tuple[list[Cell], bool]:
+        """Returns the stored cells in their order with the `wanted` cells among them, and whether
+        these add more than sizes. A new size joins its series of sizes, and a new series follows
+        the other cells of its protocol."""
+        latest = self._collect_cells(earlier, wanted, typed)
         if lost := [cell for key, cell in self._cells.items() if key not in latest]:
-            self._refuse(f"its files now define cell {lost[0]['index']} differently")
+            self._reject(f"its files now define cell {lost[0]['index']} differently")
         grid = [latest.pop(key) for key in self._cells]
         by_size, has_new_series = _list_size_settings(wanted[-1], typed), False
         settings = {id(cell): _list_settings(cell) for cell in (*grid, *latest.values())}
@@ -343,12 +364,14 @@ class Extension:
                 for at in own or range(len(grid))
             }
             series = [at for at in own if not changes[at]]
-            twins = [at for at in own if grid[at].nodes == cell.nodes and {*changes[at]} <= by_size]
-            if series and not twins:
+            same_size = [
+                at for at in own if grid[at].nodes == cell.nodes and {*changes[at]} <= by_size
+            ]
+            if series and not same_size:
                 smaller = [at for at in series if grid[at].nodes < cell.nodes]
                 grid.insert(smaller[-1] + 1 if smaller else series[0], cell)
             else:
-                fewest = min((changes[at] for at in twins or changes), key=len)
+                fewest = min((changes[at] for at in same_size or changes), key=len)
                 self._check_new_series(fewest, wanted[-1].name, typed)
                 grid.insert(max(changes) + 1, cell)
                 has_new_series = True
@@ -358,14 +381,14 @@ class Extension:
         """Raises `UsageError` unless one experiment could vary the `changes` between a new cell and
         the most similar other cell. `name` is the new cell's experiment."""
         if name != (stored := self._manifest["experiment"]["name"]):
-            self._refuse(f"the experiment was {stored} and is now {name}")
+            self._reject(f"the experiment was {stored} and is now {name}")
         fixed = [key for key in changes if key in (*RUN, "network")]
         if len(fixed) < len(changes):  # defaults, such as the horizon, follow the other changes
             fixed = [k for k in fixed if any(_sets_any_of(each, k) for each in typed["settings"])]
         if fixed:
             clauses = ", ".join(changes[key] for key in fixed)
             sweep = spelling.spell_subcommand("sweep")
-            self._refuse(f"{clauses}, which only {sweep} can vary", advise_comparison())
+            self._reject(f"{clauses}, which only {sweep} can vary", advise_comparison())
 
     def _keep_both_experiment_files(self, added: Experiment) -> None:
         """Renames the copy of the experiment file if it was edited since the stored run, so that

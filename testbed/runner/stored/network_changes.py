@@ -1,4 +1,4 @@
-"""Finds and words the differences between the networks of a command and of a stored result."""
+"""Finds and describes the differences between the networks of a command and of a stored result."""
 
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence

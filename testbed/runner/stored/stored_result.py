@@ -1,24 +1,22 @@
-"""Proves that a repeat or an extension is the experiment of a stored result.
+"""Checks that a repeat or an extension runs the same experiment as a stored result.
 
 A command is a *repeat* if it has the stored arguments and seed, and either names the copies in
 `sources` or is given inside the run directory. Its files and networks must be the stored ones, and
-it takes the values that "auto" has chosen. `testbed.runner.stored.extension` asks the same of
+it takes the values that "auto" has chosen. `testbed.runner.stored.extension` requires the same of
 `--extend`. If this version builds another network from the same files, the command is a new
 experiment.
 """
 
 import json
 import os
-import re
 import sys
 import warnings
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, replace
 from fnmatch import fnmatch
-from itertools import chain
 from pathlib import Path
-from typing import Any, NamedTuple, NoReturn
+from typing import Any, NoReturn
 
 from testbed import spelling
 from testbed.errors import Notice, UsageError
@@ -33,9 +31,6 @@ from testbed.runner.stored.network_changes import NetworkChange, find_change
 from testbed.runner.stored.repetition import MODULE_PATH, Arguments
 from testbed.runner.stored.stored_files import Originals, describe_change, make_working_copy
 
-_COPY = re.compile(rf"""([^"'=:,\[]*)/{FOLDER}/""")
-"""The path of a copy within a word. Its group is the run directory."""
-
 
 def advise_comparison() -> str:
     """Returns the remedy for a change that an extension cannot include."""
@@ -47,7 +42,7 @@ class StoredResult:
     """A run directory, a sweep or a validation that a command repeats or extends."""
 
     def __init__(self, folder: Path, manifest: Mapping[str, Any], option: str = "") -> None:
-        """`option` is the typed `--extend`, for errors; empty for a repeat."""
+        """`option` is the `--extend` option as the user typed it; it is empty for a repeat."""
         self.folder, self.manifest, self._option = folder.absolute(), manifest, option
         self._digests: Mapping[str, str] = manifest.get("sources", {})
         self._opened: Mapping[str, str] = manifest.get("opened") or {}
@@ -58,15 +53,19 @@ class StoredResult:
         self._originals: Mapping[str, str] = {}
         """The paths of the originals that are used instead of their copies, by name."""
         self._why_copies = ""
+        """Why an extension uses the copies instead of the originals, if it does."""
         self.working_directory = ""
-        """The folder in which the user's code must run; "" for the present one."""
+        """The folder in which the user's code must run; "" for the current one."""
 
-    def refuse(self, reason: str, remedy: str = "") -> NoReturn:
-        anew = advise_comparison()
+    def reject(self, reason: str, remedy: str = "") -> NoReturn:
+        """Raises a `UsageError` that says why the command cannot repeat or extend this result."""
+        general_remedy = advise_comparison()
         if not self._option:
-            anew = f"use a different {spelling.spell_option('seed')} to run it as a new experiment"
+            general_remedy = (
+                f"use a different {spelling.spell_option('seed')} to run it as a new experiment"
+            )
         subject = self._option or f"cannot reproduce {self.folder}"
-        advice = f"{remedy}, or {anew}" if remedy else anew
+        advice = f"{remedy}, or {general_remedy}" if remedy else general_remedy
         raise UsageError(f"{subject}: {reason}; {advice}")
 
     def locate(self, arguments: Arguments) -> Arguments:
@@ -88,7 +87,7 @@ class StoredResult:
                 word = word.replace(f"{PLACEHOLDER}/{name}", self._get_path(name))
             return word.replace(PLACEHOLDER, str(self._copies))
 
-        return _map_words(locate_word, arguments)
+        return map_path_arguments(locate_word, arguments)
 
     def _get_path(self, name: str) -> str:
         original = self._originals.get(name, "")
@@ -105,7 +104,7 @@ class StoredResult:
         self._check_sources(loaded.sources, loaded.cells)
         self.check_variables(loaded.sources)
         if change := self._find_changed_network(loaded.cells, has_stored_settings=True):
-            self._warn_or_refuse(change)
+            self._warn_or_reject(change)
             return loaded
         finders = (
             self._describe_changed_order,
@@ -126,8 +125,8 @@ class StoredResult:
         for place, cell in enumerate(cells):
             size = cell.protocol, cell.nodes
             alike = (each for each in stored if (each["protocol"], each["nodes"]) == size)
-            if cell.protocol in ran and (twin := next(alike, None)):
-                cells[place] = self.with_stored_auto_values(cell, twin["index"])
+            if cell.protocol in ran and (stored_cell := next(alike, None)):
+                cells[place] = self.with_stored_auto_values(cell, stored_cell["index"])
         origin = {**loaded.origin, "repeats": str(self.folder)}
         return replace(loaded, cells=tuple(cells), origin=origin)
 
@@ -139,8 +138,12 @@ class StoredResult:
         needs them only if the copies are incomplete.
         """
         has_private_files = self._not_copied or self.manifest.get("environments")
-        gap = self._describe_incomplete_folder()
-        places = self._list_original_locations() if self._option or has_private_files or gap else []
+        missing_files = self._describe_incomplete_folder()
+        places = (
+            self._list_original_locations()
+            if self._option or has_private_files or missing_files
+            else []
+        )
         with_data = [each for each in places if not any(each.list_data_changes())]
         # Without its private files the copy is of no use, and an extension compares the cells.
         exempt = self.manifest["experiment_file"] if self._option and has_private_files else ""
@@ -155,13 +158,13 @@ class StoredResult:
             return self.warn_of_incomplete_folder()  # the code may not need the other files
         if with_data and (self._opened or self._listed):
             return self._set_working_directory(with_data[0].folder)
-        homes = (each for each in places if any(map(os.path.exists, each.paths.values())))
-        edit = next((change for each in homes for change in each.list_data_changes()), "")
-        if gap and edit:
-            self.refuse(edit, "undo that change")
-        if gap:
+        existing_places = (each for each in places if any(map(os.path.exists, each.paths.values())))
+        edit = next((change for each in existing_places for change in each.list_data_changes()), "")
+        if missing_files and edit:
+            self.reject(edit, "undo that change")
+        if missing_files:
             remedy = f"put the other files into {self.folder / FOLDER}"
-            self.refuse(gap, remedy)
+            self.reject(missing_files, remedy)
         self._why_copies = edit or "the original files are missing"
 
     def warn_of_copies(self) -> None:
@@ -193,14 +196,14 @@ class StoredResult:
         if names := sorted({name for name, _ in stored.items() ^ sources.variables.items()}):
             change = f"the stored runs began with a different value of {', '.join(names)}"
             if self._option:
-                self.refuse(change, "restore that value")
+                self.reject(change, "restore that value")
             text = "if that is a setting, restore it, or these runs will be a different experiment"
             warnings.warn(f"warning: {change}; {text}", Notice, stacklevel=1)
 
     def warn_of_incomplete_folder(self) -> None:
         """Warns if the user's code listed a folder of which only some files were stored."""
-        if gap := self._describe_incomplete_folder():
-            warnings.warn(f"warning: {gap}", Notice, stacklevel=1)
+        if missing_files := self._describe_incomplete_folder():
+            warnings.warn(f"warning: {missing_files}", Notice, stacklevel=1)
 
     def use_copies(self, results: Path) -> None:
         """Makes a working copy of the stored files below `results`, if the user's code needs data
@@ -243,21 +246,22 @@ class StoredResult:
                 continue  # it may lie elsewhere on this machine
             if os.path.isfile(path):
                 if not self._is_unchanged(path, digest):
-                    self.refuse(f"{name} has changed since the stored runs", "undo the edit")
+                    self.reject(f"{name} has changed since the stored runs", "undo the edit")
             elif name not in self._originals:
                 why = self._not_copied.get(name)
                 problem = f"was not copied ({why})" if why else "is missing"
-                self.refuse(f"it needs {name}, which {problem}", f"put that file at {path}")
+                self.reject(f"it needs {name}, which {problem}", f"put that file at {path}")
 
     def _is_unchanged(self, file: Path, digest: str) -> bool:
         """Returns whether a file may be the one that the stored runs read. A private file that the
-        user supplies anew has another time, so it is taken on trust."""
+        user supplies again has another modification time, so it is accepted unchecked."""
         is_supplied = not self._option or file.resolve().is_relative_to(self.folder.resolve())
         return (is_supplied and digest.startswith(STAMP)) or has_digest(file, digest)
 
     def _align_digests(self, sources: Sources) -> dict[str, str]:
         """Returns the digests of `sources`, with the stored one for each unchanged file. One side
-        may have a hash where the other has a stamp."""
+        may have a hash where the other has a *stamp*, which identifies a private file without its
+        contents."""
         digests = sources.digests()
         for path, name in sources.names.items():
             stored = self._digests.get(name, digests[name])
@@ -272,10 +276,10 @@ class StoredResult:
         for name in sorted(sources.listed.keys() & self._listed.keys()):
             change = describe_change(name, self._listed[name], sources.listed[name])
             if change and (self._option or has_other_data or self._has_other_deliveries(new_runs)):
-                self.refuse(change, "run the unchanged code with all these files")
+                self.reject(change, "run the unchanged code with all these files")
 
     def _has_other_deliveries(self, new_runs: Checkpoints) -> bool:
-        if self.manifest["evidence"] == "emulated":  # times on hosts never repeat
+        if self.manifest["evidence"] == "emulated":  # emulated times never repeat exactly
             return False
         stored = run_directory.read_table(self.folder, "deliveries")
         old, new = (
@@ -288,14 +292,14 @@ class StoredResult:
         """Raises `UsageError` if an extension's files or networks differ from the stored ones."""
         self._check_sources(sources, cells)
         if change := self._find_changed_network(cells, has_stored_settings=False):
-            self.refuse(change.describe())
+            self.reject(change.describe())
 
     def _check_sources(self, sources: Sources, cells: Sequence[Cell]) -> None:
         """Raises `UsageError` if the user's files differ from the stored ones. The experiment file
         is exempt, because its cells are compared instead."""
         for name, digest in self._align_digests(sources).items():
             if name != sources.experiment and self._digests.get(name, digest) != digest:
-                self.refuse(f"{name} has changed since the stored runs", "undo the edit")
+                self.reject(f"{name} has changed since the stored runs", "undo the edit")
         self.check_opened(sources, cells, is_complete=False)
 
     def check_trials(self, cells_by_seed: Mapping[int, Sequence[Cell]]) -> None:
@@ -305,7 +309,7 @@ class StoredResult:
             trial = StoredResult(self.folder, manifest)
             cells = cells_by_seed.get(manifest["seed"], ())
             if change := trial._find_changed_network(cells, has_stored_settings=False):
-                trial._warn_or_refuse(change)
+                trial._warn_or_reject(change)
                 return
 
     def _find_changed_network(
@@ -360,13 +364,13 @@ class StoredResult:
                 return "fewer runs now share the same random choice of faults"
         return ""
 
-    def _warn_or_refuse(self, change: NetworkChange) -> None:
+    def _warn_or_reject(self, change: NetworkChange) -> None:
         """Reports a network that differs from the stored one: warns if another version of the
         testbed explains it, and otherwise raises `UsageError`."""
         has_scripts = any(name.endswith(".py") for name in self._digests)
         knows_all_files = self.manifest["opened"] is not None or not has_scripts
         if self.manifest.get("testbed_code") == provenance.code_hash() or not knows_all_files:
-            self.refuse(change.describe())
+            self.reject(change.describe())
         warnings.warn(
             f"warning: {change.describe_as_upgrade()}; this is therefore a new experiment, not a "
             f"repeat of {self.folder}",
@@ -382,56 +386,59 @@ class StoredResult:
             return
         digests = self._align_digests(sources)
         opened = {name: digests[name] for name in sorted(sources.opened)}
+        self._check_opened_unchanged(opened, sources)
+        is_extended = bool(self._option) or "extends" in self.manifest
         keys = ["protocol", "nodes"]
-        keys += (
-            ["options", "topology", "parameters"]
-            if self._option or "extends" in self.manifest
-            else []
-        )
-        ran, stored = (
-            {json.dumps([cell[key] for key in keys], sort_keys=True, default=str) for cell in own}
-            for own in (map(asdict, cells), self.manifest["experiment"]["cells"])
-        )
-        gone = [name for name in self._opened if not _find_files(name, sources)]
+        if is_extended:
+            keys += ["options", "topology", "parameters"]
+        new_cells = _identify_cells(map(asdict, cells), keys)
+        stored_cells = _identify_cells(self.manifest["experiment"]["cells"], keys)
+        random_files = self._find_randomly_read_files(sources) if is_extended else set()
+        if new_cells <= stored_cells:
+            for name, digest in opened.items():
+                if digest not in self._opened.values() and name not in random_files:
+                    self.reject(f"your code has read {name}, which the stored runs did not read")
+        if is_complete and new_cells >= stored_cells:
+            for name, digest in self._opened.items():
+                if digest not in opened.values() and name not in random_files:
+                    remedy = "put that file where the code looks for it"
+                    self.reject(f"the stored runs read {name}, and these did not", remedy)
+
+    def _check_opened_unchanged(self, opened: Mapping[str, str], sources: Sources) -> None:
+        """Raises `UsageError` if a data file differs from the one that the stored runs read.
+        `opened` has the digest of each data file, by name."""
+        missing = [name for name in self._opened if not _find_files(name, sources)]
         for name, digest in opened.items():
-            # From another folder, the same file has another name.
-            namesakes = [each for each in gone if Path(each).name == Path(name).name]
-            twins = [name] if name in self._opened else namesakes
-            if twins and digest not in map(self._opened.get, twins):
-                self.refuse(f"{name} has changed since the stored runs", "undo the edit")
-        drawn = (
-            self._find_randomly_read_files(sources)
-            if self._option or "extends" in self.manifest
-            else ()
-        )
-        for name, digest in opened.items() if ran <= stored else ():
-            if digest not in self._opened.values() and name not in drawn:
-                self.refuse(f"your code has read {name}, which the stored runs did not read")
-        for name, digest in self._opened.items() if is_complete and ran >= stored else ():
-            if digest not in opened.values() and name not in drawn:
-                remedy = "put that file where the code looks for it"
-                self.refuse(f"the stored runs read {name}, and these did not", remedy)
+            stored_names = [name]
+            if name not in self._opened:  # from another folder, the same file has another path
+                stored_names = [each for each in missing if Path(each).name == Path(name).name]
+            if stored_names and digest not in map(self._opened.get, stored_names):
+                self.reject(f"{name} has changed since the stored runs", "undo the edit")
 
     def _find_randomly_read_files(self, sources: Sources) -> set[str]:
         """Returns the data files that only the stored or only the new runs read, where a random
         choice may explain that: files of a folder that the code listed, or one of several similar
         files."""
         stored_s = (self.folder / run_directory.MANIFEST).stat().st_mtime
-        was_moved = Originals(self.manifest).folder != os.getcwd()  # then the times say nothing
-        drawn = set()
+        was_moved = (
+            Originals(self.manifest).folder != os.getcwd()
+        )  # modification times are then meaningless
+        random_files = set()
         for name in sources.opened ^ self._opened.keys():
             files = _find_files(name, sources)
-            was_there = any(was_moved or file.stat().st_mtime <= stored_s for file in files)
+            existed_before = any(was_moved or file.stat().st_mtime <= stored_s for file in files)
             if name in self._opened:
-                was_there = any(has_digest(file, self._opened[name]) for file in files)
+                existed_before = any(has_digest(file, self._opened[name]) for file in files)
             is_listed = any(fnmatch(name, each.replace("**/", "")) for each in self._listed)
-            if is_listed or (was_there and _is_one_of_several(name, sources.opened, self._opened)):
-                drawn.add(name)
-        return drawn
+            if is_listed or (
+                existed_before and _is_one_of_several(name, sources.opened, self._opened)
+            ):
+                random_files.add(name)
+        return random_files
 
     def with_stored_auto_values(self, cell: Cell, index: int) -> Cell:
         """Returns the cell with "auto" in `round_s` and `concurrent` replaced by the values that
-        the stored cell `index` ran with. Only real-time runs on hosts are affected."""
+        the stored cell `index` ran with. Only emulated runs in real time are affected."""
         if self.manifest["evidence"] != "emulated" or cell.run.clock == "skip":
             return cell  # these values do not depend on the machine
         runs = run_directory.read_table(self.folder, "runs")
@@ -452,111 +459,8 @@ class StoredResult:
         return replace(cell, run=replace(cell.run, **chosen), fixed_autos=(*chosen,))
 
 
-class Inputs(NamedTuple):
-    """Where a command finds the user's files."""
-
-    arguments: Arguments
-    """The command's arguments, with the paths of the chosen originals or copies."""
-    working_directory: str
-    """The folder in which the user's code must run; "" for the present one."""
-    repeated: StoredResult | None
-    """The result that the command repeats, if it is a repeat."""
-    uses_only_copies: bool
-    """Whether the arguments name no other file, so that the working directory may change."""
-
-
-def choose_inputs(
-    arguments: Arguments, seed: int | None, results: Path, *, is_extension: bool
-) -> Inputs:
-    """Chooses between the user's files and a stored result's copies, for `run` or `simulate`.
-
-    Most commands have nothing to do with a stored result, and keep their arguments. A repeat gets
-    the checked files of its result. Any other command that names copies gets them unchecked.
-    """
-    stored, as_stored = find_copies(arguments, seed, results)
-    uses_only_copies = not names_other_files(as_stored)
-    if stored is None:
-        return Inputs(arguments, "", None, uses_only_copies)
-    if not is_extension and is_repeat(stored, as_stored, seed):
-        stored.choose_files(results)
-        return Inputs(stored.locate(as_stored), stored.working_directory, stored, uses_only_copies)
-    stored.use_copies(results)
-    if not is_extension and names_copies(as_stored):
-        stored.warn_of_incomplete_folder()
-    folder = stored.working_directory if uses_only_copies else ""
-    return Inputs(stored.locate(as_stored), folder, None, uses_only_copies)
-
-
-def choose_series_inputs(arguments: Arguments, results: Path) -> tuple[Arguments, Path, str]:
-    """Checks and locates the stored copies of user files that a sweep or a validation names.
-    Returns its arguments, results folder and working directory ("" for the present one)."""
-    stored, as_stored = find_copies(arguments, None, results)
-    if not (stored and names_copies(as_stored)):
-        return arguments, results, ""
-    stored.check_files()
-    if names_other_files(as_stored):
-        return arguments, results, ""
-    stored.use_copies(results)
-    stored.warn_of_incomplete_folder()
-    folder = stored.working_directory
-    return stored.locate(as_stored), results.absolute() if folder else results, folder
-
-
-def find_copies(
-    arguments: Arguments, seed: int | None, results: Path
-) -> tuple[StoredResult | None, Arguments]:
-    """Returns the stored result whose files a command names, or in whose folder it runs (None if
-    there is none), and the arguments with a placeholder for that result's `sources`.
-
-    If `./sources` is missing, the result is looked for in subfolders and in `results`.
-    """
-    paths = [match[1] for word in list_path_arguments(arguments) for match in _COPY.finditer(word)]
-    for path in (*paths, "."):
-        as_stored = _map_words(lambda w: _insert_placeholder(w, path), arguments)  # noqa: B023
-        if stored := _open_stored_result(Path(path).expanduser()):
-            return stored, as_stored
-    if "." not in paths or seed is None or os.path.isdir(FOLDER):
-        return None, arguments
-    nearby = (*Path().glob(f"*/{FOLDER}"), *results.glob(f"*/[0-9]*-{seed}/{FOLDER}"))
-    found = filter(None, (_open_stored_result(copies.parent) for copies in sorted(nearby)))
-    matches = [each for each in found if is_repeat(each, as_stored, seed)]
-    if len({json.dumps(each.manifest["sources"], sort_keys=True) for each in matches}) != 1:
-        raise UsageError(f"./{FOLDER}: no such folder; run this command inside its run directory")
-    return matches[0], as_stored
-
-
-def is_repeat(stored: StoredResult, arguments: Arguments, seed: int | None) -> bool:
-    """Returns whether a command has the same arguments and seed as the stored result's first
-    command, apart from metrics and claims. Paths of stored copies must already be placeholders."""
-    first = stored.manifest.get("arguments", [{}])[0]
-    same_words = list_path_arguments(first) == list_path_arguments(arguments)
-    same_options = all(first.get(key) == arguments.get(key) for key in ("variant", "repeats"))
-    return same_words and same_options and stored.manifest.get("seed") == seed
-
-
-def names_copies(arguments: Arguments) -> bool:
-    """Returns whether any argument has the placeholder for a stored result's `sources`."""
-    return any(PLACEHOLDER in word for word in list_path_arguments(arguments))
-
-
-def names_other_files(arguments: Arguments) -> bool:
-    """Returns whether arguments name a file that is no stored copy. Its path may be relative, so
-    the working directory must stay."""
-    parts = (
-        part
-        for word in list_path_arguments(arguments)
-        for part in re.split(r"""["'=:,\[\]]""", word)
-    )
-    return any(os.path.isfile(os.path.expanduser(part.strip())) for part in parts)
-
-
-def list_path_arguments(arguments: Arguments) -> list[str]:
-    """Returns the arguments that may contain paths."""
-    lists = (arguments.get(key, ()) for key in ("protocols", "settings"))
-    return [arguments.get("name") or "", *chain(*lists, arguments.get("stand_ins", {}).values())]
-
-
-def _map_words(change: Callable[[str], str], arguments: Arguments) -> Arguments:
+def map_path_arguments(change: Callable[[str], str], arguments: Arguments) -> Arguments:
+    """Returns the arguments with `change` applied to each one that may contain a path."""
     changed: dict[str, Any] = {"name": change(arguments["name"])} if arguments.get("name") else {}
     for key in ("protocols", "settings"):
         if key in arguments:
@@ -566,12 +470,8 @@ def _map_words(change: Callable[[str], str], arguments: Arguments) -> Arguments:
     return {**arguments, **changed}
 
 
-def _insert_placeholder(word: str, run_dir: str) -> str:
-    start = r"(?:(?<=^protocol\.)|(?<=^topology\.)|(?<![\w./]))"
-    return re.sub(f"{start}{re.escape(run_dir)}/{FOLDER}/", f"{PLACEHOLDER}/", word)
-
-
-def _open_stored_result(folder: Path) -> StoredResult | None:
+def open_stored_result(folder: Path) -> StoredResult | None:
+    """Returns the result in a folder, or None if it holds none that can be repeated."""
     for name in (run_directory.MANIFEST, run_directory.SWEEP):
         with suppress(schema_checks.RunError):
             match document := run_directory.read_manifest(folder, name):  # or a user's own file
@@ -583,11 +483,16 @@ def _open_stored_result(folder: Path) -> StoredResult | None:
 def _is_in_result(folder: str) -> bool:
     """Returns whether a folder is a stored result, or its `sources`."""
     path = Path(folder)
-    return _open_stored_result(path.parent if path.name == FOLDER else path) is not None
+    return open_stored_result(path.parent if path.name == FOLDER else path) is not None
+
+
+def _identify_cells(cells: Iterable[Mapping[str, Any]], keys: Sequence[str]) -> set[str]:
+    """Returns the distinct combinations of values that the cells have for these keys."""
+    return {json.dumps([cell[key] for key in keys], sort_keys=True, default=str) for cell in cells}
 
 
 def _find_files(name: str, sources: Sources) -> list[Path]:
-    """Returns the files that a name may mean: in the working directory, or beside the user's
+    """Returns the files that a name may mean: in the working directory, or next to the user's
     code."""
     code = {path: each for path, each in sources.names.items() if each.endswith(".py")}
     roots = {".", *(str(path).removesuffix(each) for path, each in code.items())}

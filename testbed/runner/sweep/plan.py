@@ -1,4 +1,5 @@
-"""The plan of a sweep. It is written to `sweep.json` in the sweep's folder before the first trial.
+"""Plans the trials of a sweep. The plan is written to `sweep.json` in the sweep's folder before the
+first trial.
 
 The folder's name is a digest of the request (experiment, points, seed, emulated or simulated). So
 the same command finds it again and continues. All trials must come from the same code and data

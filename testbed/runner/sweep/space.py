@@ -1,4 +1,4 @@
-"""The points of a sweep: a grid, or random points, over any keys that `--set` accepts.
+"""Generates the points of a sweep, on a grid or at random, over any keys that `--set` accepts.
 
 An axis is written KEY=VALUES. VALUES is a list `1,2,4`, a range `0..0.5`, or a range on a
 logarithmic scale, `log:8..512`. For a grid, a range needs a number of points, `0..0.5/6`, which

@@ -1,11 +1,11 @@
-"""Tests claims: `testbed validate`.
+"""Tests the built-in claims, for `testbed validate`.
 
 `loading` loads the experiments that the claims need, and `plans` turns them into steps. `entry`
-runs them, and `judging` adds samples of the models and decides. A claim with interim analyses is
-evaluated as soon as its own experiments are done. `resumption` continues an interrupted
-validation. `idle_work` uses the processors while hosts wait in real time, and the runner's
-`work_queue` uses all of them in virtual time. `early_verdicts` prints the verdicts that come
-before the end.
+schedules the steps, `executor` runs them, and `judging` adds samples of the models and decides. A
+claim with interim analyses is evaluated as soon as its own experiments are done. `resumption`
+continues an interrupted validation. `idle_work` uses the processors while hosts wait in real time,
+and the runner's `work_queue` uses all of them in virtual time. `early_verdicts` prints the verdicts
+that come before the end.
 
 Experiments are scheduled as follows:
 

@@ -1,4 +1,4 @@
-"""The clock of a validation: whether its hosts skip idle time, and the check in real time."""
+"""Chooses real or virtual time for a validation's experiments, and checks that both agree."""
 
 import math
 from collections.abc import Iterable, Sequence

@@ -1,4 +1,4 @@
-"""Prints verdicts while a validation still runs, and corrects a verdict that does not stand.
+"""Prints verdicts while a validation still runs, and corrects those that change later.
 
 The first claim is judged before the rest of its family has run. Holm's procedure counts all
 registered parts of the family, so the other findings can hardly change that verdict. But they may

@@ -96,8 +96,8 @@ def describe_larger_sizes(usual: Experiment, larger: Experiment) -> str:
 
 def _scale_repeats(cell: Cell, usual: Experiment) -> Cell:
     """Returns `cell` with enough repeats for as much work as the largest cell of `usual`, because
-    the fit of log N depends most on the largest size. A protocol without a known law also gets
-    enough runs to show that it reaches every host."""
+    the fit of log N depends most on the largest size. A protocol without a known growth rate also
+    gets enough runs to show that it reaches every host."""
     largest = max((each for each in usual.cells if each.protocol == cell.protocol), key=_get_nodes)
     least = REPEATS if cell.protocol_source in LAWS else RUNS_TO_SHOW_REACH
     repeats = max(least, largest.run.repeats * largest.nodes // cell.nodes)

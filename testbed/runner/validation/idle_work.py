@@ -1,4 +1,4 @@
-"""Does work ahead of time, while the hosts leave the processors idle.
+"""Runs tasks in the background, with the CPU time that a real-time emulation leaves unused.
 
 The kernel gives it only processor time that nobody else wants (SCHED_IDLE), so it does not make
 agents late. On a busy machine it may not get far. So the caller asks for the answers when the hosts

@@ -1,6 +1,9 @@
-"""Judges the runs of a validation: findings, verdicts and plots.
+"""Evaluates the claims of a validation, decides which need more runs, and draws the plots.
 
-Families that register looks are judged as soon as their runs are made, the others at the end.
+A *family* is a group of claims that share one error rate. A *look* is an interim analysis of a
+family, after which runs may be added. Families that declare several looks are evaluated as soon as
+their runs are finished, and the others at the end. A `Finding` is the measurement for one part of a
+claim, before it gets a verdict.
 """
 
 from collections import Counter
@@ -57,7 +60,7 @@ class Family:
     samples: list[dict[str, Any]] = field(default_factory=list)
     """The samples of the engines behind the verdicts, for the manifest."""
     sampled: dict[str, Sampled] = field(default_factory=dict)
-    """The answers of `make_sampling_tasks` that are known, by claim."""
+    """The results of `make_sampling_tasks` that are known, by claim."""
     resample: set[str] = field(default_factory=set)
     """The claims that a larger sample of the engines may decide."""
 
@@ -68,57 +71,63 @@ class Family:
         }
 
     def look(self, tables: Sequence[RunTables], plan: Plan, level: float) -> list[str]:
-        """Judges the claims on the runs so far, at the error rate `level`. Returns a sentence for
-        each newly decided claim."""
+        """Evaluates the claims on the runs so far, at the error rate `level`. Returns a sentence
+        for each newly decided claim."""
         tasks = make_sampling_tasks(plan, self.seed, self.claims)
         larger = [name for name in tasks if claim_registry.load(name).CLAIM.id in self.resample]
         tasks |= make_sampling_tasks(plan, self.seed, larger, RESAMPLED * 2**self.looks // 2)
         left = [name for name in tasks if name in larger or name not in self.sampled]
         with background.in_background(lambda: {name: tasks[name]() for name in left}) as sampled:
             # In this process, because other claims and the plots need much of it again.
-            findings = _judge_on_runs(self.claims, tables, plan)
+            findings = _evaluate_on_runs(self.claims, tables, plan)
             self.sampled |= sampled()
         return self.decide(findings, plan, level)
 
     def decide(self, of_runs: Sequence[Finding], plan: Plan, level: float) -> list[str]:
         """Updates the verdicts at the error rate `level`, from the findings on runs (`of_runs`) and
         on model samples. Returns a sentence for each newly decided claim."""
-        answers = [self.sampled[name] for name in self.claims if name in self.sampled]
-        all_findings = [*of_runs, *(finding for findings, _ in answers for finding in findings)]
-        self.samples += [row for _, rows in answers for row in rows if row not in self.samples]
-        undecided = (
-            self._find_undecided_claims()
-            if self.rows
-            else {finding.claim for finding in all_findings}
-        )
+        all_findings, known_samples = [*of_runs], [*self.samples]
+        for name in self.claims:
+            findings, samples = self.sampled.get(name, ([], []))
+            all_findings += findings
+            self.samples += [row for row in samples if row not in known_samples]
+        undecided = {finding.claim for finding in all_findings}
+        if self.rows:
+            undecided = self._find_undecided_claims()
         verdicts = claim_registry.decide_claims(all_findings, {self.name: level}, plan.families)
         latest = dict(zip(_make_row_keys(verdicts), verdicts, strict=True))
-        self.level, self.rerun, self.resample = level, {}, set()
+        self.level = level
         self.rows = latest | self._select_final_rows(latest)
         self.looks += 1
+        self._plan_next_look(dict(zip(latest, all_findings, strict=True)), len(of_runs), plan)
+        decided = undecided - self._find_undecided_claims()
+        return [self.describe_claim(claim) for claim in sorted(decided)]
+
+    def _plan_next_look(self, findings: Mapping[str, Finding], from_runs: int, plan: Plan) -> None:
+        """Sets `rerun` and `resample`. `findings` has the finding behind each of the latest `rows`.
+        The first `from_runs` of them come from runs, and the others from model samples."""
+        self.rerun, self.resample = {}, set()
         standings = registry.standings([*self.rows.values()])
         deciding = {id(row) for standing in standings for row in standing.deciding}
-        blocked = {finding.claim for finding in all_findings if finding.blocks}
+        blocked = {finding.claim for finding in findings.values() if finding.blocks}
         failed = _find_claims_with_failed_check(self.rows.values())
-        for place, (finding, key) in enumerate(zip(all_findings, latest, strict=True)):
+        for place, (key, finding) in enumerate(findings.items()):
             row = self.rows[key]
             hopeless = row.claim in failed or (row.check and row.claim in blocked)
             if row.verdict != INCONCLUSIVE or hopeless:
                 continue
-            # More runs cannot help if there are too few sizes, or if a law surely does not fit.
+            # More runs cannot help if there are too few sizes, or if a growth rate is already
+            # rejected.
             is_stuck = bool(finding.blocks or finding.remedy)
-            # The later looks take long, so they are only for what may keep a claim open by chance.
+            # Later looks take long, so they serve only parts that keep a claim open because of
+            # variance.
             if self.looks > 1 and not plan.divided and (is_stuck or id(row) not in deciding):
                 continue
-            if place < len(of_runs) and (plan.divided or row.voided or not is_stuck):
+            if place < from_runs and (plan.divided or row.voided or not is_stuck):
                 for name in claim_registry.load(row.claim).CLAIM.experiments_of(row.part):
                     self.rerun[name] = max(self.rerun.get(name, 0), finding.needed_nodes)
-            elif place >= len(of_runs) and not finding.blocks:
+            elif place >= from_runs and not finding.blocks:
                 self.resample.add(row.claim)
-        return [
-            self.describe_claim(claim)
-            for claim in sorted(undecided - self._find_undecided_claims())
-        ]
 
     def _select_final_rows(self, latest: Mapping[str, Verdict]) -> dict[str, Verdict]:
         """Returns the verdicts of earlier interim analyses that the `latest` ones do not replace.
@@ -152,7 +161,7 @@ class Family:
 
 
 def describe_status(claim: str, verdicts: Iterable[Verdict]) -> str:
-    """Returns a claim's standing as a short text, such as "C1 holds"."""
+    """Returns a claim's overall result as a short text, such as "C1 holds"."""
     rows = [row for row in verdicts if row.claim == claim]
     return "; ".join(map(claim_standing.describe_standing, registry.standings(rows)))
 
@@ -172,7 +181,9 @@ def _find_claims_with_failed_check(rows: Iterable[Verdict]) -> set[str]:
     return {row.claim for row in rows if row.check and row.p_refute <= ALPHA}
 
 
-def _judge_on_runs(claims: Sequence[str], tables: Sequence[RunTables], plan: Plan) -> list[Finding]:
+def _evaluate_on_runs(
+    claims: Sequence[str], tables: Sequence[RunTables], plan: Plan
+) -> list[Finding]:
     findings = [
         finding
         for name in claims
@@ -236,11 +247,11 @@ def conclude(
     seed: int,
     queue: WorkQueue,
 ) -> tuple[list[Verdict], list[dict[str, Any]], dict[str, Path]]:
-    """Judges the claims outside the already judged `families`, and draws the plots. Returns the
-    verdicts on all claims in their order, the model samples behind them, and the plots' paths.
+    """Evaluates the claims outside the already evaluated `families`, and draws the plots. Returns
+    the verdicts on all claims in their order, the model samples behind them, and the plots' paths.
 
     `runs` has the tables of each step by its name. `tasks` sample the models, and `done` has their
-    results so far; the others run in `queue`. `look_again` adds runs for a newly judged family
+    results so far; the others run in `queue`. `look_again` adds runs for a newly evaluated family
     if needed, and returns the tables of all steps.
     """
     names = claim_registry.files(plan.claims)
@@ -264,7 +275,7 @@ def conclude(
 
     left: dict[str, Callable[[], Any]] = {
         PLOTS: draw_plots,
-        ON_RUNS: partial(_judge_on_runs, rest, planned, plan),
+        ON_RUNS: partial(_evaluate_on_runs, rest, planned, plan),
     }
     for name, task in reversed([*tasks.items()]):
         if name not in done and name not in queue:
@@ -274,16 +285,16 @@ def conclude(
     queue.begin(
         {name: partial(run_task, task) for name, task in left.items()}, machine.count_processors()
     )
-    answers = {**done, **queue.results([*left, *tasks])}
+    results = {**done, **queue.results([*left, *tasks])}
     families, family_of = [*families], claim_registry.families()
     for name in dict.fromkeys(claim_registry.load(claim).CLAIM.family for claim in rest):
         family = Family(name, plan.claims_of(name), seed)
-        family.sampled = {claim: answers[claim] for claim in family.claims if claim in tasks}
-        findings = [each for each in answers[ON_RUNS] if family_of[each.claim] == name]
+        family.sampled = {claim: results[claim] for claim in family.claims if claim in tasks}
+        findings = [each for each in results[ON_RUNS] if family_of[each.claim] == name]
         family.decide(findings, plan, plan.levels(name)[0])
         shown |= look_again(family)
         families.append(family)
-    drawn = answers[PLOTS] if len(shown) == len(runs) else draw_plots()
+    drawn = results[PLOTS] if len(shown) == len(runs) else draw_plots()
     samples = {row["seed"]: row for family in families for row in family.samples}
     verdicts = [row for family in families for row in family.rows.values()]
     order = [claim_registry.load(name).CLAIM.id for name in names]

@@ -1,4 +1,4 @@
-"""Decides which experiments of a validation run on hosts, which are simulated and which are left
+"""Decides which experiments of a validation are emulated, which are simulated and which are left
 out, and loads them with the user's settings.
 
 A quick validation *borrows* experiments from a longer one for a named claim that would have none.

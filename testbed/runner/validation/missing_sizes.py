@@ -1,5 +1,5 @@
-"""Sees to it, before anything runs, that a validation has the sizes to judge growth, or enough
-runs of a single size to judge the rest."""
+"""Ensures that a validation plans enough group sizes to test growth rates, or enough runs of a
+single size to test the other claims."""
 
 import warnings
 from collections.abc import Callable, Collection, Mapping, Sequence

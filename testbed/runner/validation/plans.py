@@ -1,11 +1,10 @@
-"""The plan of a validation: its experiments and their numbers of runs. It is made and checked
-before anything starts.
+"""Plans the experiments of a validation and their numbers of runs, before anything starts.
 
-A family of claims may register several looks at its data. A full validation then splits the runs
-of its experiments into as many steps, and stops as soon as every claim of the family has a verdict.
-The shorter validations look at every family after all runs of its experiments. While a part is
-still open, they double the runs of that part's experiments and look again: up to three times, or
-once if the user chose the number of runs.
+A family of claims may declare several *looks*: interim analyses, after which runs may be added. A
+full validation then splits the runs of its experiments into as many steps, and stops as soon as
+every claim of the family has a verdict. The shorter validations look at every family after all runs
+of its experiments. While a part is still open, they double the runs of that part's experiments and
+look again: up to three times, or once if the user chose the number of runs.
 """
 
 import math

@@ -41,20 +41,22 @@ class ResumeLog:
     """The lock shows that the validation is running."""
     resumed: bool = False
     """Whether the validation was interrupted before."""
-    whole: dict[str, Path] = field(default_factory=dict)
-    spoilt: dict[str, Path] = field(default_factory=dict)
+    run_dirs: dict[str, Path] = field(default_factory=dict)
+    """The run directory of each finished experiment."""
+    late_run_dirs: dict[str, Path] = field(default_factory=dict)
+    """The first run directory of each experiment that was repeated because its runs were late."""
 
-    def add(self, name: str, run_dir: Path, spoilt: Path | None = None) -> None:
+    def add(self, name: str, run_dir: Path, late_run_dir: Path | None = None) -> None:
         """Notes a finished experiment. The note is on the disk before the next experiment starts.
 
-        `spoilt` is its first run directory, if the experiment was run twice because the first runs
-        could not be judged. Raises `ResultsError` if the disk is full.
+        `late_run_dir` is its first run directory, if the experiment was run twice because the first
+        runs were late. Raises `ResultsError` if the disk is full.
         """
-        self.whole[name] = run_dir
+        self.run_dirs[name] = run_dir
         line = {"experiment": name, "run_dir": str(run_dir.resolve())}
-        if spoilt is not None:
-            self.spoilt[name] = spoilt
-            line["spoilt"] = str(spoilt.resolve())
+        if late_run_dir is not None:
+            self.late_run_dirs[name] = late_run_dir
+            line["spoilt"] = str(late_run_dir.resolve())
         _append_line(self._path, self._file, line)
 
     def finish(self) -> None:
@@ -65,7 +67,7 @@ class ResumeLog:
         return self
 
     def __exit__(self, _: object = None, error: object = None, __: object = None) -> None:
-        if not self.whole and not isinstance(error, KeyboardInterrupt):
+        if not self.run_dirs and not isinstance(error, KeyboardInterrupt):
             self.finish()
         self._file.close()
 
@@ -130,7 +132,7 @@ def resume(folder: Path, request: Mapping[str, Any], seed: int | None) -> Resume
                 continue
             if not _list_request_differences(header, request) and seed in (None, header["seed"]):
                 file.truncate(end)  # a torn line would spoil the next one
-                # The file now belongs to the ledger, with its lock.
+                # The file now belongs to the resume log, with its lock.
                 kept = FileIO(os.dup(file.fileno()), "a")
                 return _restore_log(path, kept, header, lines)
             others.append((path, header))
@@ -244,19 +246,19 @@ def _restore_log(
 ) -> ResumeLog:
     """Returns the `ResumeLog` of a validation that continues. Experiments whose run directory is
     gone are left out, so they run again."""
-    ledger = ResumeLog(int(header["seed"]), path, file, resumed=True)
+    resume_log = ResumeLog(int(header["seed"]), path, file, resumed=True)
     for line in lines:
         name = line["experiment"]
-        ledger.whole.pop(name, None)
-        ledger.spoilt.pop(name, None)
+        resume_log.run_dirs.pop(name, None)
+        resume_log.late_run_dirs.pop(name, None)
         run_dir = run_directory.relocated_run(line["run_dir"], path.parent.parent)
         if run_directory.is_complete_run(run_dir):
-            ledger.whole[name] = run_dir
+            resume_log.run_dirs[name] = run_dir
             if "spoilt" in line:
-                ledger.spoilt[name] = run_directory.relocated_run(
+                resume_log.late_run_dirs[name] = run_directory.relocated_run(
                     line["spoilt"], path.parent.parent
                 )
-    return ledger
+    return resume_log
 
 
 def _append_line(path: Path, file: FileIO, line: Mapping[str, Any]) -> None:

@@ -1,4 +1,4 @@
-"""Does a task on a second processor, while the command does something else.
+"""Runs a task in a child process, while the command continues.
 
 The task runs in a forked process. If it fails there, the command does it again itself. So errors
 are raised as if there were only one process, and a task must do no harm when it runs twice.

@@ -1,4 +1,4 @@
-"""Works through a sequence on several processors, and yields the results in its order.
+"""Processes a sequence of tasks on several CPU cores, and yields the results in its order.
 
 The sequence comes in chunks, and each chunk gets a forked process. The work may stop early in a
 chunk, for example because a checkpoint is due. The rest is then divided into chunks of that length.
@@ -57,12 +57,12 @@ class OrderedWork[Item, Result]:
                         for chunk in waiting[: processes - len(workers)]:
                             workers.start(chunk)
                             chunk.has_begun = True
-                        answers = [*workers.answers()] if window[0].result is None else []
+                        results = [*workers.collect_results()] if window[0].result is None else []
                     except OSError, TestbedError:
                         return
-                    for answer in answers:
-                        self._store_result(answer.task, *answer.value)
-                    if not answers:
+                    for result in results:
+                        self._store_result(result.task, *result.value)
+                    if not results:
                         yield from self._pop_finished_results()
         finally:
             self._next = [_Chunk(chunk.items) for chunk in self._next]

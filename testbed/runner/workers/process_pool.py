@@ -39,7 +39,7 @@ class _Worker[Task]:
 
 
 @dataclass(frozen=True, slots=True)
-class Answer[Task]:
+class TaskResult[Task]:
     """The result of a task that succeeded."""
 
     task: Task
@@ -66,18 +66,21 @@ class Pool[Task](ABC):
         """Starts a task, without waiting for its end."""
 
     @abstractmethod
-    def answers(self) -> Iterator[Answer[Task]]:
-        """Waits until a task ends, and yields the answers of all that have ended."""
+    def collect_results(self) -> Iterator[TaskResult[Task]]:
+        """Waits until a task ends, and yields the results of all that have ended."""
 
-    def work_off(self, waiting: deque[Task], at_once: Callable[[], int]) -> Iterator[Answer[Task]]:
-        """Starts the `waiting` tasks, at most `at_once()` together, and yields the answers.
+    def work_off(
+        self, waiting: deque[Task], at_once: Callable[[], int]
+    ) -> Iterator[TaskResult[Task]]:
+        """Starts the `waiting` tasks, at most `at_once()` together, and yields the results.
 
-        The caller may add tasks to `waiting` meanwhile. Raises the same exceptions as `answers`.
+        The caller may add tasks to `waiting` meanwhile. Raises the same exceptions as
+        `collect_results`.
         """
         while waiting or len(self):
             while waiting and len(self) < at_once():
                 self.start(waiting.popleft())
-            yield from self.answers()
+            yield from self.collect_results()
 
 
 class Workers[Task](Pool[Task]):
@@ -104,8 +107,8 @@ class Workers[Task](Pool[Task]):
         for worker in self._busy:
             worker.crowd = max(worker.crowd, len(self._busy))
 
-    def answers(self) -> Iterator[Answer[Task]]:
-        """Waits until a worker ends, and yields the answers of all that have ended.
+    def collect_results(self) -> Iterator[TaskResult[Task]]:
+        """Waits until a worker ends, and yields the results of all that have ended.
 
         Raises the error of a failed task, or a `TestbedError` if a bug or a signal ended it.
         """
@@ -120,7 +123,7 @@ class Workers[Task](Pool[Task]):
             self._busy.remove(worker)
             if failure is not None:
                 raise failure
-            yield Answer(worker.task, value, time.monotonic() - worker.began, worker.crowd)
+            yield TaskResult(worker.task, value, time.monotonic() - worker.began, worker.crowd)
 
 
 def call_in_lab[Result](name: str, work: Callable[[], Result]) -> Result:

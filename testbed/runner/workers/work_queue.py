@@ -1,4 +1,4 @@
-"""Works through tasks in their order on all processors, while the caller does other work.
+"""Runs tasks in order on all CPU cores, while the caller does other work.
 
 A worker does many tasks, because a new process would have to load SciPy and pandas again. It takes
 the next task itself, and a thread of the caller receives its progress. So neither the work nor the

@@ -18,7 +18,7 @@ from testbed.errors import Notice, UsageError
 from testbed.progress import Progress
 from testbed.records import run_directory
 from testbed.runner import tasks
-from testbed.runner.stored.stored_result import find_copies
+from testbed.runner.stored.command_inputs import find_copies
 
 PUSH = (Path(testbed.__file__).parents[1] / "agents/protocols/push.py").read_text()
 NETWORK = "source,target,loss_ratio\ntop,west,0.2\ntop,east,0\n"

@@ -16,7 +16,7 @@ from testbed.records.atomic_files import PARTIAL
 from testbed.runner import sweep
 from testbed.runner.sweep import entry
 from testbed.runner.sweep.plan import Trial
-from testbed.runner.workers.process_pool import Answer
+from testbed.runner.workers.process_pool import TaskResult
 from tests.crashes import states
 
 pytestmark = pytest.mark.long
@@ -40,10 +40,10 @@ class Here:
     def __len__(self) -> int:
         return 0
 
-    def work_off(self, waiting: deque[Trial], _: object) -> Iterator[Answer[Trial]]:
+    def work_off(self, waiting: deque[Trial], _: object) -> Iterator[TaskResult[Trial]]:
         while waiting:
             trial = waiting.popleft()
-            yield Answer(trial, self._work(trial), 1.0, 1)
+            yield TaskResult(trial, self._work(trial), 1.0, 1)
 
 
 @pytest.mark.thorough

@@ -37,7 +37,7 @@ def test_later_looks_do_not_change_a_decided_verdict() -> None:
 def test_the_achieved_loss_stands_beside_the_verdict(monkeypatch) -> None:
     claim = claims.load("C5").CLAIM
     found = [claim.finding("same reliability", p_support=0.0, runs=10, achieved_loss_ratio=0.4986)]
-    monkeypatch.setattr(judging, "_judge_on_runs", lambda *_: found)
+    monkeypatch.setattr(judging, "_evaluate_on_runs", lambda *_: found)
     family = Family(claim.family, ["C5"], sampled={"C5": ([], [])})
     (said,) = family.look([], plans.make(["C5"], "quick", (), {}), 0.04)
     assert said.startswith("C5 holds") and said.endswith(

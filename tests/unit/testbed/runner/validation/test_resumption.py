@@ -21,7 +21,8 @@ from testbed.records.schema_checks import RunError
 from testbed.reports.terminal.outcome import Outcome
 from testbed.runner import emulation
 from testbed.runner.validation import judging, plans, resumption
-from testbed.runner.validation.entry import PlanExecutor, validate
+from testbed.runner.validation.entry import validate
+from testbed.runner.validation.executor import PlanExecutor
 from testbed.verdicts.verdict import VERIFIED
 from tests.crashes import states
 
@@ -130,7 +131,7 @@ def test_a_line_that_was_cut_short_is_passed_over(interrupted: Path) -> None:
     with path.open("a") as file:
         file.write('{"experiment": "core_l')
     with resumption.resume(interrupted, json.loads(before.splitlines()[0]), None) as ledger:
-        assert list(ledger.whole) == ["latency"]
+        assert list(ledger.run_dirs) == ["latency"]
     assert path.read_text() == before
 
 
@@ -145,7 +146,7 @@ def test_a_validation_that_is_at_work_is_not_begun_again(tmp_path: Path) -> None
         for other in (resumption.begin(tmp_path, {}, 2), resumption.begin(tmp_path, {"a": 1}, 1)):
             other.__exit__()
     with resumption.resume(tmp_path, {}, None) as found:
-        assert list(found.whole) == ["latency"]
+        assert list(found.run_dirs) == ["latency"]
 
 
 @pytest.mark.parametrize(
@@ -195,7 +196,7 @@ def test_a_full_disk_is_reported_and_the_validation_can_be_resumed(
             ):
                 ledger.add("core_load", whole(tmp_path))
     with resumption.resume(tmp_path, {}, 1) as found:
-        assert "latency" in found.whole
+        assert "latency" in found.run_dirs
 
 
 def whole(folder: Path) -> Path:
@@ -217,9 +218,9 @@ def test_a_validation_killed_at_any_point_repeats_only_the_unfinished_step(
 
     def carried_out(ledger: resumption.ResumeLog, folder: Path) -> dict[str, Path]:
         with ledger:
-            PlanExecutor(plan, ledger, folder, Progress()).carry_out(plan.steps)
+            PlanExecutor(plan, ledger, folder, Progress()).run_steps(plan.steps)
             ledger.finish()
-        return ledger.whole
+        return ledger.run_dirs
 
     killed = states(
         folder,

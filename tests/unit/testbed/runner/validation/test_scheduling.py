@@ -21,7 +21,8 @@ from testbed.progress import Progress
 from testbed.reports.terminal.outcome import Outcome
 from testbed.runner import emulation, simulation
 from testbed.runner.validation import clocks, extension, plans, resumption
-from testbed.runner.validation.entry import PlanExecutor, validate
+from testbed.runner.validation.entry import validate
+from testbed.runner.validation.executor import PlanExecutor
 from testbed.verdicts.verdict import INCONCLUSIVE
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("two_workers")]
@@ -149,9 +150,9 @@ def test_runs_that_can_be_late_wait_until_the_queue_is_idle(tmp_path: Path, host
     hosts.before["core_load"] = begun.set
     with resumption.begin(tmp_path, {}, 1) as ledger:
         work = PlanExecutor(plan, ledger, tmp_path, Progress())
-        with work._open_queue() as queue:
+        with work.open_queue() as queue:
             queue.begin({"met hosts": lambda _: begun.wait(1)})
-            work.carry_out([step for step in plan.steps if step.name == "core_load"])
+            work.run_steps([step for step in plan.steps if step.name == "core_load"])
             assert queue.results(["met hosts"]) == {"met hosts": False}
     assert begun.is_set()
 

@@ -1,0 +1,129 @@
+"""Chooses whether a command reads the user's files, or their copies in a stored result.
+
+A run directory keeps such copies in its folder `sources`. In stored arguments, a placeholder stands
+for the path of that folder, so that a result can be moved.
+"""
+
+import json
+import os
+import re
+from itertools import chain
+from pathlib import Path
+from typing import NamedTuple
+
+from testbed.errors import UsageError
+from testbed.experiment.sources import FOLDER, PLACEHOLDER
+from testbed.runner.stored.repetition import Arguments
+from testbed.runner.stored.stored_result import StoredResult, map_path_arguments, open_stored_result
+
+_COPY = re.compile(rf"""([^"'=:,\[]*)/{FOLDER}/""")
+"""The path of a copy within an argument. Its group is the run directory."""
+
+
+class Inputs(NamedTuple):
+    """Where a command finds the user's files."""
+
+    arguments: Arguments
+    """The command's arguments, with the paths of the chosen originals or copies."""
+    working_directory: str
+    """The folder in which the user's code must run; "" for the current one."""
+    repeated: StoredResult | None
+    """The result that the command repeats, if it is a repeat."""
+    uses_only_copies: bool
+    """Whether the arguments name no other file, so that the working directory may change."""
+
+
+def choose_inputs(
+    arguments: Arguments, seed: int | None, results: Path, *, is_extension: bool
+) -> Inputs:
+    """Chooses between the user's files and a stored result's copies, for `run` or `simulate`.
+
+    Most commands have nothing to do with a stored result, and keep their arguments. A repeat gets
+    the checked files of its result. Any other command that names copies uses them without checks.
+    """
+    stored, as_stored = find_copies(arguments, seed, results)
+    uses_only_copies = not names_other_files(as_stored)
+    if stored is None:
+        return Inputs(arguments, "", None, uses_only_copies)
+    if not is_extension and is_repeat(stored, as_stored, seed):
+        stored.choose_files(results)
+        return Inputs(stored.locate(as_stored), stored.working_directory, stored, uses_only_copies)
+    stored.use_copies(results)
+    if not is_extension and names_copies(as_stored):
+        stored.warn_of_incomplete_folder()
+    folder = stored.working_directory if uses_only_copies else ""
+    return Inputs(stored.locate(as_stored), folder, None, uses_only_copies)
+
+
+def choose_series_inputs(arguments: Arguments, results: Path) -> tuple[Arguments, Path, str]:
+    """Checks and locates the stored copies of user files that a sweep or a validation names.
+    Returns its arguments, results folder and working directory ("" for the current one)."""
+    stored, as_stored = find_copies(arguments, None, results)
+    if not (stored and names_copies(as_stored)):
+        return arguments, results, ""
+    stored.check_files()
+    if names_other_files(as_stored):
+        return arguments, results, ""
+    stored.use_copies(results)
+    stored.warn_of_incomplete_folder()
+    folder = stored.working_directory
+    return stored.locate(as_stored), results.absolute() if folder else results, folder
+
+
+def find_copies(
+    arguments: Arguments, seed: int | None, results: Path
+) -> tuple[StoredResult | None, Arguments]:
+    """Returns the stored result whose files a command names, or in whose folder it runs (None if
+    there is none), and the arguments with a placeholder for that result's `sources`.
+
+    If `./sources` is missing, the result is looked for in subfolders and in `results`.
+    """
+    paths = [match[1] for word in list_path_arguments(arguments) for match in _COPY.finditer(word)]
+    for path in (*paths, "."):
+        as_stored = map_path_arguments(lambda w: _insert_placeholder(w, path), arguments)  # noqa: B023
+        if stored := open_stored_result(Path(path).expanduser()):
+            return stored, as_stored
+    if "." not in paths or seed is None or os.path.isdir(FOLDER):
+        return None, arguments
+    nearby = (*Path().glob(f"*/{FOLDER}"), *results.glob(f"*/[0-9]*-{seed}/{FOLDER}"))
+    found = filter(None, (open_stored_result(copies.parent) for copies in sorted(nearby)))
+    matches = [each for each in found if is_repeat(each, as_stored, seed)]
+    if len({json.dumps(each.manifest["sources"], sort_keys=True) for each in matches}) != 1:
+        raise UsageError(f"./{FOLDER}: no such folder; run this command inside its run directory")
+    return matches[0], as_stored
+
+
+def is_repeat(stored: StoredResult, arguments: Arguments, seed: int | None) -> bool:
+    """Returns whether a command has the same arguments and seed as the stored result's first
+    command, apart from metrics and claims. Paths of stored copies must already be placeholders."""
+    first = stored.manifest.get("arguments", [{}])[0]
+    same_words = list_path_arguments(first) == list_path_arguments(arguments)
+    same_options = all(first.get(key) == arguments.get(key) for key in ("variant", "repeats"))
+    return same_words and same_options and stored.manifest.get("seed") == seed
+
+
+def names_copies(arguments: Arguments) -> bool:
+    """Returns whether any argument has the placeholder for a stored result's `sources`."""
+    return any(PLACEHOLDER in word for word in list_path_arguments(arguments))
+
+
+def names_other_files(arguments: Arguments) -> bool:
+    """Returns whether arguments name a file that is not a stored copy. Its path may be relative, so
+    the working directory must not change."""
+    parts = (
+        part
+        for word in list_path_arguments(arguments)
+        for part in re.split(r"""["'=:,\[\]]""", word)
+    )
+    return any(os.path.isfile(os.path.expanduser(part.strip())) for part in parts)
+
+
+def list_path_arguments(arguments: Arguments) -> list[str]:
+    """Returns the arguments that may contain paths."""
+    lists = (arguments.get(key, ()) for key in ("protocols", "settings"))
+    return [arguments.get("name") or "", *chain(*lists, arguments.get("stand_ins", {}).values())]
+
+
+def _insert_placeholder(word: str, run_dir: str) -> str:
+    start = r"(?:(?<=^protocol\.)|(?<=^topology\.)|(?<![\w./]))"
+    return re.sub(f"{start}{re.escape(run_dir)}/{FOLDER}/", f"{PLACEHOLDER}/", word)
